@@ -103,7 +103,21 @@ export const pinOfKey = (key: KeyObject): string =>
     .update(key.export({ type: 'spki', format: 'der' }))
     .digest('hex');
 
+/** Parsing costs more than verifying a signature, and a node reads its own certificate, its roots and those of its peers again and again. */
+const lastRead = new Map<string, Certificate>();
+const lastReadMax = 32;
+
 function readCertificateDer(der: Buffer): Certificate {
+  const key = createHash('sha256').update(der).digest('base64');
+  const certificate = lastRead.get(key) ?? parseCertificate(der);
+  lastRead.delete(key);
+  lastRead.set(key, certificate);
+  const [oldest = ''] = lastRead.keys();
+  if (lastRead.size > lastReadMax) lastRead.delete(oldest);
+  return certificate;
+}
+
+function parseCertificate(der: Buffer): Certificate {
   let x509: X509Certificate;
   try {
     x509 = new X509Certificate(der);

@@ -88,7 +88,7 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     volumes: keptFields(volumes, 'volumes', noteOf('volume')),
     networks: {
       ...mapped(networks ?? {}, (one, name) => stackNetwork(one, noteOf(`network ${name}`))),
-      ...networksOfModes(services),
+      ...networksOfModes(services, networks),
     },
     secrets: contents('secret', secrets),
     configs: contents('config', configs),
@@ -135,10 +135,14 @@ function stackNetwork(network: ComposeNetwork | null, note: Note): unknown {
   return others;
 }
 
-const networksOfModes = (services: ComposeServices): Fields =>
+const networksOfModes = (services: ComposeServices, declared: Fields = {}): Fields =>
   Object.fromEntries(
     Object.entries(services).flatMap(([name, service]) => {
       const network = networkOfMode(name, service);
+      if (network !== undefined && network[0] in declared)
+        throw new Error(
+          `the network_mode of service ${name} needs the name of network ${network[0]}: rename that network`,
+        );
       return network === undefined ? [] : [network];
     }),
   );

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { pieceBytesOf, type PieceRun, pieceStates } from '../../domain/images/pieces.ts';
 import { limits } from '../../domain/limits.ts';
 
@@ -131,12 +131,20 @@ export class Blob {
     const gap = this.#pieces.findIndex((state) => state !== here);
     const end = gap === -1 ? this.size : gap * this.pieceBytes;
     if (end <= this.#hashedTo) return;
-    const span = { start: this.#hashedTo, end: end - 1, highWaterMark: limits.imageReadBytes };
-    for await (const part of createReadStream(this.file, span)) {
-      // emptied meanwhile
-      if (hash !== this.#hash) return;
-      hash.update(part as Buffer);
-      this.#hashedTo += (part as Buffer).length;
+    const part = Buffer.allocUnsafe(Math.min(end - this.#hashedTo, limits.imageReadBytes));
+    const file = await open(this.file);
+    try {
+      while (hash === this.#hash && this.#hashedTo < end) {
+        const length = Math.min(part.length, end - this.#hashedTo);
+        const { bytesRead } = await file.read(part, 0, length, this.#hashedTo);
+        // emptied meanwhile
+        if (hash !== this.#hash) return;
+        if (bytesRead === 0) throw new Error(`the file of ${this.digest} is too short`);
+        hash.update(part.subarray(0, bytesRead));
+        this.#hashedTo += bytesRead;
+      }
+    } finally {
+      await file.close();
     }
   }
 }

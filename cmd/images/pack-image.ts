@@ -1,4 +1,4 @@
-import { createWriteStream } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -63,11 +63,7 @@ async function putBlob(
   const blob = await store.hold(digest, size);
   try {
     if (blob.isVerified) return await drain(entry);
-    await pipeline(
-      entry,
-      (parts: AsyncIterable<Buffer>) => gathered(parts, limits.imageReadBytes),
-      createWriteStream(blob.file, { flags: 'r+' }),
-    );
+    await writeFile(blob.file, gathered(entry, limits.imageReadBytes), { flag: 'r+' });
     blob.fill();
     blob.isVerified = true;
   } finally {

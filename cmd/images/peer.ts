@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
-import type { TLSSocket } from 'node:tls';
+import { createSecureContext, type TLSSocket } from 'node:tls';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import type { ImageSource } from '../../domain/images/offer.ts';
 import type { PieceRun } from '../../domain/images/pieces.ts';
@@ -9,7 +9,7 @@ import { limits } from '../../domain/limits.ts';
 import { readAtMost } from '../../domain/read-at-most.ts';
 import { timeoutSignal } from '../../supervisors/clock.ts';
 import type { Blob } from './blob.ts';
-import { gathered } from './gathered.ts';
+import { gathered, writeAt } from './gathered.ts';
 import { chunksHeader, piecesHeader } from './image-listener.ts';
 import type { MemberOf } from './member.ts';
 
@@ -42,7 +42,7 @@ export class ImagePeer {
     this.source = source;
     this.#memberOf = memberOf;
     this.#agent = new Agent({
-      ...tls,
+      secureContext: createSecureContext(tls),
       keepAlive: true,
       // a resumed session has no certificate to look at
       maxCachedSessions: 0,
@@ -89,7 +89,7 @@ export class ImagePeer {
     let piece = run.first;
     try {
       for await (const bytes of gathered(res, limits.imagePieceBytes)) {
-        await file.write(bytes, 0, bytes.length, at);
+        await writeAt(file, bytes, at);
         at += bytes.length;
         for (
           ;

@@ -1,4 +1,4 @@
-import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPublicKey, type KeyObject } from 'node:crypto';
 import type {
   CertificateRequest,
   CertificateTools,
@@ -14,6 +14,7 @@ import {
   caTools,
   checkRejoin,
   PkiError,
+  pemEncode,
   pinOfKey,
   readRequest,
   signExternally,
@@ -45,12 +46,12 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
       return { key, pin, nodeId: idFromBytes(Buffer.from(pin, 'hex')), pem, publicKey };
     },
     holder: (certificate, roots, clusterId) => {
-      const x509 = new X509Certificate(certificate);
-      const verified = verifyNodeCertificate(x509.toString(), roots, clusterId, now());
+      const pem = pemEncode('CERTIFICATE', certificate);
+      const verified = verifyNodeCertificate(pem, roots, clusterId, now());
       if (!verified.ok)
         throw new Fault('Unauthenticated', `the certificate is refused: ${verified.reason}`);
       const { nodeId, role } = verified;
-      return { nodeId, role, ...nodeKeyOf(x509.publicKey) };
+      return { nodeId, role, ...nodeKeyOf(verified.certificate.x509.publicKey) };
     },
     provedBy: (claim, proof, keys) => {
       const held = keys

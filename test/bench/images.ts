@@ -4,6 +4,7 @@ import type { ShownTask } from '../../cmd/deploy/progress.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, startHosts } from '../support/hosts.ts';
 import { join, swarmOfManagers, write } from '../support/swarm-hosts.ts';
+import { profiled, profilerArgs } from './profile.ts';
 import { median } from './statistics.ts';
 
 const receivers = 4;
@@ -18,7 +19,7 @@ const kbit = Number(process.env['IMAGES_KBIT'] ?? 80_000);
  * `linkS`: what a link needs for the image alone; `ratio` of the two. `commandMs`: a write meanwhile, `quietMs`: before.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
-  const hosts = await startHosts(receivers + 1);
+  const hosts = await startHosts(receivers + 1, { nodeArgs: profilerArgs });
   try {
     const [first, ...others] = hosts.all as [Host, ...Host[]];
     await first.loadImage();
@@ -28,7 +29,8 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     await build(first, 'big:1');
     for (const host of hosts.all) await hosts.throttle(host, kbit);
     progress(`${megabytes} MB to ${receivers} nodes, ${kbit} kbit/s each`);
-    return await measure(first, progress);
+    const pids = Object.fromEntries(hosts.all.map((host) => [host.name, host.pid('daemon')]));
+    return await profiled('images', pids, () => measure(first, progress));
   } finally {
     await hosts.down();
   }

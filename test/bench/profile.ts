@@ -1,5 +1,5 @@
 /** With `BENCH_PROFILES=DIR`, benchmarks write CPU profiles of their steps, which Chromium's developer tools open. */
-import { existsSync, mkdirSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import { until } from '../support/engine.ts';
@@ -21,7 +21,9 @@ export async function profiled<T>(
   if (dir === undefined) return act();
   mkdirSync(dir, { recursive: true });
   const toggle = async (pid: number, suffix: string): Promise<string> => {
-    const file = join(dir, `${pid}${suffix}`);
+    // a test host has process IDs of its own
+    const [, own] = /^NSpid:.*\s(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
+    const file = join(dir, `${own}${suffix}`);
     process.kill(pid, 'SIGUSR2');
     await until(() => existsSync(file), 10_000, 'the profiler');
     return file;

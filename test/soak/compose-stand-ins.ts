@@ -2,9 +2,9 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Fields } from '../../cmd/deploy/kept-fields.ts';
 import { SLEEP } from '../support/engine.ts';
 
-type Fields = Readonly<Record<string, unknown>>;
 type ByName<T> = Readonly<Record<string, T>>;
 
 interface Mount extends Fields {

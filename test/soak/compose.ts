@@ -164,9 +164,10 @@ async function compare(place: Place, name: string): Promise<ComposeResult> {
   const file = ['--file', join(dir, 'compose.yaml')];
   await writeFile(join(dir, 'compose.yaml'), JSON.stringify(project));
   const env = { ...read.values, [contentVariable]: 'content' };
+  const program = await findCompose();
   const compose = async (...args: readonly string[]): Promise<void> => {
     const options = { env: { ...env, DOCKER_HOST: `unix://${engine.socket}` } };
-    const { code, stderr } = await run([...(await findCompose()), ...file, ...args], options);
+    const { code, stderr } = await run([...program, ...file, ...args], options);
     if (code !== 0) throw new Error(`${name}: docker compose ${args.join(' ')}: ${stderr}`);
   };
   await compose('up', '--detach', '--pull', 'never');

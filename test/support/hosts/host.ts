@@ -24,6 +24,8 @@ export interface HostOptions {
   readonly engineArgs?: readonly string[];
   /** More flags of the natswarm daemon. */
   readonly daemonArgs?: readonly string[];
+  /** Flags of its Node.js. */
+  readonly nodeArgs?: readonly string[];
   readonly daemonEnv?: Readonly<Record<string, string>>;
   /** Puts natswarm's state directory on a separate file system of this size; see `Hosts.cutPower`. */
   readonly diskMiB?: number;
@@ -79,6 +81,7 @@ export class Host {
       runDir: '/run/natswarm',
       advertiseAddr: this.ip,
       ...(options.daemonArgs && { args: options.daemonArgs }),
+      ...(options.nodeArgs && { nodeArgs: options.nodeArgs }),
       ...(options.daemonEnv && { env: options.daemonEnv }),
     });
   }

@@ -173,3 +173,15 @@ test('calls junk malformed, and complains of junk among its own roots', () => {
     expect(codeOf(() => trustRoots(junk))).toMatch(/^bad-(pem|certificate)$/);
   }
 });
+
+test.each([
+  [30, true],
+  [31, true],
+  [32, false],
+  [200, false],
+])('after %i other certificates, one is still parsed: %s', (others, isKept) => {
+  const pem = sign();
+  const first = readCertificate(pem);
+  for (let n = 0; n < others; n++) readCertificate(sign());
+  expect(readCertificate(pem) === first).toBe(isKept);
+});

@@ -25,6 +25,19 @@ test.each<[string, Partial<ComposeProject>, string]>([
     { services: { web: { image: 'a', depends_on: { db: { condition: 'service_started' } } } } },
     'service web depends on db, which the files do not have, or only in a --profile',
   ],
+  [
+    'a network with the name that network_mode none gets',
+    { services: { web: { image: 'a', network_mode: 'none' } }, networks: { 'web-alone': {} } },
+    'the network_mode of service web needs the name of network web-alone: rename that network',
+  ],
+  [
+    'a network with the name that network_mode host gets',
+    {
+      services: { web: { image: 'a', network_mode: 'host' } },
+      networks: { 'network-of-the-node': {} },
+    },
+    'needs the name of network network-of-the-node',
+  ],
 ])('%s is refused', (_, project, message) => {
   expect(() => stackOf(project)).toThrow(message);
 });
