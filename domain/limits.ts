@@ -253,6 +253,8 @@ export const limits = {
   heartbeatsPerSMax: 400,
   /** Sessions that are renewed per second to change the heartbeat interval. */
   sessionRenewalsPerS: 50,
+  /** Actors of services, and of nodes, that a new leader starts in one turn of the event loop: all at once would outlast its lease. */
+  actorStartsPerTurn: 16,
   /** Heartbeats of one node within this time count as one, ms. Short, because a heartbeat also requests the next assignment. */
   heartbeatEveryMsMin: 5,
   /** Bodies of a node's messages to the leader: hello and status; heartbeat and leave. */

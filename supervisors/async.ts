@@ -55,6 +55,26 @@ export class Queue {
   }
 }
 
+/**
+ * Acts on the first `size` items at once, and on as many more each millisecond, so that timers and messages are handled in between.
+ * Returns a function that leaves out the rest.
+ */
+export function inSlices<T>(
+  clock: Clock,
+  items: readonly T[],
+  size: number,
+  act: (item: T) => void,
+): () => void {
+  let timer: number | undefined;
+  const slice = (from: number): void => {
+    const next = from + size;
+    timer = next < items.length ? clock.setTimeout(() => slice(next), 1) : undefined;
+    for (const item of items.slice(from, next)) act(item);
+  };
+  slice(0);
+  return () => clock.clearTimeout(timer);
+}
+
 /** Repeats one piece of work, one round at a time. All calls during a round share the next one. */
 export class Rounds<T> {
   readonly #run: () => Promise<T>;

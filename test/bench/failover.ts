@@ -11,7 +11,8 @@ import {
 } from '../support/swarm-hosts.ts';
 import { median } from './statistics.ts';
 
-const rounds = 5;
+/** Services, without tasks, that the cluster has before. */
+const services = Number(process.env['FAILOVER_SERVICES'] ?? 0);
 const arrangeLimitMs = 60_000;
 
 /** What is lost, and how. */
@@ -21,6 +22,8 @@ interface Case {
   readonly together: boolean;
   readonly victim: (leaders: Leaders) => Host;
   readonly fail: (victim: Host) => Promise<void>;
+  /** Default 5. */
+  readonly rounds?: number;
 }
 interface Wait {
   readonly ms: number;
@@ -42,13 +45,15 @@ const cases: readonly Case[] = [
     together: false,
     victim: ({ swarm }) => swarm,
     fail: (victim) => victim.stopDaemon(),
+    // short, and a single one varies by a factor of two
+    rounds: 15,
   },
 ];
 
 /**
  * Three managers on hosts of their own. How long after a loss the next write is acknowledged through another manager,
  * ms: of the host with the swarm's leader, of the host with the log's leader, of a host with both (power cut each), and
- * of the leader by SIGTERM. Medians of five, and the longest. `leaderStoppedWaitMs`: the longest that one of the writes took that were
+ * of the leader by SIGTERM. Medians of five (SIGTERM: 15), and the longest. `leaderStoppedWaitMs`: the longest that one of the writes took that were
  * begun from SIGTERM on.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
@@ -56,8 +61,10 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
   try {
     await hosts.startDaemons();
     await swarmOfManagers(hosts.all);
+    await fill(hosts.all[0] as Host);
     const figures: Record<string, number> = {};
     for (const each of cases) {
+      const { rounds = 5 } = each;
       const times: number[] = [];
       const waits: number[] = [];
       for (let round = 1; round <= rounds; round++) {
@@ -78,6 +85,14 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
   } finally {
     await hosts.down();
   }
+}
+
+async function fill(host: Host): Promise<void> {
+  let made = 0;
+  const writer = async (): Promise<void> => {
+    while (made < services) await write(host, `before-${made++}`);
+  };
+  await Promise.all(Array.from({ length: 16 }, writer));
 }
 
 async function measure(

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { limits } from '../../domain/limits.ts';
 import type { Outcome } from './check/acknowledged.ts';
 import type { RecordCheck } from './check/audit.ts';
 import { drawOptions } from './options.ts';
@@ -77,4 +78,29 @@ test('a manager that comes back is shown as reachable when it follows the leader
     await cluster.run(10_000);
   }
   expect(shown).toEqual(Array.from({ length: 5 }, () => ['unreachable', 'reachable']).flat());
+});
+
+test('a new leader starts the actors of many services and nodes in slices, and all of them', async () => {
+  const [nodes, services] = [40, 100];
+  const cluster = await buildCluster(nodes, () => undefined);
+  const TaskTemplate = { ContainerSpec: { Image: 'steady:1' } };
+  const made = Array.from({ length: services }, (_, n) =>
+    cluster.command('service.create', { spec: { Name: `s${n}`, TaskTemplate } }),
+  );
+  await cluster.run(10_000);
+  await Promise.all(made);
+  const [manager] = cluster.hosts;
+  const actors = (kind: string): number =>
+    manager?.registry.tree().filter(({ address }) => address.includes(`leader/${kind}/`)).length ??
+    0;
+  const before = [actors('services'), actors('nodes')];
+  expect(before[0]).toBe(services);
+  manager?.kill();
+  manager?.start();
+  for (let ms = 0; ms < 30_000 && actors('services') === 0; ms++) await cluster.run(1);
+  expect(actors('services')).toBeLessThanOrEqual(2 * limits.actorStartsPerTurn);
+  expect(actors('nodes')).toBeLessThanOrEqual(2 * limits.actorStartsPerTurn);
+  await cluster.run(30_000);
+  expect([actors('services'), actors('nodes')]).toEqual(before);
+  expect(runningOn(cluster)).toHaveLength(services);
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { backoffMs, Latch, Queue, Rounds, within } from '../../../supervisors/async.ts';
+import { backoffMs, inSlices, Latch, Queue, Rounds, within } from '../../../supervisors/async.ts';
 import { settle } from '../../support/settle.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 /** Work that ends when the test says so. */
 function works() {
@@ -120,4 +121,28 @@ test('a latch resolves for those who came before and after it opened', async () 
   latch.open();
   await before;
   await latch.opened;
+});
+
+describe('inSlices', () => {
+  const numbers = (length: number): readonly number[] => Array.from({ length }, (_, n) => n);
+
+  test.each([0, 2, 3, 4, 1_000])('of %i items, three are taken in each turn', (count) => {
+    const clock = new VirtualClock();
+    const taken: number[] = [];
+    inSlices(clock, numbers(count), 3, (n) => taken.push(n));
+    let turns = 1;
+    do expect(taken).toHaveLength(Math.min(count, 3 * turns++));
+    while (clock.step());
+    expect(taken).toEqual(numbers(count));
+  });
+
+  test('the rest is left out after the end', () => {
+    const clock = new VirtualClock();
+    const taken: number[] = [];
+    const end = inSlices(clock, numbers(10), 3, (n) => taken.push(n));
+    clock.step();
+    end();
+    clock.advance(1_000);
+    expect(taken).toEqual(numbers(6));
+  });
 });

@@ -18,6 +18,7 @@ import { levelBefore } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
+import { inSlices } from '../../../../supervisors/async.ts';
 import { background } from '../../../../supervisors/report.ts';
 import { Supervisor, type SupervisorPorts } from '../../../../supervisors/supervisor.ts';
 import { withTraces } from '../../traces.ts';
@@ -97,18 +98,26 @@ export class Dispatcher {
 
   /** @param serving whether the leader has its lease already; `serve` reports changes */
   start(serving: boolean): void {
-    const { bus, replica } = this.#ports;
+    const { bus, replica, clock } = this.#ports;
     this.#serving = serving;
-    this.#messages = new NodeMessages(this.#ports, this.#records, (nodeId, heartbeat) => {
+    // a node that is heard does not wait for its slice
+    const onHello = (nodeId: string): void => {
+      this.#startNode(nodeId);
+      this.#ports.onHello(nodeId);
+    };
+    const ports = { ...this.#ports, onHello };
+    this.#messages = new NodeMessages(ports, this.#records, (nodeId, heartbeat) => {
+      this.#startNode(nodeId);
       const actor = this.#nodes.get(nodeId);
       if (actor !== undefined) handleHeartbeat(actor, heartbeat);
       this.#records.describe(nodeId);
     });
+    const nodes = [...replica.store.list('node')];
     this.#subscriptions.push(
       bus.onConnection(() => this.#notifyNodes()),
       replica.watch((applied) => this.#observe(applied)),
+      inSlices(clock, nodes, limits.actorStartsPerTurn, ({ id }) => this.#startNode(id)),
     );
-    for (const { id } of replica.store.list('node')) this.#startNode(id);
     this.#look();
     if (serving) this.#announce();
   }
@@ -147,8 +156,8 @@ export class Dispatcher {
   }
 
   #startNode(nodeId: string): void {
-    if (this.#nodes.has(nodeId)) return;
     const { replica, bus, mayServe, term, clock } = this.#ports;
+    if (this.#nodes.has(nodeId) || replica.store.node(nodeId) === undefined) return;
     const records = this.#records;
     this.#pace();
     const input = (): NodeInput => ({

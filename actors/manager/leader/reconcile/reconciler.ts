@@ -1,7 +1,9 @@
+import { limits } from '../../../../domain/limits.ts';
 import { reasonText } from '../../../../domain/model/reason.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
+import { inSlices } from '../../../../supervisors/async.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import type { ChildActor } from '../../../../supervisors/registry.ts';
 import type { Runtime } from '../../../../supervisors/runtime.ts';
@@ -119,6 +121,7 @@ interface Row {
 export class Reconcilers {
   readonly #options: ReconcilersOptions;
   readonly #rows: readonly Row[];
+  #endStarts: (() => void) | undefined;
 
   constructor(options: ReconcilersOptions) {
     this.#options = options;
@@ -139,8 +142,15 @@ export class Reconcilers {
 
   /** Makes the first plans, which find what the last leader left undone. */
   start(): void {
-    for (const row of this.#rows)
-      for (const key of new Set(row.reconciler.all(this.#options.view))) this.#wake(row, key);
+    const { view, clock } = this.#options;
+    const first = this.#rows.flatMap((row) =>
+      [...new Set(row.reconciler.all(view))]
+        .filter((key) => row.reconciler.needsActor?.(view, key) !== false)
+        .map((key) => ({ row, key })),
+    );
+    this.#endStarts = inSlices(clock, first, limits.actorStartsPerTurn, ({ row, key }) =>
+      this.#wake(row, key),
+    );
   }
 
   /** Wakes the plans that a transaction concerns. */
@@ -158,6 +168,7 @@ export class Reconcilers {
   }
 
   async stop(): Promise<void> {
+    this.#endStarts?.();
     await Promise.all(this.#rows.map(({ actors }) => actors.stopAll()));
   }
 
