@@ -1,9 +1,4 @@
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-} from 'node:crypto';
+import { createPrivateKey, createPublicKey, randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { errorText } from '../domain/errors.ts';
 import type { RunProgram } from './run.ts';
@@ -39,18 +34,15 @@ const probeDevice = 'natswarm-probe';
 /** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
 const overheadBytes = 80;
 
-export const newWireguardKeys = (): WireguardKeys =>
-  keysFrom(generateKeyPairSync('x25519').privateKey);
+/** Any 32 bytes are a private key (RFC 7748, 6.1); see `generateKeys` for why not `generateKeyPairSync`. */
+export const newWireguardKeys = (): WireguardKeys => keysOf(randomBytes(32).toString('base64'));
 
 /** The prefix of an X25519 private key in PKCS #8 (RFC 8410). */
 const keyHead = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
 export function keysOf(privateKey: string): WireguardKeys {
-  const key = Buffer.concat([keyHead, Buffer.from(privateKey, 'base64')]);
-  return keysFrom(createPrivateKey({ key, format: 'der', type: 'pkcs8' }));
-}
-
-function keysFrom(key: KeyObject): WireguardKeys {
+  const der = Buffer.concat([keyHead, Buffer.from(privateKey, 'base64')]);
+  const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
   const { d = '' } = key.export({ format: 'jwk' });
   const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
   const base64 = (text: string): string => Buffer.from(text, 'base64url').toString('base64');

@@ -1,10 +1,4 @@
-import {
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  verify,
-} from 'node:crypto';
+import { createECDH, createPrivateKey, createPublicKey, type KeyObject, verify } from 'node:crypto';
 import { type Asn1, nul, oid, readChildren, readDer, seq, tags } from './der.ts';
 import { PkiError } from './errors.ts';
 
@@ -22,9 +16,17 @@ const rsaBitsMax = 8192;
 const rsaExponentMin = 65537n;
 const rsaExponentMax = 0xffff_ffffn;
 
-/** A fresh P-256 key pair (0.04 ms), the kind Swarm uses for nodes and roots. */
+/**
+ * A fresh P-256 key pair, the kind Swarm uses for nodes and roots. Not by `generateKeyPairSync`: Node.js 20 can deadlock if the garbage
+ * collector frees that call's job while the key is read.
+ */
 export function generateKeys(): { readonly publicKey: KeyObject; readonly privateKey: KeyObject } {
-  return generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const pair = createECDH('prime256v1');
+  const point = pair.generateKeys().subarray(1);
+  const scalar = Buffer.from(pair.getPrivateKey('hex').padStart(2 * p256Bytes, '0'), 'hex');
+  const key = { ...p256Jwk(point), d: scalar.toString('base64url') };
+  const privateKey = createPrivateKey({ format: 'jwk', key });
+  return { publicKey: createPublicKey(privateKey), privateKey };
 }
 
 export function privateKeyToPem(key: KeyObject): string {
@@ -93,21 +95,20 @@ function acceptRsa(key: KeyObject): KeyObject {
 const p256Head = Buffer.from('3059301306072a8648ce3d020106082a8648ce3d03010703420004', 'hex');
 const p256Bytes = 32;
 
+const p256Jwk = (point: Buffer) => ({
+  kty: 'EC',
+  crv: 'P-256',
+  x: point.toString('base64url', 0, p256Bytes),
+  y: point.toString('base64url', p256Bytes),
+});
+
 function importSpki(spki: Uint8Array): KeyObject {
   const der = Buffer.from(spki);
   const point = der.subarray(p256Head.length);
   try {
     // Nearly every key. OpenSSL reads and writes such a one in a fraction of the time that its DER decoders take.
     if (point.length === 2 * p256Bytes && der.subarray(0, p256Head.length).equals(p256Head))
-      return createPublicKey({
-        format: 'jwk',
-        key: {
-          kty: 'EC',
-          crv: 'P-256',
-          x: point.toString('base64url', 0, p256Bytes),
-          y: point.toString('base64url', p256Bytes),
-        },
-      });
+      return createPublicKey({ format: 'jwk', key: p256Jwk(point) });
     return createPublicKey({ key: der, format: 'der', type: 'spki' });
   } catch (cause) {
     throw new PkiError('bad-key', 'unreadable public key', { cause });

@@ -71,6 +71,10 @@ test('no timeout gets lost in AbortSignal.any: supervisors/clock.ts has one that
   ).toEqual([]);
 });
 
+test('no key comes from generateKeyPair: reading it can deadlock Node.js 20', () => {
+  expect(linesWith(sources.filter(isProduct), /generateKeyPair(Sync)?\(/)).toEqual([]);
+});
+
 test('subjects of the bus are built in bus/subjects.ts only', () => {
   const others = sources.filter(
     (file) => isProduct(file) && !file.startsWith('sdk/') && file !== 'bus/subjects.ts',

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
-import { generateKeys, provesKey } from '../../../pki/mod.ts';
+import { generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto';
+import { generateKeys, privateKeyFromPem, privateKeyToPem, provesKey } from '../../../pki/mod.ts';
 
 test('a signature of the nonce shows that somebody has the key of a certificate', () => {
   const { publicKey, privateKey } = generateKeys();
@@ -16,4 +16,14 @@ test('a signature of the nonce shows that somebody has the key of a certificate'
   expect(provesKey(publicKey, 'abc', '')).toBe(false);
   const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
   expect(provesKey(rsa.publicKey, 'abc', right)).toBe(false);
+});
+
+test('each of many new keys signs for its public key after it was stored', () => {
+  // one in 256 has a scalar that begins with a zero byte
+  for (let n = 0; n < 1_000; n++) {
+    const { publicKey, privateKey } = generateKeys();
+    const key = privateKeyFromPem(privateKeyToPem(privateKey));
+    const data = Buffer.from('data');
+    expect(verify('sha256', data, publicKey, sign('sha256', data, key))).toBe(true);
+  }
 });
