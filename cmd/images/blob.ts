@@ -134,7 +134,7 @@ export class Blob {
     const part = Buffer.allocUnsafe(Math.min(end - this.#hashedTo, limits.imageReadBytes));
     const file = await open(this.file);
     try {
-      while (hash === this.#hash && this.#hashedTo < end) {
+      while (this.#hashedTo < end) {
         const length = Math.min(part.length, end - this.#hashedTo);
         const { bytesRead } = await file.read(part, 0, length, this.#hashedTo);
         // emptied meanwhile

@@ -21,7 +21,7 @@ export async function profiled<T>(
   if (dir === undefined) return act();
   mkdirSync(dir, { recursive: true });
   const toggle = async (pid: number, suffix: string): Promise<string> => {
-    // a test host has process IDs of its own
+    // the profiler names its file by the PID in the test host's PID namespace
     const [, own] = /^NSpid:.*\s(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
     const file = join(dir, `${own}${suffix}`);
     process.kill(pid, 'SIGUSR2');

@@ -179,7 +179,7 @@ test.each([
   [31, true],
   [32, false],
   [200, false],
-])('after %i other certificates, one is still parsed: %s', (others, isKept) => {
+])('after %i other certificates, one is still cached: %s', (others, isKept) => {
   const pem = sign();
   const first = readCertificate(pem);
   for (let n = 0; n < others; n++) readCertificate(sign());
