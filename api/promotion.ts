@@ -1,5 +1,6 @@
 import type { View } from '../domain/store/view.ts';
 import { aborted, timeoutSignal } from '../supervisors/clock.ts';
+import { firstToEnd } from '../supervisors/scopes.ts';
 import type { LocalSwarm } from './ports.ts';
 
 /** How long Docker's daemon lets a client wait for a join; for a node that is down a short wait is enough, ms. */
@@ -56,6 +57,6 @@ async function untilSo(
     if (applied.some((change) => change.kind === 'node' && change.id === id)) look();
   });
   look();
-  await aborted(AbortSignal.any([scope, patience, done.signal]));
+  await aborted(firstToEnd([scope, patience, done.signal]));
   off();
 }

@@ -41,8 +41,8 @@ export function aborted(scope: AbortSignal): Promise<undefined> {
 }
 
 /**
- * Aborts after `ms`, as `AbortSignal.timeout` does, and is safe inside `AbortSignal.any`. Node 20 forgets a timeout that
- * only `AbortSignal.any` refers to at the next garbage collection, and then it never aborts (nodejs/node#57736).
+ * Aborts after `ms`, as `AbortSignal.timeout` does, and is safe in libraries that use `AbortSignal.any`. Node 20 forgets a timeout
+ * that only `AbortSignal.any` refers to at the next garbage collection, and then it never aborts (nodejs/node#57736).
  */
 export function timeoutSignal(ms: number): AbortSignal {
   const end = new AbortController();

@@ -12,6 +12,7 @@ import type { Registry } from '../../supervisors/registry.ts';
 import { readings } from '../../supervisors/readings.ts';
 import { asyncChild } from '../../supervisors/run.ts';
 import type { Runtime } from '../../supervisors/runtime.ts';
+import { inScope } from '../../supervisors/scopes.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
 import { grow, jointRestarts, type Part, trees } from '../../supervisors/trees.ts';
 import { receive } from '../mailboxes.ts';
@@ -275,7 +276,7 @@ export class Agent {
     const { executor, log } = this.#options;
     const scope = new Scope();
     const logic = engineLogic({
-      check: (signal) => executor.check(AbortSignal.any([signal, scope.signal])),
+      check: (signal) => inScope([signal, scope.signal], (own) => executor.check(own)),
       onState: (error) => {
         if (error === this.#engineError) return;
         this.#engineError = error;

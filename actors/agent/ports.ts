@@ -89,8 +89,10 @@ export class NoContainer extends EngineError {
   }
 }
 
+/** Created once: each task's stop aborts a call, and a new error costs more than the rest of that step. */
+const abortedCall = new EngineError('aborted', true);
 /** The error of a call whose scope was aborted. It is `retryable`, so that it does not count as the task's failure. */
-export const abortedError = (): EngineError => new EngineError('aborted', true);
+export const abortedError = (): EngineError => abortedCall;
 
 export type LogSubject = Pick<Task, 'id' | 'nodeId'>;
 

@@ -15,6 +15,7 @@ import { searchMs } from '../../domain/assign/leader-search.ts';
 import { wireFormat } from '../../domain/format/formats.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
 import type { Runtime } from '../../supervisors/runtime.ts';
+import { inScope } from '../../supervisors/scopes.ts';
 import type { UplinkPorts } from './ports.ts';
 import { shortErrorText } from './task-status.ts';
 import type { TermGate } from './term-gate.ts';
@@ -151,7 +152,7 @@ const describe = ({ describe: look, engine, scope }: SessionPorts) =>
   fromPromise<NodeDescription, SessionContext>(async ({ input: { description }, signal }) =>
     description !== undefined && engine() !== undefined
       ? description
-      : look(AbortSignal.any([signal, scope()])),
+      : inScope([signal, scope()], look),
   );
 
 /** The leader's reply if it accepts the session. */

@@ -8,6 +8,7 @@ import { Queue } from '../../supervisors/async.ts';
 import { pause } from '../../supervisors/clock.ts';
 import { background } from '../../supervisors/report.ts';
 import type { ChildExit } from '../../supervisors/restart-policy.ts';
+import { inScope } from '../../supervisors/scopes.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
 import { type TraceSpan, tracer } from '../../supervisors/tracer.ts';
 import { EngineCalls } from './engine-calls.ts';
@@ -324,18 +325,16 @@ export class Worker {
     fields: object,
     run: (scope: AbortSignal) => Promise<void>,
   ): Promise<boolean> {
-    const { clock, log } = this.#ports;
-    // A separate signal: Node warns of more than ten listeners on one.
-    const scope = AbortSignal.any([this.#ports.scope]);
+    const { clock, log, scope } = this.#ports;
     for (let tries = 0; tries < limits.containerRemoveTriesMax && !scope.aborted; ) {
       try {
-        await run(scope);
+        await inScope([scope], run);
         return true;
       } catch (error) {
         if (scope.aborted) return false;
         log(event, { ...fields, error: shortErrorText(error) });
         if (!isRetryable(error)) tries++;
-        await pause(clock, removeRetryMs, scope);
+        await inScope([scope], (own) => pause(clock, removeRetryMs, own));
         // it rejects only with the scope, which ends the loop
         await this.#engineReady().catch(() => undefined);
       }

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { limits } from '../../domain/limits.ts';
 import { aborted, pause, systemClock, timeoutSignal } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import type { Deps } from '../call.ts';
 import type { Filters } from '../filters.ts';
 import { eventsWithClusterIds } from '../network-ids.ts';
@@ -101,7 +102,7 @@ export class EventStream {
 
   async #live(forMs: number | undefined, signal: AbortSignal): Promise<void> {
     const { filters } = this.#options;
-    const scope = forMs === undefined ? signal : AbortSignal.any([signal, timeoutSignal(forMs)]);
+    const scope = forMs === undefined ? signal : firstToEnd([signal, timeoutSignal(forMs)]);
     const ended = aborted(scope);
     if (isInScope(filters, 'local')) await Promise.race([ended, this.#followEngine(scope)]);
     await ended;

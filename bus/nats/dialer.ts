@@ -7,6 +7,7 @@ import { searchMs } from '../../domain/assign/leader-search.ts';
 import type { NKey } from '../../pki/mod.ts';
 import { within } from '../../supervisors/async.ts';
 import { pause, systemClock } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import { firstGreeting } from './lifeline.ts';
 import { authenticatorOf } from './users.ts';
 
@@ -122,7 +123,7 @@ export class Dialer {
     };
     while (this.#isRemote) {
       const found = new AbortController();
-      const over = AbortSignal.any([signal, found.signal]);
+      const over = firstToEnd([signal, found.signal]);
       const greeter = await firstGreeting(inTurn, pause(systemClock, complainEveryMs, over));
       found.abort();
       signal.throwIfAborted();

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Latch, Queue } from '../../supervisors/async.ts';
 import { pause, systemClock } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import { replaceFile } from '../durable-file.ts';
 import { clearStale, recordChild, type ServerExit, spawnBound } from './child.ts';
 import {
@@ -147,7 +148,7 @@ export class NatsServer {
     this.exited.then((exit) => giveUp.abort(this.#failure(exit)), late);
     const signals = [giveUp.signal, ...(options.signal === undefined ? [] : [options.signal])];
     try {
-      await waitUntilServing(options, this.name, AbortSignal.any(signals));
+      await waitUntilServing(options, this.name, firstToEnd(signals));
     } finally {
       clearTimeout(timer);
     }

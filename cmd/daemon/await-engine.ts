@@ -1,6 +1,7 @@
 import type { Executor } from '../../actors/agent/ports.ts';
 import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import { type EngineFacts, engineFacts } from './engine-facts.ts';
 import type { Logger } from './log.ts';
 
@@ -23,7 +24,7 @@ export async function awaitEngine(
     while (!scope.aborted)
       try {
         await executor.ready(scope);
-        return await engineFacts(engine, AbortSignal.any([scope, timeoutSignal(everyMs.answer)]));
+        return await engineFacts(engine, firstToEnd([scope, timeoutSignal(everyMs.answer)]));
       } catch (thrown) {
         error = errorText(thrown);
         await pause(systemClock, everyMs.question, scope);

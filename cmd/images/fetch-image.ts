@@ -3,6 +3,7 @@ import { type EngineClient, linesOf } from '../../actors/agent/adapters/engine-c
 import { EngineError, type ImageProgress } from '../../actors/agent/ports.ts';
 import { limits } from '../../domain/limits.ts';
 import { background, type Report } from '../../supervisors/report.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Blob } from './blob.ts';
 import { serveEngine } from './engine-registry.ts';
@@ -61,7 +62,7 @@ export class ImageFetch implements SharedImage {
   /** Resolves with the engine's name of the image, by its digest. Rejects with an `EngineError`. */
   async run(): Promise<{ readonly pulled: string; readonly packed: PackedImage | undefined }> {
     const following = new AbortController();
-    const scope = AbortSignal.any([this.#scope, following.signal]);
+    const scope = firstToEnd([this.#scope, following.signal]);
     const watching = setInterval(() => this.#progress(), progressEveryMs);
     try {
       await this.#peers.search();

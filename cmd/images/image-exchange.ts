@@ -22,6 +22,7 @@ import { shortImageName } from '../../domain/spec/image.ts';
 import { within } from '../../supervisors/async.ts';
 import { systemClock } from '../../supervisors/clock.ts';
 import type { Report } from '../../supervisors/report.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { FetchedImages } from './fetched-images.ts';
 import { inspectImage, renameImage } from './engine-image.ts';
@@ -200,7 +201,7 @@ export class EngineImages implements ImageExchange {
     if (offer === undefined) throw new EngineError('no node of the cluster has it now', false);
     const { nodeId, tls, memberOf, report } = this.#options;
     const end = new AbortController();
-    const scope = AbortSignal.any([this.#options.scope, end.signal]);
+    const scope = firstToEnd([this.#options.scope, end.signal]);
     // each chunk waits for its end, too
     setMaxListeners(0, scope);
     const waiting = new Set<(progress: ImageProgress) => void>();

@@ -8,6 +8,7 @@ import type { PieceRun } from '../../domain/images/pieces.ts';
 import { limits } from '../../domain/limits.ts';
 import { readAtMost } from '../../domain/read-at-most.ts';
 import { timeoutSignal } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import type { Blob } from './blob.ts';
 import { gathered, writeAt } from './gathered.ts';
 import { chunksHeader, piecesHeader } from './image-listener.ts';
@@ -133,7 +134,7 @@ export class ImagePeer {
           agent: this.#agent,
           maxHeaderSize: headerBytesMax,
           headers: { authorization: `Bearer ${ticket}`, ...(range !== undefined && { range }) },
-          signal: AbortSignal.any([scope, timeoutSignal(limitMs)]),
+          signal: firstToEnd([scope, timeoutSignal(limitMs)]),
         },
         (res) => {
           if (this.#memberOf(res.socket as TLSSocket) === nodeId) return resolve(res);

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
+import { hasSystemd } from '../systemd.ts';
 import { dockerSocket, movedSocket } from './engine-place.ts';
-import { hasSystemd, thisMachine } from './service-manager.ts';
+import { thisMachine } from './service-manager.ts';
 import { returnSocket, takeSocket } from './take-socket.ts';
 
 interface Options {

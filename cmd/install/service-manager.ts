@@ -12,8 +12,6 @@ const run = promisify(execFile);
 /** Limit for an engine with many containers, ms. */
 const limitsMs = { systemctl: 180_000, answer: 60_000, retry: 250 } as const;
 
-export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
-
 /** An empty folder of drop-ins is removed. */
 function remove(path: string): void {
   rmSync(path, { force: true });

@@ -5,7 +5,7 @@ import process from 'node:process';
 import type { Command } from 'commander';
 import { askHost, askJson, filtered, type SwarmInfo, socketHost } from '../ask-daemon.ts';
 import { reporting } from '../reporting.ts';
-import { hasSystemd } from './service-manager.ts';
+import { hasSystemd } from '../systemd.ts';
 import { unitFile } from './take-socket.ts';
 
 interface Options {

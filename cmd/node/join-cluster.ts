@@ -22,6 +22,7 @@ import {
   verifyNodeCertificate,
 } from '../../pki/mod.ts';
 import { timeoutSignal } from '../../supervisors/clock.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as the server. */
 const managerName = 'swarm-manager';
@@ -208,7 +209,7 @@ export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> 
         ...(root === undefined ? { rejectUnauthorized: false } : { ca: root }),
         ...(identity !== undefined && { cert: identity.cert, key: identity.key }),
         headers: body === undefined ? {} : { 'content-type': 'application/json' },
-        signal: AbortSignal.any([signal, timeoutSignal(limitMs)]),
+        signal: firstToEnd([signal, timeoutSignal(limitMs)]),
       },
       (res) => {
         readAtMost(res, bytesMax, new Error('answer too large')).then(

@@ -13,6 +13,7 @@ import { limits } from '../../domain/limits.ts';
 import { within } from '../../supervisors/async.ts';
 import { timeoutSignal } from '../../supervisors/clock.ts';
 import type { Report } from '../../supervisors/report.ts';
+import { firstToEnd } from '../../supervisors/scopes.ts';
 import {
   type ManagedPlugin,
   managedPlugin,
@@ -119,7 +120,7 @@ export function nodeVolumes(
       // the leader asks again while a slow plugin is at work
       const begun = unmounts.get(volume.id);
       if (begun !== undefined) return begun;
-      const limit = AbortSignal.any([scope, timeoutSignal(limits.volumeMountMs)]);
+      const limit = firstToEnd([scope, timeoutSignal(limits.volumeMountMs)]);
       const ended = turns
         .take(volume.id, () => unmount(volume, limit))
         .finally(() => unmounts.delete(volume.id));

@@ -10,7 +10,8 @@ import { profilerArgs } from './profile.ts';
 
 const processes = 2;
 const joinsInFlight = 16;
-const patienceMs = 120_000;
+/** For each worker's join, and for all of them at least, ms. */
+const patience = { eachMs: 120, leastMs: 120_000 } as const;
 
 export const managerPids = (daemon: Daemon): readonly number[] => [daemon.pid, daemon.serverPid()];
 
@@ -82,6 +83,7 @@ export class Crowd {
     const began = performance.now();
     const token = await daemon.mustDocker('swarm', 'join-token', '-q', 'worker');
     const workers = this.#workers;
+    const patienceMs = Math.max(patience.leastMs, workers * patience.eachMs);
     const share = { workers: workers / processes, inFlight: joinsInFlight / processes };
     for (const child of this.#children)
       child.send({ addr, token, ...share } satisfies WorkersOrder);

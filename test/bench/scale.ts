@@ -12,7 +12,8 @@ const tasks = Number(process.env['SCALE_TASKS'] ?? 10_000);
 const calmMs = 10_000;
 /** Until all sessions have the heartbeat of a cluster of this size, which 50 of them take in a second. */
 const restMs = 5_000 + Math.min(workers, 1_000) * 20;
-const patienceMs = 180_000;
+const patienceMs = 180_000 + tasks * 5;
+const progressEveryMs = 10_000;
 /** Between two looks, ms: a look at 10,000 tasks costs the daemon. */
 const lookMs = { services: 50, tasks: 250 } as const;
 const lists = 5;
@@ -49,10 +50,10 @@ async function measure(
   );
   const idlePercent = (standing / calmMs) * 1e5;
   progress(`standing still: ${idlePercent.toFixed(1)} % of a core; ${crowd.takeEvents()}`);
-  const small = await round(daemon, crowd, 1_000);
+  const small = await round(daemon, crowd, 1_000, progress);
   progress(`1k: ${JSON.stringify(small)}; ${crowd.takeEvents()}`);
-  const large = await round(daemon, crowd, tasks);
-  progress(`10k: ${JSON.stringify(large)}; ${crowd.takeEvents()}`);
+  const large = await round(daemon, crowd, tasks, progress);
+  progress(`${tasks / 1_000}k: ${JSON.stringify(large)}; ${crowd.takeEvents()}`);
   const localImageS = await timed(() =>
     must(daemon, 'POST', '/services/create', {
       Name: 'local',
@@ -96,7 +97,12 @@ interface Round {
   readonly rssMb: number;
 }
 
-async function round(daemon: Daemon, crowd: Crowd, replicas: number): Promise<Round> {
+async function round(
+  daemon: Daemon,
+  crowd: Crowd,
+  replicas: number,
+  progress: (line: string) => void,
+): Promise<Round> {
   const name = `scale-${replicas}`;
   const sides = [[daemon.pid], [daemon.serverPid()], crowd.pids()] as const;
   const step = (what: string, act: () => Promise<void>): Promise<number> =>
@@ -109,8 +115,13 @@ async function round(daemon: Daemon, crowd: Crowd, replicas: number): Promise<Ro
       TaskTemplate: { ContainerSpec: { Image: image }, Placement: placement },
       Mode: { Replicated: { Replicas: replicas } },
     });
-    await until(async () => (await running(daemon)) === replicas, patienceMs, 'all to run');
+    let count = 0;
+    const show = (): void => progress(`${count} of ${replicas} tasks run; ${crowd.takeEvents()}`);
+    const showing = setInterval(show, progressEveryMs);
+    const allRun = async (): Promise<boolean> => (count = await running(daemon)) === replicas;
+    await until(allRun, patienceMs, 'all to run').finally(() => clearInterval(showing));
   });
+  progress(`${replicas} tasks run after ${seconds.toFixed(1)} s`);
   const [daemonMs = 0, natsMs = 0, agentMs = 0] = sides.map(
     (pids, i) => ((cpuSeconds(pids) - (before[i] ?? 0)) * 1_000) / replicas,
   );

@@ -2,13 +2,14 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { isShuttingDown } from '../../cmd/daemon/machine-shutdown.ts';
+import { isShuttingDown } from '../../cmd/systemd.ts';
 
 test.each([
-  ['systemd ends the machine', 'echo stopping; exit 1', true],
-  ['systemd does not', 'echo degraded; exit 1', false],
-  ['there is no systemd', undefined, false],
-])('whether the machine is on its way to its end: %s', async (_, script, is) => {
+  ['systemd ends the machine', 'echo stopping; exit 1', true, true],
+  ['systemd does not', 'echo degraded; exit 1', true, false],
+  ['there is no systemctl', undefined, true, false],
+  ['systemd does not run: nobody is asked', 'echo stopping; exit 1', false, false],
+])('whether the machine is on its way to its end: %s', async (_, script, isManaged, is) => {
   const dir = await mkdtemp(join(tmpdir(), 'natswarm-systemctl-'));
   const program = join(dir, 'systemctl');
   try {
@@ -16,7 +17,7 @@ test.each([
       await writeFile(program, `#!/bin/sh\n${script}\n`);
       await chmod(program, 0o755);
     }
-    expect(await isShuttingDown(program)).toBe(is);
+    expect(await isShuttingDown(program, isManaged)).toBe(is);
   } finally {
     await rm(dir, { recursive: true });
   }

@@ -71,6 +71,11 @@ test('no timeout gets lost in AbortSignal.any: supervisors/clock.ts has one that
   ).toEqual([]);
 });
 
+test('no daemon calls AbortSignal.any, whose sources never forget a signal: supervisors/scopes.ts does', () => {
+  const inDaemons = sources.filter((file) => isProduct(file) && !file.includes('/page/'));
+  expect(linesWith(inDaemons, /AbortSignal\.any\(/)).toEqual([]);
+});
+
 test('no key comes from generateKeyPair: reading it can deadlock Node.js 20', () => {
   expect(linesWith(sources.filter(isProduct), /generateKeyPair(Sync)?\(/)).toEqual([]);
 });

@@ -6,6 +6,7 @@ import { runsPlugin } from '../../../domain/model/plugin.ts';
 import { Queue } from '../../../supervisors/async.ts';
 import { pause, systemClock, timeoutSignal } from '../../../supervisors/clock.ts';
 import type { Report } from '../../../supervisors/report.ts';
+import { firstToEnd } from '../../../supervisors/scopes.ts';
 import {
   abortedError,
   type ContainerHost,
@@ -172,7 +173,7 @@ class DockerExecutor implements Executor {
     for (let delayMs = readyMinMs; ; delayMs = Math.min(delayMs * 2, readyMaxMs)) {
       if (scope.aborted) throw abortedError();
       try {
-        return await this.check(AbortSignal.any([scope, timeoutSignal(pingMs)]));
+        return await this.check(firstToEnd([scope, timeoutSignal(pingMs)]));
       } catch {
         // not ready yet
         await pause(systemClock, delayMs, scope);

@@ -3,6 +3,7 @@ import { Fault } from '../../../domain/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { pause } from '../../../supervisors/clock.ts';
+import { inScope } from '../../../supervisors/scopes.ts';
 import {
   abortedError,
   type ContainerHost,
@@ -45,7 +46,7 @@ export class NetworksHook implements TaskHook {
     if (wasServing === undefined) this.#serving.set(id, isServing);
     if (wasServing !== true || isServing || !isWanted(desired)) return;
     // a signal for each task, because many wait at once; it rejects only with the scope, which is the agent's end
-    await this.#serve(id, AbortSignal.any([scope])).catch(() => undefined);
+    await inScope([scope], (own) => this.#serve(id, own)).catch(() => undefined);
   }
 
   async prepare(task: Task, _: ContainerHost, scope: AbortSignal): Promise<ContainerParts> {

@@ -1,5 +1,6 @@
 import { type ActorRefFrom, assign, fromCallback, fromPromise, setup } from 'xstate';
 import type { Report } from '../../../supervisors/report.ts';
+import { inScope } from '../../../supervisors/scopes.ts';
 import { termMs } from './quorum.ts';
 
 export interface LeadershipInput {
@@ -50,8 +51,11 @@ function silenceLeft({ silenceMs }: Context): number {
   return silent < termMs.silence ? termMs.silence - silent : termMs.silence;
 }
 
-const within = ({ input, signal }: { input: Context; signal: AbortSignal }): AbortSignal =>
-  AbortSignal.any([signal, input.scope]);
+/** A step that ends with its state, or with the manager. */
+const step = <T>(work: (input: Context, scope: AbortSignal) => Promise<T>) =>
+  fromPromise<T, Context>(({ input, signal }) =>
+    inScope([signal, input.scope], (scope) => work(input, scope)),
+  );
 
 /**
  * Leadership of the log: catch up, follow while a leader sends heartbeats, otherwise claim the next epoch, lead. The claim is a record
@@ -60,15 +64,14 @@ const within = ({ input, signal }: { input: Context; signal: AbortSignal }): Abo
 export const leadershipMachine = setup({
   types: { context: {} as Context, events: {} as LeadershipEvent, input: {} as LeadershipInput },
   actors: {
-    catchUp: fromPromise<void, Context>((args) => args.input.catchUp(within(args))),
+    catchUp: step((input, scope) => input.catchUp(scope)),
     follow: fromCallback<LeadershipEvent, Context>(({ input }) => input.follow()),
-    preVote: fromPromise<boolean, Context>(async (args) => {
-      const scope = within(args);
-      await args.input.catchUp(scope);
-      return args.input.preVote(scope);
+    preVote: step(async (input, scope) => {
+      await input.catchUp(scope);
+      return input.preVote(scope);
     }),
     reach: fromPromise<void, Context>(({ input }) => input.reach(input.lastIndex)),
-    claim: fromPromise<void, Context>((args) => args.input.claim(within(args))),
+    claim: step((input, scope) => input.claim(scope)),
     lead: fromCallback<LeadershipEvent, Context>(({ input, sendBack }) =>
       input.lead(() => sendBack({ type: 'deposed' })),
     ),

@@ -5,6 +5,7 @@ import type { LogForm } from '../../../domain/model/objects.ts';
 import { within } from '../../../supervisors/async.ts';
 import { type Clock, pause } from '../../../supervisors/clock.ts';
 import type { Report } from '../../../supervisors/report.ts';
+import { firstToEnd } from '../../../supervisors/scopes.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { LogFollower } from './log-follower.ts';
 import type { OwnManager } from './own-manager.ts';
@@ -144,7 +145,7 @@ export class GenerationHandover {
   async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
     const { servers } = this.#options;
     const limit = servers.foundingPatience();
-    const either = AbortSignal.any([scope, limit]);
+    const either = firstToEnd([scope, limit]);
     try {
       await servers.ready(either);
       await within(either, servers.create(first, 2));

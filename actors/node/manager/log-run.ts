@@ -3,6 +3,7 @@ import { levelOf, requireLevel, tooLow } from '../../../domain/format/levels.ts'
 import { isVoter } from '../../../domain/members/form.ts';
 import { aborted, timeoutOn } from '../../../supervisors/clock.ts';
 import { background, type Report } from '../../../supervisors/report.ts';
+import { firstToEnd } from '../../../supervisors/scopes.ts';
 import { Manager } from '../../manager/manager.ts';
 import type { ManagerEvent, ManagerOptions } from '../../manager/ports.ts';
 import { announceAddresses, announceStart, followState, keepMarks, watchDisk } from './duties.ts';
@@ -140,7 +141,7 @@ export class LogRun {
           await own.untilSession();
         },
         foundingPatience: () =>
-          AbortSignal.any([timeoutOn(clock, foundingPatienceMs), this.#joinersLost.signal]),
+          firstToEnd([timeoutOn(clock, foundingPatienceMs), this.#joinersLost.signal]),
       },
       others: this.#follower,
       report: this.#report,

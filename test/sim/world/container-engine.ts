@@ -1,4 +1,9 @@
-import { type ContainerUsage, EngineError, type LogChunk } from '../../../actors/agent/ports.ts';
+import {
+  abortedError,
+  type ContainerUsage,
+  EngineError,
+  type LogChunk,
+} from '../../../actors/agent/ports.ts';
 import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../supervisors/clock.ts';
@@ -61,7 +66,6 @@ const stopGraceMsDefault = 10_000;
 const dynamicPortMin = 32_768;
 
 const away = (): EngineError => new EngineError('the engine is away', true);
-export const aborted = (): EngineError => new EngineError('aborted', true);
 
 /** A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent. */
 export class SimulatedEngine {
@@ -218,9 +222,9 @@ export class SimulatedEngine {
     act: () => T | EngineError,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (scope?.aborted === true) return reject(aborted());
+      if (scope?.aborted === true) return reject(abortedError());
       if (!this.#isUp) return reject(away());
-      const abort = (): void => reject(aborted());
+      const abort = (): void => reject(abortedError());
       scope?.addEventListener('abort', abort, { once: true });
       const answer = (): void => {
         if (this.#hangs) return void this.#held.add(answer);
@@ -318,10 +322,10 @@ export class SimulatedEngine {
 
   #next(wakers: Set<() => void>, scope: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (scope.aborted) return reject(aborted());
+      if (scope.aborted) return reject(abortedError());
       const abort = (): void => {
         wakers.delete(wake);
-        reject(aborted());
+        reject(abortedError());
       };
       const wake = (): void => {
         wakers.delete(wake);

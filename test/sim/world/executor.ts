@@ -1,4 +1,5 @@
 import {
+  abortedError,
   type ContainerExit,
   type ContainerRun,
   type ContainerUsage,
@@ -15,7 +16,7 @@ import {
 } from '../../../actors/agent/ports.ts';
 import { exitError } from '../../../actors/agent/task-status.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
-import { aborted, type Container, killed, type SimulatedEngine } from './container-engine.ts';
+import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
 import { isBuilt } from './images.ts';
 
 /** The executor of an agent that has just started, on an engine that may know more than the agent. */
@@ -187,7 +188,7 @@ class SimulatedController implements Controller {
     scope: AbortSignal,
     act: () => T | EngineError,
   ): Promise<T> {
-    if (scope.aborted) throw aborted();
+    if (scope.aborted) throw abortedError();
     const work = this.#engine.call(operation, this.#task.id, undefined, act);
     this.#pending = work.catch(() => undefined);
     return abortable(work, scope);
@@ -202,7 +203,7 @@ class SimulatedController implements Controller {
     decide: (container: Container | undefined) => T | undefined,
   ): Promise<T> {
     for (;;) {
-      if (scope.aborted) throw aborted();
+      if (scope.aborted) throw abortedError();
       await this.#engine.ready(scope);
       const container = this.#engine.get(this.#task.id);
       const answer = decide(container);
@@ -228,7 +229,7 @@ class SimulatedController implements Controller {
 
 function abortable<T>(work: Promise<T>, scope: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(aborted());
+    const abort = (): void => reject(abortedError());
     if (scope.aborted) abort();
     scope.addEventListener('abort', abort, { once: true });
     void work.then(resolve, reject).finally(() => scope.removeEventListener('abort', abort));

@@ -4,6 +4,7 @@ import { limits } from '../../../../domain/limits.ts';
 import { entryIn } from '../../../../domain/maps.ts';
 import { Queue, within } from '../../../../supervisors/async.ts';
 import { timeoutOn } from '../../../../supervisors/clock.ts';
+import { firstToEnd } from '../../../../supervisors/scopes.ts';
 import type { SecretDrivers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 
@@ -63,7 +64,7 @@ export class DrivenSecrets {
   async #fetch({ driver, request }: DrivenSecret): Promise<string> {
     const { clock, nodeId, replica, secretDrivers } = this.#ports;
     const timeout = timeoutOn(clock, limits.secretCallMs);
-    const scope = AbortSignal.any([this.#scope.signal, timeout]);
+    const scope = firstToEnd([this.#scope.signal, timeout]);
     const late = (): Error => new Error(`no response within ${limits.secretCallMs / 1_000} s`);
     try {
       if (secretDrivers === undefined) throw new Error(`plugin "${driver}" not found`);

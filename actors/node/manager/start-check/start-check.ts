@@ -5,6 +5,7 @@ import { Fault } from '../../../../domain/errors.ts';
 import { type DiskMark, type OwnDisk, whyOlder } from '../../../../domain/members/starts.ts';
 import { type Clock, pause } from '../../../../supervisors/clock.ts';
 import { background, type Report } from '../../../../supervisors/report.ts';
+import { firstToEnd } from '../../../../supervisors/scopes.ts';
 import type { Manager } from '../../../manager/manager.ts';
 import { type LogFollower, otherManagers } from '../log-follower.ts';
 import type { OwnManager } from '../own-manager.ts';
@@ -115,7 +116,7 @@ async function askAll<T>(
   const answers = new Map<T, StartAnswer>();
   const end = new AbortController();
   const timer = clock.setTimeout(() => end.abort(), patienceMs.answer);
-  const within = AbortSignal.any([scope, end.signal]);
+  const within = firstToEnd([scope, end.signal]);
   await Promise.all(
     others.map(async (other) => {
       // managers that do not respond get another request in the next round
@@ -126,6 +127,7 @@ async function askAll<T>(
     }),
   );
   clock.clearTimeout(timer);
+  end.abort();
   return answers;
 }
 

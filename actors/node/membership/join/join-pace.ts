@@ -1,6 +1,7 @@
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { type Clock, pause } from '../../../../supervisors/clock.ts';
+import { inScope } from '../../../../supervisors/scopes.ts';
 
 /**
  * Limits the rate at which one manager admits new nodes: a stolen token must not fill the state before it is rotated. The
@@ -22,7 +23,7 @@ export function joinPace(clock: Clock, scope: AbortSignal): (perS: number) => Pr
       );
     until = end;
     // a signal for each node, because many wait at once
-    if (waitMs > 0) await pause(clock, waitMs, AbortSignal.any([scope]));
+    if (waitMs > 0) await inScope([scope], (own) => pause(clock, waitMs, own));
     if (scope.aborted) throw new Fault('Unavailable', 'the manager stops; ask another one');
   };
 }

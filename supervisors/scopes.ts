@@ -1,0 +1,50 @@
+// In place of `AbortSignal.any`: in Node.js 20 its sources keep 60 bytes for each signal that was ever made of them
+// (nodejs/node#55351), and a daemon's scopes last for months.
+
+/** One listener for each scope, however many scopes lie inside: Node warns of more than ten. */
+const innerScopes = new WeakMap<AbortSignal, Set<() => void>>();
+
+function innerOf(scope: AbortSignal): Set<() => void> {
+  const known = innerScopes.get(scope);
+  if (known !== undefined) return known;
+  const inner = new Set<() => void>();
+  innerScopes.set(scope, inner);
+  const abortAll = (): void => {
+    for (const abort of inner) abort();
+  };
+  scope.addEventListener('abort', abortAll, { once: true });
+  return inner;
+}
+
+function link(scopes: readonly AbortSignal[]): readonly [scope: AbortSignal, unlink: () => void] {
+  const over = (): AbortSignal | undefined => scopes.find((scope) => scope.aborted);
+  const ended = over();
+  if (ended !== undefined) return [ended, () => undefined];
+  const own = new AbortController();
+  const sets = scopes.map(innerOf);
+  const unlink = (): void => {
+    for (const set of sets) set.delete(abort);
+  };
+  const abort = (): void => {
+    unlink();
+    own.abort(over()?.reason);
+  };
+  for (const set of sets) set.add(abort);
+  return [own.signal, unlink];
+}
+
+/** A scope that ends with the first of these, and with its reason. They keep it until then: one of them must end soon. */
+export const firstToEnd = (scopes: readonly AbortSignal[]): AbortSignal => link(scopes)[0];
+
+/** Runs the work in a scope of its own, which ends with the first of these. They keep it only while the work runs. */
+export async function inScope<T>(
+  scopes: readonly AbortSignal[],
+  work: (scope: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const [scope, unlink] = link(scopes);
+  try {
+    return await work(scope);
+  } finally {
+    unlink();
+  }
+}
