@@ -25,7 +25,7 @@ export async function profiled<T>(
     const [, own] = /^NSpid:.*\s(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
     const file = join(dir, `${own}${suffix}`);
     process.kill(pid, 'SIGUSR2');
-    await until(() => existsSync(file), 10_000, 'the profiler');
+    await until(() => existsSync(file), 120_000, 'the profiler');
     return file;
   };
   for (const pid of Object.values(pids)) await toggle(pid, '.begun');

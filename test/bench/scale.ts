@@ -15,7 +15,12 @@ const restMs = 5_000 + Math.min(workers, 1_000) * 20;
 const patienceMs = 180_000 + tasks * 5;
 const progressEveryMs = 10_000;
 /** Between two looks, ms: a look at 10,000 tasks costs the daemon. */
-const lookMs = { services: 50, tasks: 250 } as const;
+const lookMs = { services: Math.max(50, tasks / 200), tasks: Math.max(250, tasks / 40) } as const;
+/**
+ * Beyond the usual size, the two threads of all agents are busy for longer than a node may be silent. The leader would declare the
+ * nodes down, and their tasks would add to the load.
+ */
+const heartbeat = workers > 1_000 || tasks > 10_000 ? '2m' : undefined;
 const lists = 5;
 /** With a digest, as the docker CLI sends images of a registry. */
 const image = `sleep@sha256:${'0'.repeat(64)}`;
@@ -32,6 +37,8 @@ export const bench = (progress: (line: string) => void): Promise<Record<string, 
   withCrowd('scale', workers, async (daemon, crowd, addr) => {
     // how fast it can be, not how fast it may be
     await labelCluster(daemon, { 'natswarm.joins.rate': '100000' });
+    if (heartbeat !== undefined)
+      await daemon.mustDocker('swarm', 'update', `--dispatcher-heartbeat=${heartbeat}`);
     const join1kS = await profiled('join', processesOf(daemon, crowd), () =>
       crowd.join(daemon, addr),
     );
