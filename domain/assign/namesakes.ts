@@ -63,14 +63,15 @@ class Names {
   /** Passes the node's name to the oldest other node with it. */
   #passOn(node: Node, name: NodeName): void {
     if (!this.#has(node, name)) return;
-    const [heir] = this.#namesakes(node, name).toSorted(
+    const [heir] = [...this.#namesakes(node, name)].toSorted(
       (a, b) => a.meta.createdAt - b.meta.createdAt,
     );
     if (heir !== undefined) this.#note(heir, name, true);
   }
 
   holder(node: Node, name: NodeName): Node | undefined {
-    return this.#namesakes(node, name).find((other) => this.#has(other, name));
+    for (const other of this.#namesakes(node, name)) if (this.#has(other, name)) return other;
+    return undefined;
   }
 
   changes(): readonly Change[] {
@@ -83,10 +84,12 @@ class Names {
     });
   }
 
-  #namesakes(node: Node, name: NodeName): readonly Node[] {
+  /** One after the other: all nodes behind one NAT have the same address, and its holder is mostly the first. */
+  *#namesakes(node: Node, name: NodeName): Iterable<Node> {
     const key = nameKey(node, name);
-    if (key === undefined) return [];
-    return [...this.#view.where('node', 'name', key)].filter(({ id }) => id !== node.id);
+    if (key === undefined) return;
+    for (const other of this.#view.where('node', 'name', key))
+      if (other.id !== node.id) yield other;
   }
   #has(node: Node, name: NodeName): boolean {
     return !(this.#borrowed.get(node.id) ?? new Set(node.borrowed)).has(name);

@@ -40,8 +40,6 @@ type JoinAsk = Omit<Parameters<typeof joinThrough>[2], 'token'>;
 
 const joinTriesMax = 10;
 const forever = new AbortController().signal;
-/** Of all agents here: each address has its node's ID. */
-const registry = new Registry();
 const links: NatsLink[] = [];
 const obedient = new Map<number, number>();
 const events = new Map<string, number>();
@@ -108,7 +106,7 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
     engineGraceMs: 60_000,
     onLeaderTerm: obeys,
     log: report,
-    registry,
+    registry: new Registry(),
   });
   agent.start();
 }
