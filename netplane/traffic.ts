@@ -5,6 +5,7 @@ import { rowKey } from '../domain/network/rows.ts';
 import { Rounds } from '../supervisors/async.ts';
 import { isHeldVerdict } from './held.ts';
 import type { Entries, EntryChanges } from './ledger.ts';
+import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
 import { Rules } from './rules.ts';
 import { type Mesh, type Shape, sourcePorts, type Underlay } from './ruleset.ts';
@@ -12,7 +13,8 @@ import type { Sleepers } from './sleepers.ts';
 import type { Touched } from './tables.ts';
 import { tracesOf } from './traces.ts';
 
-export interface TrafficOptions extends PlaneParts {
+export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
+  readonly machine: Pick<Machine, 'bridge' | 'conntrack' | 'ip' | 'nft' | 'peers' | 'tables'>;
   readonly sleepers: Pick<Sleepers, 'watch'>;
 }
 

@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { ipv4Text } from '../../domain/network/ipv4.ts';
 import type { TableRow } from '../../domain/network/rows.ts';
 import { DeviceNames } from '../../netplane/names.ts';
-import type { Machine } from '../../netplane/ports.ts';
 import { Presence } from '../../netplane/presence.ts';
 import { Problems } from '../../netplane/problems.ts';
 import { run } from '../../netplane/run.ts';
@@ -35,17 +34,20 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
     table.apply(change);
     const presence = new Presence(table);
     const nothing = (): Promise<void> => Promise.resolve();
-    const machine: Partial<Machine> = {
+    const machine = {
       ip: nothing,
       bridge: nothing,
       conntrack: nothing,
+      peers: async () => new Map(),
+      // asked before the first load only, when the namespace is new
+      tables: async () => [],
       nft: async (text: string) =>
         void (await run(['ip', 'netns', 'exec', netns, 'nft', '-f', '-'], text)),
     };
     const traffic = new Traffic({
       self,
       names: new DeviceNames('ns'),
-      machine: machine as Machine,
+      machine,
       problems: new Problems((_, fields) => progress(JSON.stringify(fields))),
       presences: new Map([['net', presence]]),
       hadNetworks: false,
