@@ -1,4 +1,4 @@
-import { Ledger } from './ledger.ts';
+import { changesFrom, Ledger } from './ledger.ts';
 import type { Machine } from './ports.ts';
 import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
 
@@ -49,12 +49,10 @@ export class Rules {
       );
     }
     const chains = new Set<string>();
-    const all = [...this.elements.takeAll()].map(
-      ([name, now]) => [name, { was: undefined, now }] as const,
-    );
+    const all = changesFrom(new Map(), this.elements.takeAll());
     // in one transaction, so that every packet passes all rules
     const removal = removalText(await this.#machine.tables());
-    await this.#machine.nft(`${removal}${text}\n${changeText(shape, new Map(all), chains)}`);
+    await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
     this.#there = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
     return [];
   }

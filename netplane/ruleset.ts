@@ -85,22 +85,20 @@ export const loadText = (shape: Shape): string =>
 
 /** @param chains existing chains; new ones are added */
 export function changeText(shape: Shape, all: EntryChanges, chains: Set<string>): string {
-  const changes = [...all].filter(([name]) => hasSetOf(shape, name));
-  const gone = changes.flatMap(([name, { was }]) =>
-    was === undefined ? [] : [[name, ''] as const],
-  );
-  const come = changes.flatMap(([name, { now }]) =>
-    now === undefined ? [] : [[name, now] as const],
-  );
-  const missing = new Set(
-    come.flatMap(([name, value]) => chainOf(name, value)).filter((name) => !chains.has(name)),
-  );
-  for (const name of missing) chains.add(name);
-  return [
-    ...statements('delete', gone),
-    ...[...missing].map(chainText),
-    ...statements('add', come),
-  ].join('\n');
+  const gone: Sets = new Map();
+  const come: Sets = new Map();
+  const missing: string[] = [];
+  for (const [name, { was, now }] of all) {
+    if (!hasSetOf(shape, name)) continue;
+    if (was !== undefined) note(gone, name, '');
+    if (now === undefined) continue;
+    note(come, name, now);
+    const chain = chainOf(name, now);
+    if (chain === undefined || chains.has(chain)) continue;
+    chains.add(chain);
+    missing.push(chainText(chain));
+  }
+  return [...statements('delete', gone), ...missing, ...statements('add', come)].join('\n');
 }
 
 /** Whether the rules have the set of an element. */
@@ -111,10 +109,10 @@ function hasSetOf({ rulesFrames, underlay, hasIpv6 = false }: Shape, element: st
 }
 
 /** The family and the chain that an element leads to. */
-const chainOf = (name: string, value: string): readonly string[] =>
+const chainOf = (name: string, value: string): string | undefined =>
   value.startsWith('goto ')
-    ? [`${name.slice(0, name.indexOf(' '))} ${value.slice('goto '.length)}`]
-    : [];
+    ? `${name.slice(0, name.indexOf(' '))} ${value.slice('goto '.length)}`
+    : undefined;
 
 function chainText(familyAndName: string): string {
   const [family, name] = familyAndName.split(' ') as ['ip' | 'ip6', string];
@@ -138,18 +136,20 @@ function backendRule(family: 'ip' | 'ip6', name: string): string {
   return `${counting}${toContainers} ${draw} ${key} . meta priority map @${kind}_backends`;
 }
 
-function statements(
-  verb: 'add' | 'delete',
-  elements: readonly (readonly [string, string])[],
-): readonly string[] {
-  const sets = new Map<string, string[]>();
-  for (const [name, value] of elements) {
-    const [family = '', set = '', ...key] = name.split(' ');
-    const element = value === '' ? key.join(' ') : `${key.join(' ')} : ${value}`;
-    entryIn(sets, `${family} natswarm ${set}`, () => []).push(element);
-  }
-  return [...sets].map(([set, keys]) => `${verb} element ${set} { ${keys.join(', ')} }`);
+/** The texts of elements, by `FAMILY SET`. */
+type Sets = Map<string, string[]>;
+
+/** @param name `FAMILY SET KEY` */
+function note(sets: Sets, name: string, value: string): void {
+  const end = name.indexOf(' ', name.indexOf(' ') + 1);
+  const key = name.slice(end + 1);
+  entryIn(sets, name.slice(0, end), () => []).push(value === '' ? key : `${key} : ${value}`);
 }
+
+const statements = (verb: 'add' | 'delete', sets: Sets): readonly string[] =>
+  [...sets].map(
+    ([set, keys]) => `${verb} element ${set.replace(' ', ' natswarm ')} { ${keys.join(', ')} }`,
+  );
 
 const { toContainer, byContainer } = routingMarks;
 const toContainers = `meta mark set meta mark | ${toContainer}`;
