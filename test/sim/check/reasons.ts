@@ -58,7 +58,9 @@ export class ReasonCheck {
       );
     // with trouble elsewhere there may have been nobody to hear that the daemon stops
     const wasHeard = isStopped && !troubles.anywhere('host', since);
-    if (wasHeard && isGivenUp(after) && (before === undefined || !isGivenUp(before)))
+    // a drain moves the tasks of a stopped daemon at once
+    const keepsTasks = wasHeard && after.spec.Availability !== 'drain';
+    if (keepsTasks && isGivenUp(after) && (before === undefined || !isGivenUp(before)))
       throw new Violation(
         'reason',
         `record ${seq}: node ${after.id} is given up, whose daemon was only stopped`,
