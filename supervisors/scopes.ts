@@ -36,7 +36,7 @@ function link(scopes: readonly AbortSignal[]): readonly [scope: AbortSignal, unl
 /** A scope that ends with the first of these, and with its reason. They keep it until then: one of them must end soon. */
 export const firstToEnd = (scopes: readonly AbortSignal[]): AbortSignal => link(scopes)[0];
 
-/** Runs the work in a scope of its own, which ends with the first of these. They keep it only while the work runs. */
+/** Runs the work in a separate scope, which ends with the first of these. They keep it only while the work runs. */
 export async function inScope<T>(
   scopes: readonly AbortSignal[],
   work: (scope: AbortSignal) => Promise<T>,
