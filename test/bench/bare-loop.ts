@@ -1,5 +1,6 @@
 import { Agent, request } from 'node:http';
 import { type Engine, SLEEP } from '../support/engine.ts';
+import { profiledMachine } from './profile.ts';
 
 /** So many containers are removed at a time. */
 const removedAtOnce = 8;
@@ -20,21 +21,22 @@ export async function bareLoop(
     agent: new Agent({ keepAlive: true, maxSockets: parallel }),
   }));
   const made: (() => Promise<unknown>)[] = [];
-  const began = performance.now();
   let next = 0;
-  await Promise.all(
-    Array.from({ length: parallel }, async () => {
-      while (next < count) {
-        const place = agents[next % agents.length] as (typeof agents)[number];
-        next += 1;
-        const body = { Image: SLEEP, ...more };
-        const { Id } = await call(place, 'POST', '/v1.51/containers/create', body);
-        await call(place, 'POST', `/v1.51/containers/${Id}/start`);
-        made.push(() => call(place, 'DELETE', `/v1.51/containers/${Id}?force=1&v=1`));
-      }
-    }),
-  );
-  const taken = performance.now() - began;
+  const loop = async (): Promise<void> => {
+    while (next < count) {
+      const place = agents[next % agents.length] as (typeof agents)[number];
+      next += 1;
+      const body = { Image: SLEEP, ...more };
+      const { Id } = await call(place, 'POST', '/v1.51/containers/create', body);
+      await call(place, 'POST', `/v1.51/containers/${Id}/start`);
+      made.push(() => call(place, 'DELETE', `/v1.51/containers/${Id}?force=1&v=1`));
+    }
+  };
+  const taken = await profiledMachine('HostConfig' in more ? 'bridge-loop' : 'loop', async () => {
+    const began = performance.now();
+    await Promise.all(Array.from({ length: parallel }, loop));
+    return performance.now() - began;
+  });
   while (made.length > 0)
     await Promise.all(made.splice(0, removedAtOnce).map((remove) => remove()));
   for (const { agent } of agents) agent.destroy();

@@ -3,6 +3,7 @@ import { type Daemon, residentBytes } from '../support/daemon.ts';
 import { type Engine, loadImages, SLEEP } from '../support/engine.ts';
 import { type OneManager, withManager } from '../support/one-manager.ts';
 import { bareLoop } from './bare-loop.ts';
+import { profiledMachine } from './profile.ts';
 import { median } from './statistics.ts';
 
 const replicas = 30;
@@ -100,6 +101,19 @@ async function serviceRound(
   name: string,
   Networks: readonly object[] = [],
 ): Promise<number> {
+  const step = Networks.length === 0 ? 'service' : 'overlay';
+  const taken = await profiledMachine(step, () => start(daemon, name, Networks));
+  const removed = await daemon.api('DELETE', `/v1.51/services/${name}`);
+  if (removed.status !== 200) throw new Error(removed.text);
+  for (;;) {
+    const left = (await daemon.api('GET', '/v1.51/containers/json?all=1')).body as unknown[];
+    if (left.length === 0) break;
+    await sleep(100);
+  }
+  return taken;
+}
+
+async function start(daemon: Daemon, name: string, Networks: readonly object[]): Promise<number> {
   const spec = {
     Name: name,
     TaskTemplate: { ContainerSpec: { Image: SLEEP }, Networks },
@@ -119,13 +133,5 @@ async function serviceRound(
     if (performance.now() - began > 60_000) throw new Error(`${running} of ${replicas} after 60 s`);
     await sleep(20);
   }
-  const taken = performance.now() - began;
-  const removed = await daemon.api('DELETE', `/v1.51/services/${name}`);
-  if (removed.status !== 200) throw new Error(removed.text);
-  for (;;) {
-    const left = (await daemon.api('GET', '/v1.51/containers/json?all=1')).body as unknown[];
-    if (left.length === 0) break;
-    await sleep(100);
-  }
-  return taken;
+  return performance.now() - began;
 }

@@ -9,6 +9,7 @@ import {
   untilManagers,
   write,
 } from '../support/swarm-hosts.ts';
+import { profiledMachine } from './profile.ts';
 import { median } from './statistics.ts';
 
 /** Services, without tasks, that the cluster has before. */
@@ -97,21 +98,23 @@ async function fill(host: Host): Promise<void> {
 
 async function measure(
   hosts: Hosts,
-  { together, victim, fail }: Case,
+  { name: step, together, victim, fail }: Case,
   name: string,
 ): Promise<Wait> {
   const leaders = await arrange(hosts, together);
   const lost = victim(leaders);
   const others = hosts.all.filter((host) => host !== lost);
   const pid = lost.pid('daemon');
-  const began = performance.now();
-  const failing = fail(lost);
-  const { at, waitMs } = await firstWrite(others, name, () => !existsSync(`/proc/${pid}`));
-  const ms = at - began;
-  await failing;
+  const wait = await profiledMachine(step, async () => {
+    const began = performance.now();
+    const failing = fail(lost);
+    const { at, waitMs } = await firstWrite(others, name, () => !existsSync(`/proc/${pid}`));
+    await failing;
+    return { ms: at - began, waitMs };
+  });
   if (!lost.powered) await lost.boot();
   await lost.startDaemon();
-  return { ms, waitMs };
+  return wait;
 }
 
 /** The swarm's leader on one host, the log's on the same or another. */

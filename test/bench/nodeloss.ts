@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join, nodeIdOf } from '../support/swarm-hosts.ts';
+import { profiledMachine } from './profile.ts';
 import { median } from './statistics.ts';
 
 const replicas = 30;
@@ -41,7 +42,7 @@ async function measure(
   for (let round = 1; round <= rounds; round++) {
     const lost = hosts.host(2 + (round % workers));
     await cluster.spread(`round-${round}`);
-    const { downMs, runningMs } = await cluster.lose(lost);
+    const { downMs, runningMs } = await profiledMachine('nodeloss', () => cluster.lose(lost));
     downs.push(downMs);
     runnings.push(runningMs);
     progress(

@@ -1,4 +1,6 @@
 /** With `BENCH_PROFILES=DIR`, benchmarks write CPU profiles of their steps, which Chromium's developer tools open. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -33,4 +35,27 @@ export async function profiled<T>(
   for (const [name, pid] of Object.entries(pids))
     renameSync(await toggle(pid, ''), join(dir, `${step}-${name}.cpuprofile`));
   return result;
+}
+
+let recordings = 0;
+
+/** Runs `act`, and writes `STEP-N.perf`: samples of all programs on the machine, for `perf report --sort comm`. */
+export async function profiledMachine<T>(step: string, act: () => Promise<T>): Promise<T> {
+  if (dir === undefined) return act();
+  mkdirSync(dir, { recursive: true });
+  const output = join(dir, `${step}-${++recordings}.perf`);
+  const flags = ['--quiet', '--all-cpus', '--freq=499', '--no-buildid', `--output=${output}`];
+  // perf records as long as its command runs
+  const perf = spawn('perf', ['record', ...flags, 'sh', '-c', 'echo; exec cat'], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  const closed = once(perf, 'close');
+  await Promise.race([once(perf.stdout, 'data'), closed]);
+  if (perf.exitCode !== null) throw new Error('perf cannot record: see its message above');
+  try {
+    return await act();
+  } finally {
+    perf.stdin.end();
+    await closed;
+  }
 }

@@ -5,6 +5,7 @@ import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join as joinSwarm, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { bareLoop } from './bare-loop.ts';
+import { profiledMachine } from './profile.ts';
 import { median } from './statistics.ts';
 
 const services = 50;
@@ -64,8 +65,18 @@ async function measure(
   return { ratio: stackMs / loopMs, stackMs, loopMs, parallelism: best };
 }
 
-/** Deploys the stack and removes it; answers how long it took until all of it ran, ms. Asking more often would take CPU that containers need. */
+/** Deploys the stack and removes it; answers how long it took until all of it ran, ms. */
 async function deploy(manager: Host, file: string): Promise<number> {
+  const taken = await profiledMachine('stack', () => start(manager, file));
+  await manager.mustDocker('stack', 'rm', 'bench');
+  const isEmpty = async (): Promise<boolean> =>
+    ((await manager.daemon.api('GET', '/v1.51/tasks')).body as readonly unknown[]).length === 0;
+  await until(isEmpty, patienceMs, 'the stack to be gone');
+  return taken;
+}
+
+/** Asking more often would take CPU that containers need. */
+async function start(manager: Host, file: string): Promise<number> {
   const began = performance.now();
   const how = ['--detach', '--resolve-image', 'never', '--compose-file', file];
   await manager.mustDocker('stack', 'deploy', ...how, 'bench');
@@ -78,10 +89,5 @@ async function deploy(manager: Host, file: string): Promise<number> {
     if (performance.now() - began > patienceMs) throw new Error(`${await count()} of ${tasks} run`);
     await sleep(100);
   }
-  const taken = performance.now() - began;
-  await manager.mustDocker('stack', 'rm', 'bench');
-  const isEmpty = async (): Promise<boolean> =>
-    ((await manager.daemon.api('GET', '/v1.51/tasks')).body as readonly unknown[]).length === 0;
-  await until(isEmpty, patienceMs, 'the stack to be gone');
-  return taken;
+  return performance.now() - began;
 }

@@ -7,7 +7,7 @@ import { isShuttingDown } from '../../cmd/systemd.ts';
 test.each([
   ['systemd ends the machine', 'echo stopping; exit 1', true, true],
   ['systemd does not', 'echo degraded; exit 1', true, false],
-  ['there is no systemctl', undefined, true, false],
+  ['systemctl is not installed', undefined, true, false],
   ['systemd does not run: nobody is asked', 'echo stopping; exit 1', false, false],
 ])('whether the machine is on its way to its end: %s', async (_, script, isManaged, is) => {
   const dir = await mkdtemp(join(tmpdir(), 'natswarm-systemctl-'));

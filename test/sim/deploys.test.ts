@@ -31,7 +31,8 @@ async function troubled(seed: number, check: RecordCheck): Promise<readonly [Clu
 
 /** Creates the service, or updates it. Asks again until it is acknowledged, as a user would. */
 async function write(cluster: Cluster, spec: { readonly Name: string }): Promise<void> {
-  for (let kind = ''; kind !== 'acknowledged'; ) {
+  for (let kind = '', attempts = 0; kind !== 'acknowledged'; attempts++) {
+    if (attempts === 100) throw new Error(`${spec.Name} is not written: ${kind}`);
     const known = cluster.audit.store.serviceByName(spec.Name);
     const asked = known
       ? cluster.command('service.update', { spec, id: known.id, version: known.meta.version })

@@ -5,6 +5,7 @@ import {
 import { wantedRootPem } from '../../../domain/ca/signing.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
+import { inScope } from '../../../supervisors/scopes.ts';
 import type { Cluster } from './cluster.ts';
 import type { SimHost } from './daemon.ts';
 import { keyText, pinOf, type Certificate as WorldCertificate } from './pki.ts';
@@ -58,7 +59,7 @@ export class SimRenewal {
         return { notBefore, notAfter: notBefore + lifeMs, role, issuer: by };
       },
       hasBegun: () => host.pendingKey !== undefined,
-      renew: (_, end) => this.#renew(AbortSignal.any([end, scope])),
+      renew: (_, end) => inScope([end, scope], (own) => this.#renew(own)),
       now: () => cluster.wallNow(),
       random: () => random.next(),
       log: report,

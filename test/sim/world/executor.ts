@@ -16,6 +16,7 @@ import {
 } from '../../../actors/agent/ports.ts';
 import { exitError } from '../../../actors/agent/task-status.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
+import { within } from '../../../supervisors/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
 import { isBuilt } from './images.ts';
 
@@ -191,7 +192,7 @@ class SimulatedController implements Controller {
     if (scope.aborted) throw abortedError();
     const work = this.#engine.call(operation, this.#task.id, undefined, act);
     this.#pending = work.catch(() => undefined);
-    return abortable(work, scope);
+    return within(scope, work, abortedError);
   }
 
   #look(scope: AbortSignal): Promise<Container | undefined> {
@@ -225,15 +226,6 @@ class SimulatedController implements Controller {
   #absent(): EngineError {
     return new NoContainer(`${this.#task.serviceName}.${this.#task.id}`);
   }
-}
-
-function abortable<T>(work: Promise<T>, scope: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(abortedError());
-    if (scope.aborted) abort();
-    scope.addEventListener('abort', abort, { once: true });
-    void work.then(resolve, reject).finally(() => scope.removeEventListener('abort', abort));
-  });
 }
 
 const host = {
