@@ -49,6 +49,8 @@ export class Devices {
   #isFirst = true;
   /** Whether other programs may have changed the firewall. */
   #isUnverified = false;
+  /** Whether the engine may have published another port. */
+  #expectsPorts = false;
   #hasLeft = false;
 
   constructor(options: DevicesOptions) {
@@ -66,6 +68,11 @@ export class Devices {
   check(): Promise<boolean> {
     this.#isUnverified = true;
     return this.#rounds.next();
+  }
+
+  /** Causes the next run to read which ports the engine publishes. */
+  expectPorts(): void {
+    this.#expectsPorts = true;
   }
 
   /** Rejects with the first error. */
@@ -130,13 +137,15 @@ export class Devices {
   /** Inspects the machine. The engine is contacted only if necessary: a started container changes only devices. */
   async #look(here: readonly Presence[], isUnverified = false): Promise<ObservedNetworks> {
     const { machine, names, self } = this.#options;
+    const expectsPorts = this.#expectsPorts;
+    this.#expectsPorts = false;
     const links = await machine.links();
     const isSettled = ({ id, table, name }: Presence): boolean =>
       name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
     const isNew = this.#isFirst || !here.every(isSettled);
     const [networks, firewall, routing] = await Promise.all([
       isNew ? this.#askEngine() : undefined,
-      isNew || isUnverified ? machine.firewall(this.#opensIpv6) : undefined,
+      isNew || isUnverified || expectsPorts ? machine.firewall(this.#opensIpv6) : undefined,
       isNew || isUnverified ? machine.routing() : undefined,
     ]);
     this.#notePublished(firewall);
@@ -260,10 +269,8 @@ export class Devices {
           false,
         );
       case 'ip':
-        return machine.ip(step.lines);
       case 'ports':
-        await machine.ip(step.lines);
-        return this.#notePublished(await machine.firewall(this.#opensIpv6));
+        return machine.ip(step.lines);
       case 'loopback':
         return machine.routeLoopback(step.bridge);
       case 'loosen':

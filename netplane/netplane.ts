@@ -12,10 +12,12 @@ import {
   type StandInNetworks,
 } from '../actors/agent/ports.ts';
 import type { Unsubscribe } from '../bus/ports.ts';
+import { isAttachment } from '../domain/assign/attachment.ts';
 import { compareText } from '../domain/ids.ts';
 import { limits } from '../domain/limits.ts';
 import type { Task } from '../domain/model/objects.ts';
 import { subnetsOf } from '../domain/model/network.ts';
+import { hostPorts } from '../domain/model/ports.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { ipv4Block } from '../domain/network/ipv4.ts';
 import { rowKey, type TableChange } from '../domain/network/rows.ts';
@@ -70,6 +72,8 @@ class Plane implements NodeNetplane {
   readonly #encryption: Encryption;
   /** `table`: a table has changed. `check`: failed operations may be repeated. `held`: a client waits for a service. */
   readonly #events = new EventEmitter().setMaxListeners(0);
+  /** Attached tasks whose containers are known to publish no port. */
+  readonly #withoutPorts = new Set<string>();
   #checks = 0;
   #hasLeft = false;
 
@@ -113,13 +117,15 @@ class Plane implements NodeNetplane {
     this.#events.emit('table');
     if (presences.length === 0) return;
     this.#traffic.cut(touched, table.network?.overlay);
-    const isStarting = put.some(
+    const starting = put.filter(
       (row) => row.kind === 'task' && row.nodeId === nodeId && row.isServing,
     );
+    if (starting.some(({ id }) => !this.#withoutPorts.has(id))) this.#devices.expectPorts();
     const isOtherWay =
       table.network?.isEncrypted === true &&
       [...touched.keys].some((key) => key.startsWith('node/'));
-    for (const presence of presences) await this.#prepare(presence, isStarting || isOtherWay);
+    for (const presence of presences)
+      await this.#prepare(presence, starting.length > 0 || isOtherWay);
     await this.#until(() => this.#traffic.direct());
   }
 
@@ -132,7 +138,7 @@ class Plane implements NodeNetplane {
   }
 
   async attach(
-    task: Pick<Task, 'id' | 'spec' | 'addresses'>,
+    task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
     scope: AbortSignal,
   ): Promise<ContainerNetwork | undefined> {
     const { id, addresses = [] } = task;
@@ -161,11 +167,13 @@ class Plane implements NodeNetplane {
     const [first] = presences;
     const nameserver = (first && gatewayOf(first.table, this.#options.nodeId, first.subnet)) ?? '';
     const file = await this.#writeResolvConf(task, nameserver);
+    if (!isAttachment(task) && hostPorts(task.endpoint).length === 0) this.#withoutPorts.add(id);
     return { endpoints: Object.fromEntries(endpoints), resolvConf: file, nameserver };
   }
 
   detach(taskId: string): void {
     const { resolvDir, report } = this.#options;
+    this.#withoutPorts.delete(taskId);
     background(rm(join(resolvDir, taskId), { force: true }), report, 'resolv_conf_not_removed');
   }
 

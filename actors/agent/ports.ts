@@ -342,7 +342,7 @@ export interface Netplane {
    * leader; with undefined for a task without networks of the cluster. Rejects with an `EngineError`.
    */
   attach(
-    task: Pick<Task, 'id' | 'spec' | 'addresses'>,
+    task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
     scope: AbortSignal,
   ): Promise<ContainerNetwork | undefined>;
   /** No container of the task is left here. */

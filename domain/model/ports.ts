@@ -7,6 +7,10 @@ export const isMeshPort = (port: PortConfig): boolean => port.PublishMode === 'i
 export const usesMesh = (endpoint: EndpointSpec | undefined): boolean =>
   endpoint?.Ports?.some(isMeshPort) === true;
 
+/** The ports that the engine of a task's node publishes. */
+export const hostPorts = (endpoint: EndpointSpec | undefined): readonly PortConfig[] =>
+  (endpoint?.Ports ?? []).filter((port) => port.PublishMode === 'host');
+
 /** The spec has no published port, so one is allocated. */
 export const isOpen = (port: PortConfig): boolean => (port.PublishedPort ?? 0) === 0;
 

@@ -1,5 +1,6 @@
 import { Fault } from '../../../domain/errors.ts';
 import { containerName, type Task } from '../../../domain/model/objects.ts';
+import { hostPorts } from '../../../domain/model/ports.ts';
 import type { ContainerSpec, Labels, Mount, PortConfig } from '../../../domain/model/spec.ts';
 import {
   accessDenied,
@@ -62,7 +63,9 @@ export function containerBody(task: Task, node?: TemplateNode, allowed: readonly
     StopSignal: spec.StopSignal,
     StopTimeout: spec.StopGracePeriod === undefined ? undefined : stopGraceSeconds(spec),
     Healthcheck: spec.Healthcheck,
-    ExposedPorts: Object.fromEntries(hostPorts(task).map((port) => [enginePort(port), {}])),
+    ExposedPorts: Object.fromEntries(
+      hostPorts(task.endpoint).map((port) => [enginePort(port), {}]),
+    ),
     HostConfig: hostConfig(task, spec),
   };
 }
@@ -204,15 +207,12 @@ export const stopGraceSeconds = ({ StopGracePeriod }: ContainerSpec): number =>
 const filled = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
   list === undefined || list.length === 0 ? undefined : list;
 
-export const hostPorts = (task: Task): readonly PortConfig[] =>
-  (task.endpoint?.Ports ?? []).filter((port) => port.PublishMode === 'host');
-
 const enginePort = (port: PortConfig): string => `${port.TargetPort}/${port.Protocol}`;
 
 /** One target port may be published several times. No published port: the engine chooses one. */
 function portBindings(task: Task): Record<string, { readonly HostPort: string }[]> {
   const bindings: Record<string, { readonly HostPort: string }[]> = {};
-  for (const port of hostPorts(task))
+  for (const port of hostPorts(task.endpoint))
     (bindings[enginePort(port)] ??= []).push({
       HostPort: (port.PublishedPort ?? 0) === 0 ? '' : String(port.PublishedPort),
     });

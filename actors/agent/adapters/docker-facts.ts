@@ -1,6 +1,7 @@
 import type { ContainerInspectInfo, ContainerStats } from 'dockerode';
 import { compareText } from '../../../domain/ids.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
+import { hostPorts } from '../../../domain/model/ports.ts';
 import type { DiscreteOrNamedResource, PortConfig } from '../../../domain/model/spec.ts';
 import { builtVersion, versionShown } from '../../../domain/version.ts';
 import type {
@@ -10,7 +11,6 @@ import type {
   FileOwner,
   FoundContainer,
 } from '../ports.ts';
-import { hostPorts } from './docker-config.ts';
 
 /** The parts of the engine's responses that natswarm uses. */
 export interface Facts {
@@ -38,7 +38,7 @@ export function factsOf(info: ContainerInspectInfo, task: Task): Facts {
     isRunning: state.Running,
     ...(health === 'starting' || health === 'healthy' || health === 'unhealthy' ? { health } : {}),
     isOutOfMemory: state.OOMKilled,
-    ports: boundPorts(info.NetworkSettings.Ports, hostPorts(task)),
+    ports: boundPorts(info.NetworkSettings.Ports, hostPorts(task.endpoint)),
   };
 }
 

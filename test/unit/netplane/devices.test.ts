@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { NodeNetplane } from '../../../actors/agent/ports.ts';
+import type { Task } from '../../../domain/model/objects.ts';
 import { ClusterNames as DnsNames } from '../../../domain/network/names.ts';
-import type { TableRow } from '../../../domain/network/rows.ts';
+import type { TableRow, TaskRow } from '../../../domain/network/rows.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/table-files.ts';
 import { TableStore } from '../../../netplane/tables.ts';
@@ -18,7 +19,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-const taskOn = (id: string): TableRow => ({
+const taskOn = (id: string): TaskRow => ({
   kind: 'task',
   id,
   nodeId: 'n1',
@@ -48,12 +49,13 @@ const network = aNetworkRow({
   overlay: { vni: 5, subnet: '10.0.0.0/24', gateway: '10.0.0.1' },
 });
 
-const attach = (plane: NodeNetplane, id: string) =>
+const attach = (plane: NodeNetplane, id: string, more: Partial<Task> = {}) =>
   plane.attach(
     {
       id,
       spec: { ContainerSpec: { Image: '' }, ForceUpdate: 0 },
       addresses: [{ networkId: 'net', address: '10.0.0.2' }],
+      ...more,
     },
     new AbortController().signal,
   );
@@ -91,3 +93,36 @@ test('a task that comes while its network is being removed gets it made anew', a
   expect(host.networks.size).toBe(1);
   await checked;
 });
+
+const port = (PublishMode: 'host' | 'ingress'): Partial<Task> => ({
+  endpoint: { Mode: 'vip', Ports: [{ Protocol: 'tcp', TargetPort: 80, PublishMode }] },
+});
+const ofUser = { spec: { ContainerSpec: { Image: '' }, ForceUpdate: 0, Runtime: 'attachment' } };
+
+test.each([
+  ['has no ports', {}, 0],
+  ['has a port on the mesh', port('ingress'), 0],
+  ['has a port on its host', port('host'), 1],
+  ['is a container of a user', ofUser, 1],
+  ['was attached by an earlier daemon', undefined, 1],
+] as const)(
+  'a started task that %s: the engine’s firewall is read only if it may have a new port',
+  async (_, fields, expected) => {
+    const host = new Host();
+    const plane = planeOn(host);
+    const put = [network, taskOn('t0'), taskOn('t1')];
+    await plane.apply({ networkId: 'net', isWhole: true, put, remove: [] });
+    await attach(plane, 't0');
+    if (fields !== undefined) await attach(plane, 't1', fields);
+    let reads = 0;
+    let rules = '';
+    Object.assign(host.machine, {
+      firewall: async () => ((reads += 1), { published: ['10.0.0.2 . tcp . 80'] }),
+      nft: async (text: string) => void (rules += text),
+    });
+    const started = { ...taskOn('t1'), isServing: true };
+    await plane.apply({ networkId: 'net', isWhole: false, put: [started], remove: [] });
+    expect(reads).toBe(expected);
+    expect(/published_by_engine.*10\.0\.0\.2 \. tcp \. 80/.test(rules)).toBe(expected === 1);
+  },
+);
