@@ -70,9 +70,12 @@ export class Devices {
     return this.#rounds.next();
   }
 
-  /** Causes the next run to read which ports the engine publishes. */
-  expectPorts(): void {
-    this.#expectsPorts = true;
+  /** Prepares the bridge for containers that have started; by a full run only if necessary. */
+  async admit({ id, mtu }: Presence, mayHavePorts: boolean): Promise<void> {
+    const { machine, names } = this.#options;
+    const devices = { bridge: names.bridge(id), vxlan: names.vxlan(id), mtu };
+    this.#expectsPorts ||= mayHavePorts;
+    if (mayHavePorts || !(await machine.hairpin(devices))) await this.repair();
   }
 
   /** Rejects with the first error. */
@@ -303,6 +306,7 @@ export class Devices {
       const device = found.links.get(vxlan);
       const isHere = presence.problem === undefined && device?.bridge === bridge;
       presence.device = isHere ? device?.index : undefined;
+      presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
       presence.name = found.networks?.find((network) => network.id === id)?.name ?? presence.name;
       presence.problem ??= isHere ? undefined : new EngineError('the engine does not answer', true);

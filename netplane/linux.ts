@@ -8,6 +8,7 @@ import { addressText } from '../domain/schedule/address.ts';
 import { watchArrivals } from './arrivals.ts';
 import { Conntrack } from './conntrack.ts';
 import { EngineFirewall } from './engine-firewall.ts';
+import { hairpinIn } from './hairpin.ts';
 import { HostFirewall } from './host-firewall.ts';
 import type { Machine, NetworkDevice, Opening, Routing } from './ports.ts';
 import { routingMarks, type RoutingRule, routingTable } from './routing.ts';
@@ -135,6 +136,7 @@ export const linuxMachine = (
   acceptPackets: (bridges) => hostFirewall.acceptPackets(bridges),
   withdraw: (bridges) => hostFirewall.withdraw(bridges),
   routeLoopback: (bridge) => writeFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, '1'),
+  hairpin: hairpinIn('/sys/class/net'),
   shrink,
   loosen: (bridge) => writeFile(filterOf(bridge), loose),
   filterBridges: async () => {

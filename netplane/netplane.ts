@@ -120,12 +120,15 @@ class Plane implements NodeNetplane {
     const starting = put.filter(
       (row) => row.kind === 'task' && row.nodeId === nodeId && row.isServing,
     );
-    if (starting.some(({ id }) => !this.#withoutPorts.has(id))) this.#devices.expectPorts();
+    const mayHavePorts = starting.some(({ id }) => !this.#withoutPorts.has(id));
     const isOtherWay =
       table.network?.isEncrypted === true &&
       [...touched.keys].some((key) => key.startsWith('node/'));
-    for (const presence of presences)
-      await this.#prepare(presence, starting.length > 0 || isOtherWay);
+    for (const presence of presences) {
+      if (starting.length > 0 && presence.device !== undefined)
+        await this.#devices.admit(presence, mayHavePorts);
+      await this.#prepare(presence, isOtherWay);
+    }
     await this.#until(() => this.#traffic.direct());
   }
 
@@ -265,11 +268,11 @@ class Plane implements NodeNetplane {
   }
 
   /**
-   * Prepares the devices. Only published ports wait for a new network, because it has no containers yet. A started container
-   * adds a port to the bridge, and a new node adds a peer to the tunnel.
+   * Prepares the devices. Only published ports wait for a new network, because it has no containers yet. A new node adds a
+   * peer to the tunnel.
    */
-  async #prepare(presence: Presence, isOther: boolean): Promise<void> {
-    if (presence.device !== undefined && !isOther) return;
+  async #prepare(presence: Presence, isOtherWay: boolean): Promise<void> {
+    if (presence.device !== undefined && !isOtherWay) return;
     const repaired = this.#devices.repair();
     if (presence.device !== undefined) await repaired;
     else if (presence.table.network?.isIngress === true)

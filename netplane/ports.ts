@@ -88,6 +88,15 @@ export interface Machine {
   withdraw(bridges: string): Promise<void>;
   /** Allows this machine's own processes to reach containers from 127.0.0.1. */
   routeLoopback(bridge: string): Promise<void>;
+  /**
+   * Lets the bridge's new containers reach themselves by a virtual address, without starting a program. Resolves with false if
+   * that is not possible, or if one of them has a larger MTU. Never rejects.
+   */
+  hairpin(of: {
+    readonly bridge: string;
+    readonly vxlan: string;
+    readonly mtu: number;
+  }): Promise<boolean>;
   /** Lowers the MTU inside of containers that have an address in the subnet. */
   shrink(subnet: string, mtu: number): Promise<void>;
   /** Accepts packets of the bridge although the main routes lead elsewhere. */

@@ -31,6 +31,8 @@ export class Presence {
   readonly peers = new Ledger();
   /** Index of that device; undefined while the network is incomplete. */
   device: number | undefined;
+  /** The largest packet of its containers, bytes. */
+  mtu = 0;
   /** Whether that device uses IPv6, and so reaches only nodes with such addresses. */
   isOverIpv6 = false;
   /** Why it is incomplete. */

@@ -3,8 +3,10 @@ import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { rowKey } from '../domain/network/rows.ts';
 import { Rounds } from '../supervisors/async.ts';
+import { systemClock } from '../supervisors/clock.ts';
 import { isHeldVerdict } from './held.ts';
 import type { Entries, EntryChanges } from './ledger.ts';
+import { Pace } from './pace.ts';
 import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
 import { Rules } from './rules.ts';
@@ -31,7 +33,12 @@ export class Traffic {
     this.#options = options;
     this.#rules = new Rules(options.machine, !options.hadNetworks);
     const { problems } = options;
-    this.#rounds = new Rounds(() => problems.guard('traffic', this.#direct()));
+    const pace = new Pace(systemClock);
+    const round = (): Promise<boolean> => problems.guard('traffic', this.#direct());
+    this.#rounds = new Rounds(
+      () => pace.count(round),
+      () => pace.ready(),
+    );
     this.#cuts = new Rounds(() => problems.guard('traffic', this.#cut()));
   }
 

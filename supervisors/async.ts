@@ -78,17 +78,21 @@ export function inSlices<T>(
 /** Repeats one piece of work, one round at a time. All calls during a round share the next one. */
 export class Rounds<T> {
   readonly #run: () => Promise<T>;
+  readonly #ready: (() => Promise<void>) | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<T> | undefined;
 
-  constructor(run: () => Promise<T>) {
+  /** @param ready delays each round, which more callers may join meanwhile; never rejects */
+  constructor(run: () => Promise<T>, ready?: () => Promise<void>) {
     this.#run = run;
+    this.#ready = ready;
   }
 
   /** The result of a round that begins after this call. */
   next(): Promise<T> {
     if (this.#next !== undefined) return this.#next;
-    const next = this.#last.then(() => {
+    const due = this.#ready === undefined ? this.#last : this.#last.then(this.#ready);
+    const next = due.then(() => {
       this.#next = undefined;
       return this.#run();
     });

@@ -21,6 +21,8 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     await until(async () => (await running(daemon)) === services, 60_000, 'all tasks');
     await sleep(3_000);
     const idle = await measure(daemon, 'idle', progress);
+    const rssMb = (): number => residentBytes([daemon.pid, daemon.serverPid()]) / 2 ** 20;
+    const idleRssMb = rssMb();
     for (let n = 0; n < crashers; n++)
       await create(daemon, `crash-${n}`, 'crash:1', { RestartPolicy: { Delay: 100e6 } });
     await sleep(5_000);
@@ -29,7 +31,8 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
       idlePercent: median(idle),
       crashLoopPercent: median(crashing),
       historyTasks: await longestHistory(daemon),
-      rssMb: residentBytes([daemon.pid, daemon.serverPid()]) / 2 ** 20,
+      idleRssMb,
+      rssMb: rssMb(),
     };
   };
   const entry = join(import.meta.dirname, '../support/simulated-daemon.js');

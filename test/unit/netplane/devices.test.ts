@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { NodeNetplane } from '../../../actors/agent/ports.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { ClusterNames as DnsNames } from '../../../domain/network/names.ts';
@@ -124,5 +124,29 @@ test.each([
     await plane.apply({ networkId: 'net', isWhole: false, put: [started], remove: [] });
     expect(reads).toBe(expected);
     expect(/published_by_engine.*10\.0\.0\.2 \. tcp \. 80/.test(rules)).toBe(expected === 1);
+  },
+);
+
+test.each([
+  ['works', true],
+  ['fails', false],
+])(
+  'a started task causes a full repair only if hairpin by sysfs fails: it %s',
+  async (_, works) => {
+    const host = new Host();
+    const plane = planeOn(host);
+    await plane.apply({
+      networkId: 'net',
+      isWhole: true,
+      put: [network, taskOn('t1')],
+      remove: [],
+    });
+    await attach(plane, 't1');
+    const links = jest.spyOn(host.machine, 'links');
+    const hairpin = jest.spyOn(host.machine, 'hairpin').mockResolvedValue(works);
+    const started = { ...taskOn('t1'), isServing: true };
+    await plane.apply({ networkId: 'net', isWhole: false, put: [started], remove: [] });
+    expect(hairpin.mock.calls).toEqual([[{ bridge: 'ns-net', vxlan: 'nsxnet', mtu: 1_450 }]]);
+    expect(links.mock.calls.length > 0).toBe(!works);
   },
 );

@@ -47,6 +47,7 @@ export class Host {
     acceptPackets: () => Promise.resolve(),
     withdraw: () => Promise.resolve(),
     routeLoopback: () => Promise.resolve(),
+    hairpin: () => Promise.resolve(true),
     shrink: () => Promise.resolve(),
     loosen: () => Promise.resolve(),
     filterBridges: () => Promise.resolve(),

@@ -1,0 +1,60 @@
+// Hairpin mode by sysfs, with real devices in a network namespace.
+
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { hairpinIn } from '../../netplane/hairpin.ts';
+import { run } from '../../netplane/run.ts';
+
+const wanted = { bridge: 'br0', vxlan: 'vx0', mtu: 1_450 };
+let holder: ChildProcessWithoutNullStreams;
+
+const inside = (...command: readonly string[]): Promise<string> =>
+  run(['nsenter', `--target=${holder.pid}`, '--net', '--mount', ...command]);
+const hairpin = (): Promise<boolean> => hairpinIn(`/proc/${holder.pid}/root/sys/class/net`)(wanted);
+
+async function addPort(name: string, mtu: number): Promise<void> {
+  await inside('ip', ...`link add ${name} mtu ${mtu} type veth peer name ${name}p`.split(' '));
+  await inside('ip', 'link', 'set', name, 'master', 'br0');
+}
+
+async function reflecting(): Promise<readonly string[]> {
+  const text = await inside('bridge', '-details', '-json', 'link', 'show');
+  const ports = JSON.parse(text) as readonly { ifname: string; hairpin: boolean }[];
+  return ports.flatMap((port) => (port.hairpin ? port.ifname : [])).toSorted();
+}
+
+beforeEach(async () => {
+  // the namespaces end with the input of `cat`
+  const script = 'mount -t sysfs sysfs /sys && ip link add br0 type bridge && echo && exec cat';
+  holder = spawn('unshare', ['--net', '--mount', 'sh', '-c', script]);
+  await once(holder.stdout, 'data');
+  for (const name of ['vx0', 'one', 'two']) await addPort(name, 1_450);
+});
+
+afterEach(async () => {
+  holder.stdin.end();
+  await once(holder, 'close');
+});
+
+test('ports of containers get hairpin mode, and the port to other nodes does not', async () => {
+  expect(await hairpin()).toBe(true);
+  expect(await reflecting()).toEqual(['one', 'two']);
+  await addPort('three', 1_400);
+  expect(await hairpin()).toBe(true);
+  expect(await reflecting()).toEqual(['one', 'three', 'two']);
+});
+
+test('a port with too large an MTU is left to a full repair', async () => {
+  await addPort('large', 1_451);
+  expect(await hairpin()).toBe(false);
+  expect(await reflecting()).not.toContain('large');
+});
+
+test('so are all ports if sysfs is read-only or lacks the bridge', async () => {
+  await inside('mount', '-o', 'remount,bind,ro', '/sys');
+  expect(await hairpin()).toBe(false);
+  await inside('ip', 'link', 'set', 'br0', 'name', 'other');
+  expect(await hairpin()).toBe(false);
+  expect(await reflecting()).toEqual([]);
+});
