@@ -1,4 +1,10 @@
-import { type Clock, pause } from '../supervisors/clock.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+interface PaceClock {
+  /** Monotonic, ms. */
+  now(): number;
+  sleep(ms: number): Promise<void>;
+}
 
 /** In the long run, a round is followed by a pause of three times its duration. */
 const stretch = 4;
@@ -11,18 +17,18 @@ const pauseMsMax = 400;
  * quarter of the CPU from the containers.
  */
 export class Pace {
-  readonly #clock: Clock;
+  readonly #clock: PaceClock;
   /** When all pauses would be over. */
   #paidAt = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: PaceClock = { now: () => performance.now(), sleep }) {
     this.#clock = clock;
   }
 
   /** Resolves when the next round may begin. */
   async ready(): Promise<void> {
     const ms = this.#paidAt - creditMs - this.#clock.now();
-    if (ms > 0) await pause(this.#clock, ms, new AbortController().signal);
+    if (ms > 0) await this.#clock.sleep(ms);
   }
 
   async count<T>(round: () => Promise<T>): Promise<T> {

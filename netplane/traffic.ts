@@ -3,7 +3,6 @@ import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { rowKey } from '../domain/network/rows.ts';
 import { Rounds } from '../supervisors/async.ts';
-import { systemClock } from '../supervisors/clock.ts';
 import { isHeldVerdict } from './held.ts';
 import type { Entries, EntryChanges } from './ledger.ts';
 import { Pace } from './pace.ts';
@@ -33,7 +32,7 @@ export class Traffic {
     this.#options = options;
     this.#rules = new Rules(options.machine, !options.hadNetworks);
     const { problems } = options;
-    const pace = new Pace(systemClock);
+    const pace = new Pace();
     const round = (): Promise<boolean> => problems.guard('traffic', this.#direct());
     this.#rounds = new Rounds(
       () => pace.count(round),

@@ -6,7 +6,10 @@ import { VirtualClock } from '../../support/virtual-clock.ts';
 
 function paced(roundMs: number) {
   const clock = new VirtualClock();
-  const pace = new Pace(clock);
+  const pace = new Pace({
+    now: () => clock.now(),
+    sleep: (ms) => new Promise((resolve) => clock.setTimeout(resolve, ms)),
+  });
   const begins: number[] = [];
   const round = async (): Promise<void> => {
     begins.push(clock.now());
