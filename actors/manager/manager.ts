@@ -180,7 +180,7 @@ export class Manager {
 
   /** Runs a command on the leader; durable and in `view()` when it resolves. Rejects with a Fault. */
   async command(name: string, body: unknown): Promise<Committed<unknown>> {
-    this.#contradiction.check();
+    if (this.#contradiction.isActive) await this.#contradiction.cleared();
     return stopwatches.command.time(this.#options.clock, () => this.#router.command(name, body));
   }
 
@@ -191,9 +191,9 @@ export class Manager {
 
   /** The state, at least as new as every write acknowledged before, by any manager. */
   async read(): Promise<View> {
-    this.#contradiction.check();
+    if (this.#contradiction.isActive) await this.#contradiction.cleared();
     await this.#router.settle();
-    this.#contradiction.check();
+    if (this.#contradiction.isActive) await this.#contradiction.cleared();
     return this.#replica.store;
   }
 

@@ -2,13 +2,14 @@ import type { Runtime } from '../../../supervisors/runtime.ts';
 import { stateContradicted } from '../faults.ts';
 import type { ManagerEvent } from '../ports.ts';
 
-export interface ContradictionPorts extends Pick<Runtime, 'report'> {
-  readonly clock: Pick<Runtime['clock'], 'now'>;
+export interface ContradictionPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly emit: (event: ManagerEvent) => void;
 }
 
 /** A newly elected leader of the log may not have all of it yet: only what lasts this long is a contradiction, ms. */
 const lastingMs = 5_000;
+/** Until then, requests wait and look at this interval, ms. */
+const lookEveryMs = 100;
 
 /** Refuses answers while the manager's state and the log contradict each other. */
 export class ContradictionGuard {
@@ -25,8 +26,12 @@ export class ContradictionGuard {
     return this.#why !== undefined;
   }
 
-  /** Throws a `Fault` during a contradiction. */
-  check(): void {
+  /** Waits while a contradiction may still be temporary. Rejects with a `Fault` if it lasts. */
+  async cleared(): Promise<void> {
+    const { clock } = this.#ports;
+    const endsAt = this.#since + lastingMs;
+    while (this.isActive && clock.now() < endsAt)
+      await new Promise<void>((resolve) => clock.setTimeout(resolve, lookEveryMs));
     if (this.#why !== undefined) throw stateContradicted(this.#why);
   }
 

@@ -158,6 +158,17 @@ test('a leader of the log that has just been elected may have less for a moment'
   expect(told).toEqual([]);
 });
 
+test('a read in that moment waits instead of failing', async () => {
+  const log = new Log();
+  const all = history('x', 9);
+  log.leaders = all.slice(0, 4);
+  const { read, isSupporting } = await manager(all, log);
+  expect(isSupporting()).toBe(false);
+  const outcome = read();
+  log.leaders = all;
+  expect(await outcome).toBe('read at 9');
+});
+
 test('a stale copy of the log that answers in its place takes nobody down', async () => {
   const log = new Log();
   log.leaders = history('x', 9);
