@@ -52,12 +52,15 @@ describe('the SDK, packed and installed into a project of its own', () => {
   beforeAll(async () => {
     const project = join(dir, 'project');
     await installSdk(project);
+    // the records of the founding may be older than the manager's events, which then begin with a gap
+    await daemon.mustDocker('network', 'create', '--driver', 'overlay', 'heard');
     const program = `
       import { Swarm } from 'natswarm/sdk';
       const swarm = await Swarm.connect('${await letIn(daemon.socket, dir, 'admin', 'admin')}');
       const { items } = await swarm.list('node');
       console.log(items.map(({ Status }) => Status.State).join());
-      for await (const { type } of swarm.events({ after: 0 })) {
+      for await (const { type, data } of swarm.events({ after: 0 })) {
+        if (data.name !== 'heard') continue;
         console.log(type);
         break;
       }
@@ -75,7 +78,7 @@ describe('the SDK, packed and installed into a project of its own', () => {
   test.each(there)('in %s', async (_, command) => {
     expect(await run([...command, join(dir, 'project', 'program.js')])).toEqual({
       code: 0,
-      stdout: 'ready\nnatswarm.node.created\n',
+      stdout: 'ready\nnatswarm.network.created\n',
       stderr: '',
     });
   });
