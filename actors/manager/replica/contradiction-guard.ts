@@ -1,3 +1,4 @@
+import { ChangeSignal } from '../../../supervisors/async.ts';
 import type { Runtime } from '../../../supervisors/runtime.ts';
 import { stateContradicted } from '../faults.ts';
 import type { ManagerEvent } from '../ports.ts';
@@ -8,12 +9,11 @@ export interface ContradictionPorts extends Pick<Runtime, 'clock' | 'report'> {
 
 /** A newly elected leader of the log may not have all of it yet: only what lasts this long is a contradiction, ms. */
 const lastingMs = 5_000;
-/** Until then, requests wait and look at this interval, ms. */
-const lookEveryMs = 100;
 
 /** Refuses answers while the manager's state and the log contradict each other. */
 export class ContradictionGuard {
   readonly #ports: ContradictionPorts;
+  readonly #end = new ChangeSignal();
   #why: string | undefined;
   #since = 0;
   #isReported = false;
@@ -29,9 +29,8 @@ export class ContradictionGuard {
   /** Waits while a contradiction may still be temporary. Rejects with a `Fault` if it lasts. */
   async cleared(): Promise<void> {
     const { clock } = this.#ports;
-    const endsAt = this.#since + lastingMs;
-    while (this.isActive && clock.now() < endsAt)
-      await new Promise<void>((resolve) => clock.setTimeout(resolve, lookEveryMs));
+    const leftMs = this.#since + lastingMs - clock.now();
+    if (this.isActive && leftMs > 0) await this.#end.pause(clock, leftMs);
     if (this.#why !== undefined) throw stateContradicted(this.#why);
   }
 
@@ -51,5 +50,6 @@ export class ContradictionGuard {
   /** State and log are of one history again. */
   clear(): void {
     this.#why = undefined;
+    this.#end.notify();
   }
 }
