@@ -114,7 +114,8 @@ export const linuxMachine = (
     ),
   conntrack: (lines) => connections.change(lines),
   connections: async (mark, hasIpv6) => {
-    const list = ['conntrack', '-L', '--mark', `${mark}/${mark}`] as const;
+    const filter = mark === undefined ? [] : ['--mark', `${mark}/${mark}`];
+    const list = ['conntrack', '-L', ...filter] as const;
     const [kept, ...texts] = await Promise.all([
       readFile('/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_time_wait', 'utf8'),
       run([...list, '--family', 'ipv4']),

@@ -72,8 +72,8 @@ export interface Machine {
   tables(): Promise<readonly string[]>;
   /** Arguments of `conntrack`, one line for each call. */
   conntrack(lines: readonly string[]): Promise<void>;
-  /** Connections with this bit in their mark. */
-  connections(mark: string, hasIpv6: boolean): Promise<ConnectionList>;
+  /** Connections with this bit in their mark, or all. */
+  connections(mark: string | undefined, hasIpv6: boolean): Promise<ConnectionList>;
   /** Watches for clients that rules hold. Returns the function that stops it. */
   arrivals(listener: ArrivalListener): () => void;
   routing(): Promise<Routing>;

@@ -3,6 +3,7 @@ import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { rowKey } from '../domain/network/rows.ts';
 import { Rounds } from '../supervisors/async.ts';
+import { Cuts } from './cuts.ts';
 import { isHeldVerdict } from './held.ts';
 import type { Entries, EntryChanges } from './ledger.ts';
 import { Pace } from './pace.ts';
@@ -15,7 +16,10 @@ import type { Touched } from './tables.ts';
 import { tracesOf } from './traces.ts';
 
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
-  readonly machine: Pick<Machine, 'bridge' | 'conntrack' | 'ip' | 'nft' | 'peers' | 'tables'>;
+  readonly machine: Pick<
+    Machine,
+    'bridge' | 'connections' | 'conntrack' | 'ip' | 'nft' | 'peers' | 'tables'
+  >;
   readonly sleepers: Pick<Sleepers, 'watch'>;
 }
 
@@ -24,8 +28,7 @@ export class Traffic {
   readonly #options: TrafficOptions;
   readonly #rules: Rules;
   readonly #rounds: Rounds<boolean>;
-  readonly #cuts: Rounds<boolean>;
-  readonly #stale = new Set<string>();
+  readonly #cuts: Cuts;
   #rulesFrames: boolean | undefined;
 
   constructor(options: TrafficOptions) {
@@ -38,7 +41,7 @@ export class Traffic {
       () => pace.count(round),
       () => pace.ready(),
     );
-    this.#cuts = new Rounds(() => problems.guard('traffic', this.#cut()));
+    this.#cuts = new Cuts(options.machine, problems);
   }
 
   /** Updates the settings for changed or removed rows. */
@@ -67,15 +70,13 @@ export class Traffic {
     return this.#rounds.next();
   }
 
-  /** Clients of ended tasks would wait until a timeout. For tasks that are stopping, only unanswered attempts end. */
+  /** Ends connections to these tasks after the next change of the rules. */
   cut({ dead, leaving }: Pick<Touched, 'dead' | 'leaving'>, overlay?: OverlayConfig): void {
     const ofBoth = (address: string): readonly string[] => [
       address,
       ...(overlay === undefined ? [] : [ipv6Of(overlay, address) ?? []].flat()),
     ];
-    for (const address of [...dead].flatMap(ofBoth)) this.#stale.add(`-D -r ${address}`);
-    for (const address of [...leaving].flatMap(ofBoth))
-      this.#stale.add(`-D -p tcp --state SYN_SENT -r ${address}`);
+    this.#cuts.note({ dead: [...dead].flatMap(ofBoth), leaving: [...leaving].flatMap(ofBoth) });
   }
 
   /** Checks whether natswarm's rules still exist. */
@@ -110,23 +111,27 @@ export class Traffic {
   }
 
   async #attempt(): Promise<boolean> {
-    const { presences, problems } = this.#options;
+    const { problems } = this.#options;
     try {
-      if (presences.size === 0) await this.#rules.remove();
-      else {
-        await this.#updatePeers();
-        this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
-        for (const port of await this.#rules.update(await this.#shape()))
-          this.#stale.add(`-D -p udp --orig-port-dst ${port}`);
-      }
+      await this.#cuts.after(() => this.#update());
       problems.resolve('traffic');
+      return true;
     } catch (error) {
       problems.report('traffic', error);
       return false;
     }
-    if (this.#stale.size > 0)
-      this.#cuts.next().catch((error: unknown) => problems.report('traffic', error));
-    return true;
+  }
+
+  /** Resolves with the UDP ports that lead to tasks for the first time. */
+  async #update(): Promise<readonly string[]> {
+    const { presences } = this.#options;
+    if (presences.size === 0) {
+      await this.#rules.remove();
+      return [];
+    }
+    await this.#updatePeers();
+    this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
+    return this.#rules.update(await this.#shape());
   }
 
   async #updatePeers(): Promise<void> {
@@ -204,19 +209,6 @@ export class Traffic {
       problems.report('clients', new Error(`${keepsNone}: ${(error as Error).message}`));
       return false;
     }
-  }
-
-  async #cut(): Promise<boolean> {
-    const { machine, problems } = this.#options;
-    const lines = [...this.#stale];
-    this.#stale.clear();
-    try {
-      await machine.conntrack(lines);
-      problems.resolve('connections');
-    } catch (error) {
-      problems.report('connections', error);
-    }
-    return true;
   }
 }
 

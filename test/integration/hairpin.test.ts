@@ -1,17 +1,15 @@
 // Hairpin mode by sysfs, with real devices in a network namespace.
 
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { hairpinIn } from '../../netplane/hairpin.ts';
-import { run } from '../../netplane/run.ts';
+import { type OwnNamespaces, ownNamespaces } from '../support/own-namespaces.ts';
 
 const wanted = { bridge: 'br0', vxlan: 'vx0', mtu: 1_450 };
-let holder: ChildProcessWithoutNullStreams;
+let namespaces: OwnNamespaces;
 
-const inside = (...command: readonly string[]): Promise<string> =>
-  run(['nsenter', `--target=${holder.pid}`, '--net', '--mount', ...command]);
-const hairpin = (): Promise<boolean> => hairpinIn(`/proc/${holder.pid}/root/sys/class/net`)(wanted);
+const inside = (...command: [string, ...string[]]): Promise<string> => namespaces.run(command);
+const hairpin = (): Promise<boolean> =>
+  hairpinIn(`/proc/${namespaces.pid}/root/sys/class/net`)(wanted);
 
 async function addPort(name: string, mtu: number): Promise<void> {
   await inside('ip', ...`link add ${name} mtu ${mtu} type veth peer name ${name}p`.split(' '));
@@ -25,16 +23,12 @@ async function reflecting(): Promise<readonly string[]> {
 }
 
 beforeEach(async () => {
-  // the namespaces end with the input of `cat`
-  const script = 'mount -t sysfs sysfs /sys && ip link add br0 type bridge && echo && exec cat';
-  holder = spawn('unshare', ['--net', '--mount', 'sh', '-c', script]);
-  await once(holder.stdout, 'data');
+  namespaces = await ownNamespaces('mount -t sysfs sysfs /sys && ip link add br0 type bridge');
   for (const name of ['vx0', 'one', 'two']) await addPort(name, 1_450);
 });
 
 afterEach(async () => {
-  holder.stdin.end();
-  await once(holder, 'close');
+  await namespaces.end();
 });
 
 test('ports of containers get hairpin mode, and the port to other nodes does not', async () => {
