@@ -31,6 +31,8 @@ export interface DialOptions {
   readonly inboxPrefix?: string;
   /** The other machine may have no power: each attempt begins with a server that sends its greeting. */
   readonly isRemote?: boolean;
+  /** The agent of a manager: its pauses between attempts stay short. */
+  readonly isManager?: boolean;
   /** Time for one attempt to connect, ms; by default it depends on the attempts before. */
   readonly connectTimeoutMs?: number;
 }
@@ -65,7 +67,7 @@ export class Dialer {
     this.#onError = onError;
     this.#tls = tlsOptions(options.tls);
     this.#servers = options.servers;
-    this.#pace = new DialPace(options.user !== undefined);
+    this.#pace = new DialPace(callerOf(options));
   }
 
   setServers(servers: readonly string[]): void {
@@ -274,15 +276,26 @@ const slowMs = 1_000;
 /** The daemon connects to its own server first: until its auth callout is served, no other connection succeeds. */
 const ownWaitMs = 10;
 
+/**
+ * Only workers back off. During an election the auth callout is not served and attempts time out; a backoff of a manager's
+ * agent would then delay its join, and managers are too few to overload a server.
+ */
+export type DialCaller = 'daemon' | 'manager' | 'worker';
+
+function callerOf({ user, isManager }: DialOptions): DialCaller {
+  if (user !== undefined) return 'daemon';
+  return isManager === true ? 'manager' : 'worker';
+}
+
 export class DialPace {
-  readonly #own: boolean;
+  readonly #caller: DialCaller;
   readonly #now: () => number;
   readonly #random: () => number;
   #slow = 0;
   #dialledAt: number | undefined;
 
-  constructor(own: boolean, now: () => number = () => performance.now(), random = Math.random) {
-    this.#own = own;
+  constructor(caller: DialCaller, now = (): number => performance.now(), random = Math.random) {
+    this.#caller = caller;
     this.#now = now;
     this.#random = random;
   }
@@ -291,8 +304,10 @@ export class DialPace {
   next(): number {
     const now = this.#now();
     const isSlow = this.#dialledAt !== undefined && now - this.#dialledAt > slowMs;
-    this.#slow = isSlow ? Math.min(this.#slow + 1, spreadMs.length - 1) : 0;
-    const wait = this.#own ? ownWaitMs : waitMs + this.#random() * (spreadMs[this.#slow] ?? 0);
+    const slowsDown = isSlow && this.#caller === 'worker';
+    this.#slow = slowsDown ? Math.min(this.#slow + 1, spreadMs.length - 1) : 0;
+    const spread = this.#random() * (spreadMs[this.#slow] ?? 0);
+    const wait = this.#caller === 'daemon' ? ownWaitMs : waitMs + spread;
     this.#dialledAt = now + wait;
     return wait;
   }

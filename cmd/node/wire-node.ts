@@ -121,6 +121,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
           tls: () => tlsOf(files),
           inboxPrefix: subjects.inboxPrefix(identity.nodeId),
           isRemote: !isManager(identity),
+          isManager: isManager(identity),
           signal,
         },
         report,

@@ -14,6 +14,7 @@ import {
   untilManagers,
   write,
 } from '../support/swarm-hosts.ts';
+import { joinContinues } from '../support/join.ts';
 import { soon } from '../support/patience.ts';
 
 let hosts: Hosts;
@@ -44,12 +45,12 @@ async function managing(some: readonly Host[]): Promise<readonly Host[]> {
   return some;
 }
 
-/** Lines of a host's log that are warnings or worse. */
+/** Lines of a host's log that are warnings or worse, except for a join that a busy machine finished in the background. */
 const troubleSaidBy = (host: Host): readonly string[] =>
   host.daemon
     .log()
     .split('\n')
-    .filter((line) => /"level":"(warn|error|fatal)"/.test(line));
+    .filter((line) => /"level":"(warn|error|fatal)"/.test(line) && !line.includes(joinContinues));
 
 test('one manager becomes three', async () => {
   await one.mustDocker('swarm', 'init', '--advertise-addr', one.ip);

@@ -8,7 +8,7 @@ const sum = (all: readonly number[]): number => all.reduce((a, b) => a + b, 0);
 test('a leader waits for as long as an agent may need whose first two tries of each kind come to nothing', () => {
   const clock = { now: 0 };
   const pace = new DialPace(
-    false,
+    'worker',
     () => clock.now,
     () => 1,
   );

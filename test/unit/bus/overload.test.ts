@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
-import { DialPace } from '../../../bus/nats/dialer.ts';
+import { type DialCaller, DialPace } from '../../../bus/nats/dialer.ts';
 import { NewestFirst } from '../../../bus/nats/newest-first.ts';
 
 describe('the pace of attempts to connect', () => {
-  const paceOf = (own: boolean) => {
+  const paceOf = (caller: DialCaller) => {
     const clock = { now: 0 };
     const pace = new DialPace(
-      own,
+      caller,
       () => clock.now,
       () => 0.5,
     );
@@ -21,13 +21,13 @@ describe('the pace of attempts to connect', () => {
   };
 
   test('stays short while attempts fail at once', () => {
-    const { pace, failAfter } = paceOf(false);
+    const { pace, failAfter } = paceOf('worker');
     pace.start();
     for (let i = 0; i < 10; i++) expect(failAfter(2)).toBe(150);
   });
 
   test('gets slower with slow attempts, and short again with the first quick one', () => {
-    const { pace, failAfter } = paceOf(false);
+    const { pace, failAfter } = paceOf('worker');
     pace.start();
     expect([1, 2, 3, 4, 5].map(() => failAfter(2_000))).toEqual([550, 2_050, 5_050, 5_050, 5_050]);
     expect(failAfter(5)).toBe(150);
@@ -36,8 +36,14 @@ describe('the pace of attempts to connect', () => {
     expect(failAfter(60_000)).toBe(150);
   });
 
+  test("stays short for a manager's agent, which is refused slowly until its manager runs", () => {
+    const { pace, failAfter } = paceOf('manager');
+    pace.start();
+    expect([1, 2, 3, 4, 5].map(() => failAfter(2_000))).toEqual([150, 150, 150, 150, 150]);
+  });
+
   test("the daemon's own connections come first", () => {
-    const { pace, failAfter } = paceOf(true);
+    const { pace, failAfter } = paceOf('daemon');
     pace.start();
     expect([failAfter(1), failAfter(5_000)]).toEqual([10, 10]);
   });
