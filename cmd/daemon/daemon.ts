@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setPriority } from 'node:os';
 import { createDockerExecutor } from '../../actors/agent/adapters/docker-executor.ts';
 import { dockerNetworks } from '../../actors/agent/adapters/docker-networks.ts';
@@ -40,6 +41,8 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   const logger = createLogger(config.logLevel);
   // its reader may have ended
   process.stderr.on('error', () => undefined);
+  // many tasks and requests wait for one signal; from the eleventh on, Node.js 20 would write of a leak into the log
+  setMaxListeners(0);
   try {
     setPriority(niceness);
   } catch {

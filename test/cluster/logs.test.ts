@@ -152,6 +152,16 @@ function counts(following: Following): readonly (readonly number[])[] {
 }
 const sum = (lists: readonly (readonly number[])[]): number => lists.flat().length;
 
+test('many tasks are followed without a warning in the log of the daemon', async () => {
+  const replicas = 12;
+  await service('many', 'replicated', 'echo here', `--replicas=${replicas}`);
+  const following = new Following(leader, '--raw', 'many');
+  await until(() => following.lines.length === replicas, 20_000, 'a line of each task');
+  await following.stop();
+  await leader.mustDocker('service', 'rm', 'many');
+  expect(readFileSync(leader.daemon.logFile, 'utf8')).not.toContain('MaxListenersExceededWarning');
+});
+
 test('a worker that is killed and comes back is named once, and no line is missing or there twice', async () => {
   const count = 'i=0; while [ $i -lt 100000 ]; do i=$((i+1)); echo $h count $i; sleep 0.05; done';
   await service(
