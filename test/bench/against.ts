@@ -14,7 +14,12 @@ import { median } from './statistics.ts';
 
 const usualNames = ['commands', 'failover', 'scale', 'converge'];
 /** These need a daemon and nothing of its sources: today's program measures both versions in the same way. */
-const measuredFromOutside: ReadonlySet<string> = new Set(['commands', 'failover', 'start']);
+const measuredFromOutside: ReadonlySet<string> = new Set([
+  'commands',
+  'failover',
+  'lists',
+  'start',
+]);
 /** Linux counts the processor time of processes in hundredths of a second. */
 const ticksPerS = 100;
 

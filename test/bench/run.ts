@@ -20,6 +20,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   images: () => import('./images.ts'),
   idle: () => import('./idle.ts'),
   join: () => import('./join.ts'),
+  lists: () => import('./lists.ts'),
   logs: () => import('./logs.ts'),
   passthrough: () => import('./passthrough.ts'),
   powercut: () => import('./powercut.ts'),
