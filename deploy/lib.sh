@@ -265,7 +265,8 @@ install_test_tools() {
   # The C library of Alpine Linux resolves names in its own way.
   have musl-gcc || apt_get install --no-install-recommends musl-tools || say 'no musl: its test is skipped'
   have prometheus || unpack_binary prometheus prometheus
-  have chromium || apt_get install --no-install-recommends chromium || say 'no Chromium: the tests of the live page are skipped'
+  have chromium-headless-shell || apt_get install --no-install-recommends chromium-headless-shell ||
+    have chromium || say 'no Chromium: the tests of the live page are skipped'
   have python3 && return
   need_root
   apt_get install --no-install-recommends python3 || die "apt-get could not install python3"

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { troublesOf } from './daemon-logs.ts';
 
@@ -13,6 +14,15 @@ import { troublesOf } from './daemon-logs.ts';
  * (patience.ts), whose error names the condition.
  */
 const limitMs = 900_000;
+
+/**
+ * In jest's sandbox each use of a global calls into Node.js, a third of a simulation's time. Constants of the same names do not.
+ * No test may replace these.
+ */
+const constants = `const {
+  AbortController, AbortSignal, Array, ArrayBuffer, BigInt, Boolean, Buffer, DataView, Date, Error, JSON, Map, Math, Number,
+  Object, Promise, Reflect, RegExp, Set, String, Symbol, Uint8Array, WeakMap, WeakSet,
+} = globalThis`;
 
 interface Timed {
   timeout?: number | null | undefined;
@@ -33,6 +43,7 @@ export default class PatientEnvironment extends TestEnvironment {
     const name = `natswarm-logs-${basename(context.testPath, '.test.ts')}-${randomBytes(3).toString('hex')}`;
     this.#logs = join(process.env['NATSWARM_TEST_LOGS'] ?? tmpdir(), name);
     this.global.process.env['NATSWARM_TEST_LOGS'] = this.#logs;
+    if (this.context !== null) runInContext(constants, this.context);
   }
 
   /** Called before the limit is read, and before a test's errors are printed. */

@@ -1,18 +1,19 @@
 // Debian's Chromium, without a window. Tests are skipped where there is none: deploy/install --tests installs it.
 
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe } from '@jest/globals';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { patient } from '../patience.ts';
 import { type PageServer, servePage } from './serve.ts';
 
+/** The shell opens a page in a third of the time that the whole browser takes. */
+const programs = ['chromium-headless-shell', 'chromium'];
+
 export function findChromium(): string | undefined {
-  try {
-    return execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-  } catch {
-    process.stderr.write('no Chromium on the PATH: the tests of the live page are skipped\n');
-    return undefined;
-  }
+  const [found] = spawnSync('which', programs, { encoding: 'utf8' }).stdout.split('\n');
+  if (found) return found;
+  process.stderr.write('no Chromium on the PATH: the tests of the live page are skipped\n');
+  return undefined;
 }
 
 /** Without what a test has no use for, above all requests to its maker. */
