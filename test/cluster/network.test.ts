@@ -4,7 +4,13 @@ import { spawn } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { BASH, SLEEP, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { fetchFrom, inside, sendForged, untilAnswered } from '../support/network-hosts.ts';
+import {
+  fetchFrom,
+  inside,
+  sendForged,
+  untilAnswered,
+  untilPublished,
+} from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
 import { enterNetworkOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
@@ -82,6 +88,7 @@ test('a service that sleeps answers a client of any host, and a container by its
     await until(isAsleep, 30_000, 'sleep');
   };
   for (const host of hosts.all) {
+    await untilPublished(host, 8070);
     expect(await fetchFrom(hosts, host, 8070)).toContain(`asked by ${hosts.gateway}`);
     await sleep();
     expect(await inside(host, 'web', ...page('http://nap/'))).toContain('asked by');

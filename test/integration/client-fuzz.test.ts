@@ -72,7 +72,7 @@ test(`${messages} messages without sense do a manager no harm`, async () => {
   });
   const { pid } = daemon;
   const server = daemon.serverPid();
-  const busy = cpuSeconds([pid]);
+  const before = { daemon: cpuSeconds([pid]), server: cpuSeconds([server]) };
   for (let sent = 0; sent < messages; sent += 1) {
     const body = nonsense.body(valid);
     // the library itself sends nothing that is larger than the server takes
@@ -82,13 +82,13 @@ test(`${messages} messages without sense do a manager no harm`, async () => {
     await bus.flush();
     await other.list('service');
   }
-  // others wait for what a message costs, which does not depend on what else this machine does
-  const msEach = ((cpuSeconds([pid]) - busy) * 1_000) / messages;
+  // CPU time depends on the machine, so the measure is the server, which carried the same bytes: the daemon takes about twice as much
+  const cost = (cpuSeconds([pid]) - before.daemon) / (cpuSeconds([server]) - before.server);
   await bus.close();
   expect(answers).toBeGreaterThan(1_000);
   expect([daemon.pid, daemon.serverPid()]).toEqual([pid, server]);
   const { items } = await other.list('service');
   const names = items.map(({ Spec }) => (Spec as { readonly Name: string }).Name);
   expect(names.filter((name) => name !== 'fuzz')).toEqual([]);
-  expect(msEach).toBeLessThan(3);
+  expect(cost).toBeLessThan(4);
 }, 300_000);

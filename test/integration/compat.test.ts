@@ -104,21 +104,38 @@ async function run(side: Side, row: Row): Promise<string> {
   return `${status} ${told}${shown(inOrder(text))}`;
 }
 
-/** Until every service of the side has as many running tasks as it wants, and no update is under way. */
+interface ListedService {
+  readonly ID: string;
+  readonly ServiceStatus: { readonly RunningTasks: number; readonly DesiredTasks: number };
+  readonly UpdateStatus?: { readonly State?: string };
+}
+interface ListedTask {
+  readonly ServiceID: string;
+  readonly NodeID?: string;
+  readonly DesiredState: string;
+  readonly Status: { readonly State: string };
+}
+
+/** An assigned task can still reach `running`, even after its desired state has changed. */
+const mayStillStart = ({ NodeID, DesiredState, Status }: ListedTask): boolean =>
+  /^(new|pending|assigned|accepted|preparing|ready|starting)$/.test(Status.State) &&
+  (Boolean(NodeID) || DesiredState === 'running');
+
+const isBusy = (service: ListedService, tasks: readonly ListedTask[]): boolean =>
+  service.ServiceStatus.RunningTasks !== service.ServiceStatus.DesiredTasks ||
+  /^(updating|rollback_started)$/.test(service.UpdateStatus?.State ?? '') ||
+  tasks.some((task) => task.ServiceID === service.ID && mayStillStart(task));
+
+/** Until every service of the side has as many running tasks as it wants, and no update or start is under way. */
 async function settle(side: Side): Promise<void> {
   let text = '';
   const isSo = async (): Promise<boolean> => {
-    ({ text } = await call(side, 'GET', '/v1.51/services?status=true'));
-    const services = JSON.parse(text) as {
-      ServiceStatus: { RunningTasks: number; DesiredTasks: number };
-      UpdateStatus?: { State?: string };
-    }[];
-    const busy = services.some(
-      (s) =>
-        s.ServiceStatus.RunningTasks !== s.ServiceStatus.DesiredTasks ||
-        /^(updating|rollback_started)$/.test(s.UpdateStatus?.State ?? ''),
-    );
-    return !busy;
+    // tasks first, so that a start between the two requests is not missed
+    const { text: tasks } = await call(side, 'GET', '/v1.51/tasks');
+    const { text: services } = await call(side, 'GET', '/v1.51/services?status=true');
+    text = `${services}\n${tasks}`;
+    const listed = JSON.parse(tasks) as ListedTask[];
+    return !(JSON.parse(services) as ListedService[]).some((service) => isBusy(service, listed));
   };
   await until(isSo, 30_000, 'the services to settle').catch((error: unknown) => {
     throw new Error(`${sideName(side)}: ${text}`, { cause: error });

@@ -38,6 +38,13 @@ export async function fetchFrom(hosts: Hosts, host: Host, port: number): Promise
   return stdout;
 }
 
+/** Waits until a host's rules have the port, without connecting to it: that would wake a sleeping service. */
+export async function untilPublished(host: Host, port: number): Promise<void> {
+  const isThere = async (): Promise<boolean> =>
+    new RegExp(`\\b${port}\\b`).test((await host.exec(['nft', '-s', 'list', 'ruleset'])).stdout);
+  await until(isThere, 10_000, `port ${port} in the rules of ${host.name}`);
+}
+
 /** Waits for the page: a task is `running` before its program listens, and before other nodes have its address. */
 export async function untilPage(hosts: Hosts, host: Host, port: number, text: RegExp) {
   let page = '';
