@@ -22,6 +22,11 @@ export class Awaitable<T> {
     this.#changes.notify();
   }
 
+  /** Callers that wait read their patience again: it may be shorter now. */
+  reconsider(): void {
+    this.#changes.notify();
+  }
+
   /** Rejects for all callers that wait: it will not come. */
   refuse(error: unknown): void {
     this.#changes.notify(error);

@@ -68,7 +68,10 @@ export class NodeParts {
         if (own.current !== undefined) own.write(next);
       },
       emit: (event) => {
-        if (event.type === 'part.failed') onFailure?.(event.error);
+        if (event.type === 'part.failed') {
+          onFailure?.(event.error);
+          this.running.reconsider();
+        }
         emit(event);
       },
       onManager: (manager) => this.#setManager(manager),

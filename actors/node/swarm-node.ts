@@ -45,14 +45,14 @@ import {
   provideMembership,
 } from './membership/membership.machine.ts';
 import { OwnIdentity } from './membership/own-identity.ts';
-import { hasArrived, type NodeStatus } from './membership/status.ts';
-import { NodeSteps } from './membership/steps.ts';
+import { hasArrived, hasManagerFailed, type NodeStatus } from './membership/status.ts';
+import { NodeSteps, startPatienceMs } from './membership/steps.ts';
 import { dockerTexts, leaveWarning } from './membership/swarm-texts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { NodePorts } from './ports.ts';
 import { reachOf } from './reach.ts';
 
-/** How long to wait for a manager that starts, ms. */
+/** How long a request waits for a manager that does not run, ms. */
 const managerPatienceMs = { request: 5_000, changing: 30_000 } as const;
 /** Without its own engine a node has no session, and can be a manager all the same, ms. */
 const sessionPatienceMs = 10_000;
@@ -76,6 +76,7 @@ export class SwarmNode {
   /** Replies of the changes that are still in progress. */
   readonly #replies = new Map<number, Reply>();
   #lastChange = 0;
+  #startedAt = 0;
 
   /** @param supervisor the daemon's own: the node's parts are its children while the node is in a swarm */
   constructor(ports: NodePorts, supervisor: Supervisor) {
@@ -140,7 +141,8 @@ export class SwarmNode {
 
   /** Begins with the identity on the disk. Removes what an interrupted init has left. */
   start(): void {
-    const { disk, reportOf } = this.#ports;
+    const { clock, disk, reportOf } = this.#ports;
+    this.#startedAt = clock.now();
     disk.recover();
     this.#own.load();
     this.#membership.start();
@@ -365,9 +367,12 @@ export class SwarmNode {
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
     const held = this.#parts.held(this.#status);
     if (held !== '') return Promise.reject(daemonFault('Unavailable', held));
-    return this.#parts.running.up(
-      () => managerPatienceMs[this.#isChanging() ? 'changing' : 'request'],
-    );
+    const { request, changing } = managerPatienceMs;
+    const startLeftMs = this.#startedAt + startPatienceMs - this.#ports.clock.now();
+    return this.#parts.running.up(() => {
+      if (this.#isChanging()) return changing;
+      return hasManagerFailed(this.#status) ? request : Math.max(request, startLeftMs);
+    });
   }
 
   /** The manager moves to another place in the log, or the node's parts are being replaced. */

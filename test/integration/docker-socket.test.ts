@@ -17,7 +17,7 @@ let machine: SystemdMachine;
 const tool = (...script: readonly string[]): string => `
     image: natswarm-sleep:1
     environment: { PATH: '/bin:/usr/bin:/usr/local/bin' }
-    command: [sh, -c, 'while sleep 1; do ${script.join(' ').replaceAll('$', '$$$$')}; done']
+    command: [sh, -c, 'while sleep 3; do ${script.join(' ').replaceAll('$', '$$$$')}; done']
     volumes: ['/var/run/docker.sock:/var/run/docker.sock', '/usr:/usr:ro', '/lib:/lib:ro', '/lib64:/lib64:ro']
     deploy: { placement: { constraints: [node.role == manager] } }`;
 const stack = `

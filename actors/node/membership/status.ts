@@ -58,6 +58,9 @@ export const initialStatus: NodeStatus = {
 export const hasArrived = (status: NodeStatus): boolean =>
   status.hasSession && (status.isWorker || (status.hasPlace && status.isRunning));
 
+export const hasManagerFailed = ({ failures }: NodeStatus): boolean =>
+  failures['bus-server'] !== undefined || failures.manager !== undefined;
+
 export function nextStatus(status: NodeStatus, event: PartEvent): NodeStatus {
   const next = { ...status, ...changeOf(status, event) };
   return next.isArriving && hasArrived(next) ? { ...next, isArriving: false } : next;

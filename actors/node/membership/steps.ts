@@ -18,7 +18,7 @@ import type { OwnIdentity } from './own-identity.ts';
 import { dockerTexts } from './swarm-texts.ts';
 
 /** How long to wait for a manager that starts; at init this includes the server's start, ms. */
-const startPatienceMs = 20_000;
+export const startPatienceMs = 20_000;
 
 export interface NodeStepsOptions {
   readonly ports: NodePorts;

@@ -32,6 +32,19 @@ test('a change that begins while somebody waits makes the wait as long as the ch
   expect(await settleOn(clock, waiting)).toBe('manager of the next generation');
 });
 
+test('a failure while somebody waits makes the wait short', async () => {
+  const clock = new VirtualClock();
+  const running = new Awaitable<string>(clock);
+  let patienceMs = 20_000;
+  const waiting = running.up(() => patienceMs);
+  clock.setTimeout(() => {
+    patienceMs = 5_000;
+    running.reconsider();
+  }, 100);
+  await expect(settleOn(clock, waiting)).rejects.toThrow('Manager is being prepared');
+  expect(clock.now()).toBe(5_000);
+});
+
 test('what does not come any more is refused at once, with the reason', async () => {
   const clock = new VirtualClock();
   const running = new Awaitable<string>(clock);
