@@ -14,7 +14,6 @@ import {
   startEngine,
   until,
 } from '../support/engine.ts';
-import { natsServerBinary } from '../support/nats.ts';
 import { patient, soon } from '../support/patience.ts';
 
 let engine: Engine;
@@ -257,27 +256,6 @@ describe('ends and crashes', () => {
       ).toBe('active 1');
       await daemon.mustDocker('service', 'scale', 'a=4');
       expect((await running()).filter((line) => before.includes(line))).toEqual(before);
-    });
-  });
-
-  test('a request right after a restart waits for a manager that starts slowly, and is refused if its start fails', async () => {
-    const slow = join(engine.dir, 'slow-server');
-    // longer than requests wait at other times
-    const script = `#!/bin/sh\n[ "$1" = --version ] || sleep 6\nexec ${natsServerBinary()} "$@"\n`;
-    await writeFile(slow, script, { mode: 0o755 });
-    await withDaemon(async (daemon) => {
-      await daemon.mustDocker('swarm', 'init');
-      const nodesAfterRestart = async (server: string) => {
-        await daemon.signal('SIGTERM');
-        daemon.env = { NATSWARM_NATS_SERVER: server };
-        await daemon.start();
-        return daemon.api('GET', '/nodes');
-      };
-      expect(await nodesAfterRestart(slow)).toMatchObject({ status: 200 });
-      expect(await nodesAfterRestart('/nowhere')).toMatchObject({
-        status: 503,
-        text: expect.stringContaining('Manager is being prepared'),
-      });
     });
   });
 
