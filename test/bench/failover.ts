@@ -15,6 +15,8 @@ import { median } from './statistics.ts';
 /** Services, without tasks, that the cluster has before. */
 const services = Number(process.env['FAILOVER_SERVICES'] ?? 0);
 const arrangeLimitMs = 60_000;
+/** More than a manager waits after its start before it supports a lease. */
+const settleMs = 2_000;
 
 /** What is lost, and how. */
 interface Case {
@@ -23,6 +25,8 @@ interface Case {
   readonly together: boolean;
   readonly victim: (leaders: Leaders) => Host;
   readonly fail: (victim: Host) => Promise<void>;
+  /** Whether the manager of the round before gets the time that it needs to support a lease. */
+  readonly isSettled?: boolean;
   /** Default 5. */
   readonly rounds?: number;
 }
@@ -37,6 +41,7 @@ interface Leaders {
 }
 
 const powerOff = (victim: Host): Promise<void> => victim.powerOff();
+const stop = (victim: Host): Promise<void> => victim.stopDaemon();
 const cases: readonly Case[] = [
   { name: 'leaderKilled', together: false, victim: ({ swarm }) => swarm, fail: powerOff },
   { name: 'logLeaderKilled', together: false, victim: ({ log }) => log, fail: powerOff },
@@ -45,17 +50,19 @@ const cases: readonly Case[] = [
     name: 'leaderStopped',
     together: false,
     victim: ({ swarm }) => swarm,
-    fail: (victim) => victim.stopDaemon(),
+    fail: stop,
+    isSettled: true,
     // short, and a single one varies by a factor of two
     rounds: 15,
   },
+  { name: 'rollingStop', together: false, victim: ({ swarm }) => swarm, fail: stop, rounds: 15 },
 ];
 
 /**
  * Three managers on hosts of their own. How long after a loss the next write is acknowledged through another manager,
  * ms: of the host with the swarm's leader, of the host with the log's leader, of a host with both (power cut each), and
- * of the leader by SIGTERM. Medians of five (SIGTERM: 15), and the longest. `leaderStoppedWaitMs`: the longest that one of the writes took that were
- * begun from SIGTERM on.
+ * of the leader by SIGTERM, in `rollingStop` as soon as the manager before is shown as reachable. Medians of five (SIGTERM: 15), and the
+ * longest. `…WaitMs`: the longest that one of the writes took that were begun from SIGTERM on.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const hosts = await startHosts(3);
@@ -78,9 +85,9 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
       }
       figures[`${each.name}Ms`] = Math.round(median(times));
       figures[`${each.name}MsMax`] = Math.round(Math.max(...times));
-      if (each.name !== 'leaderStopped') continue;
-      figures['leaderStoppedWaitMs'] = Math.round(median(waits));
-      figures['leaderStoppedWaitMsMax'] = Math.round(Math.max(...waits));
+      if (each.fail !== stop) continue;
+      figures[`${each.name}WaitMs`] = Math.round(median(waits));
+      figures[`${each.name}WaitMsMax`] = Math.round(Math.max(...waits));
     }
     return figures;
   } finally {
@@ -98,9 +105,10 @@ async function fill(host: Host): Promise<void> {
 
 async function measure(
   hosts: Hosts,
-  { name: step, together, victim, fail }: Case,
+  { name: step, together, victim, fail, isSettled = false }: Case,
   name: string,
 ): Promise<Wait> {
+  if (isSettled) await untilManagers(hosts.all).then(() => sleep(settleMs));
   const leaders = await arrange(hosts, together);
   const lost = victim(leaders);
   const others = hosts.all.filter((host) => host !== lost);

@@ -143,6 +143,21 @@ test('a leader that is stopped records that itself, and ends without waiting for
   expect(cluster.leader).toBeDefined();
 });
 
+test('a leader that is stopped right after the start of another manager leads until that one supports a successor', async () => {
+  const calm = new Calm(1, 3, [1, 5]);
+  await calm.start();
+  const { cluster } = calm;
+  const leader = cluster.leader as SimHost;
+  const other = cluster.managers.find((host) => host !== leader);
+  await restart(calm, other);
+  await cluster.run(400);
+  leader.stop();
+  await cluster.run(1_500, () => cluster.leader !== leader);
+  expect(cluster.leader?.id).not.toBe(leader.id);
+  await cluster.run(100, () => cluster.leader !== undefined);
+  expect(cluster.leader?.id).toBeDefined();
+});
+
 describe.each([1, 3, 5])('%i managers', (managers) => {
   const world = async (seed: number): Promise<Calm> => {
     const calm = new Calm(seed, managers, [1, seed % 2 === 0 ? 5 : 40]);

@@ -181,6 +181,11 @@ export class Leader {
     return this.#ports.committer;
   }
 
+  /** Resolves when a successor would get its lease at once. Requests go on. Never rejects. */
+  untilReplaceable(): Promise<void> {
+    return this.#lease.untilReplaceable();
+  }
+
   /** Prepares the end of this term while requests go on. Resolves with the manager that should lead next. Never rejects. */
   handOver(): Promise<string | undefined> {
     const { committer } = this.#ports;

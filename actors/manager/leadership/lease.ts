@@ -6,12 +6,13 @@ import {
 import { BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { type Room, roomOfMajority } from '../../../domain/disk-room.ts';
+import { ChangeSignal } from '../../../supervisors/async.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';
 import type { TermPorts } from '../leader/ports.ts';
 import type { Replica } from '../replica/replica.ts';
 import { holdsLease, type LeaseInput, leaseMachine } from './lease.machine.ts';
-import { keptByAll, listenersOf, termMs } from './quorum.ts';
+import { isSupportPending, keptByAll, listenersOf, termMs } from './quorum.ts';
 
 export interface LeasePorts
   extends Pick<TermPorts, 'clock' | 'report' | 'nodeId' | 'term' | 'bus' | 'registry'> {
@@ -39,6 +40,9 @@ export class Lease {
   /** Number of heartbeats without a subscriber since the manager acknowledged one. */
   readonly #undelivered = new Map<string, number>();
   readonly #silent = new Set<string>();
+  /** Whether a manager has acknowledged the last heartbeat; without those that have not answered it. */
+  readonly #support = new Map<string, boolean>();
+  readonly #answered = new ChangeSignal();
   #isOver = false;
 
   constructor(ports: LeasePorts) {
@@ -93,6 +97,14 @@ export class Lease {
     return (this.#undelivered.get(manager) ?? 0) >= termMs.absentHeartbeats;
   }
 
+  /** Resolves when the next leader need not wait for a manager that has just started, or after the longest such wait. */
+  async untilReplaceable(): Promise<void> {
+    const { clock, managers } = this.#ports;
+    const deadline = clock.now() + termMs.grantGap + termMs.heartbeatEvery;
+    while (this.isHeld() && isSupportPending(managers(), this.#support) && clock.now() < deadline)
+      await this.#answered.pause(clock, deadline - clock.now());
+  }
+
   /** The space on the disks of a majority. */
   room(): Room {
     const { managers, nodeId, diskRoom } = this.#ports;
@@ -125,6 +137,9 @@ export class Lease {
           this.#undelivered.set(manager, (this.#undelivered.get(manager) ?? 0) + 1);
         return undefined;
       });
+    if (reply === undefined) this.#support.delete(manager);
+    else this.#support.set(manager, reply.ok);
+    this.#answered.notify();
     // one that joins is there before it acknowledges anything
     if (reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
       this.#undelivered.delete(manager);

@@ -48,6 +48,18 @@ export function isMajority(managers: readonly string[], inFavour: ReadonlySet<st
 }
 
 /**
+ * Whether the leader's followers are a majority only with those that do not acknowledge heartbeats yet, as after their start.
+ * @param support whether a follower that answers acknowledges
+ */
+export function isSupportPending(
+  managers: readonly string[],
+  support: ReadonlyMap<string, boolean>,
+): boolean {
+  const supporters = new Set(managers.filter((id) => support.get(id) === true));
+  return isMajority(managers, new Set(support.keys())) && !isMajority(managers, supporters);
+}
+
+/**
  * Until when a majority, the leader included, supports the leader.
  * @param sentAt when the newest heartbeat was sent that a manager has acknowledged
  */

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { handOver } from '../../../actors/manager/leadership/handover.ts';
 import { preVote } from '../../../actors/manager/leadership/leadership.ts';
+import { isSupportPending } from '../../../actors/manager/leadership/quorum.ts';
 import type { LogSurvey } from '../../../domain/members/plan.ts';
 import { Store } from '../../../domain/store/store.ts';
 import { runUntil } from '../../sim/world/drive.ts';
@@ -62,6 +63,18 @@ test('neither servers that do not reply nor a record without an outcome hold it 
 
 test('a single manager hands nothing over', async () => {
   expect(await handedOver({ managers: ['a'] })).toEqual({ done: [], named: undefined });
+});
+
+test.each([
+  ['abc', { b: true, c: false }, true],
+  ['abc', { b: true, c: true }, false],
+  ['abc', { b: true }, false],
+  ['ab', { b: false }, false],
+  ['abcde', { b: true, c: true, d: false }, true],
+  ['abcde', { b: true, c: true, d: true, e: false }, false],
+  ['abc', { b: true, joiner: false }, false],
+])('managers %s with the answers %j: the leader a waits for support: %s', (ids, support, waits) => {
+  expect(isSupportPending(ids.split(''), new Map(Object.entries(support)))).toBe(waits);
 });
 
 test('a pre-vote ends with the reply that completes the majority', async () => {
