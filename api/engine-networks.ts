@@ -23,8 +23,11 @@ export function clusterIdOf({ Labels }: Pick<NetworkResource, 'Labels'>): string
   return id === undefined ? undefined : networkOfStandIn(id);
 }
 
-export const engineNetworks = async (engine: EngineClient): Promise<readonly NetworkResource[]> =>
-  (await engine.json('/networks')) as readonly NetworkResource[];
+/** Without the networks of a swarm that the engine has left: it lists them for a while, and can neither use nor remove them. */
+export async function engineNetworks(engine: EngineClient): Promise<readonly NetworkResource[]> {
+  const all = (await engine.json('/networks')) as readonly NetworkResource[];
+  return all.filter((network) => network.Scope !== 'swarm' || clusterIdOf(network) !== undefined);
+}
 
 /** One network with its containers; undefined if it no longer exists. */
 export async function engineNetwork(

@@ -100,11 +100,31 @@ async function leave(
   const isLast = Swarm.ControlAvailable && !(await stepDown(old, Swarm.NodeID, isForced));
   progress(`${Name} leaves the old swarm: its containers stop`);
   await during('stopping containers', ask('POST', `/swarm/leave?force=${isLast ? 1 : 0}`));
+  const left = await networksLeft(ask);
+  if (left.length > 0)
+    progress(
+      `the engine still has the old networks ${left.join(', ')}: restart it if tasks are rejected with "Pool overlaps"`,
+    );
+}
+
+const swarmNetworks = (ask: Ask): Promise<readonly FoundNetwork[]> =>
+  ask('GET', filtered('/networks', { scope: ['swarm'] }));
+
+/**
+ * Waits until the engine has removed the networks of the swarm that it has left: until then it refuses others with their subnets.
+ * Returns the names of those that it still has after `limitS` seconds.
+ */
+export function networksLeft(ask: Ask, limitS = 30): Promise<readonly string[]> {
+  const end = performance.now() + limitS * 1_000;
+  return waitFor('the engine to remove the old networks', async () => {
+    const names = (await swarmNetworks(ask)).map(({ Name }) => Name);
+    return names.length === 0 || performance.now() >= end ? names : undefined;
+  });
 }
 
 /** Containers of `docker run` on a network of the swarm continue without it. */
 async function attachedContainers(ask: Ask): Promise<readonly string[]> {
-  const networks = await ask<FoundNetwork[]>('GET', filtered('/networks', { scope: ['swarm'] }));
+  const networks = await swarmNetworks(ask);
   const containers = await ask<Container[]>('GET', '/containers/json');
   return containers
     .filter(({ Labels }) => Labels['com.docker.swarm.task.id'] === undefined)

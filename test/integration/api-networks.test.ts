@@ -37,6 +37,7 @@ const standInId = 'e1'.padEnd(64, '0');
 const own = engineNetwork('a1', 'own', { Labels: { tier: 'x' } });
 const bridge = engineNetwork('a2', 'bridge');
 const standIn = engineNetwork('e1', 'back', { Labels: { 'natswarm.network': networkId } });
+const leftOver = engineNetwork('d1', 'old', { Scope: 'swarm', Driver: 'overlay' });
 const onNetwork = (name: string, NetworkID: string) => ({
   NetworkSettings: { Networks: { [name]: { NetworkID } } },
 });
@@ -62,7 +63,7 @@ beforeEach(async () => {
   });
   engine = new FakeEngine();
   asked = [];
-  const networks = [bridge, own, standIn];
+  const networks = [bridge, own, standIn, leftOver];
   engine.handle = (req, res) => {
     void jsonOf(req).then((body) => {
       const [path = ''] = (req.url ?? '').replace(/^\/v1\.\d+/, '').split('?');
@@ -249,6 +250,13 @@ test('an overlay is never one node’s alone', async () => {
   expect(await call('POST', '/networks/create', local)).toEqual(
     refused(403, 'cannot downgrade network scope for overlay networks'),
   );
+});
+
+test('a network that is left from the engine’s own swarm is not shown, and its name is free', async () => {
+  expect(await call('GET', '/networks/old')).toEqual(refused(404, 'network old not found'));
+  swarm.answer = () => ({ id: 'made' });
+  const made = await call('POST', '/networks/create', { Name: 'old', Driver: 'overlay' });
+  expect(made).toMatchObject([201, { Id: 'made' }]);
 });
 
 test('names are taken on either side', async () => {

@@ -39,8 +39,9 @@ test('a single host goes to natswarm and back', async () => {
   expect(await refusal('plan')).toContain('h1 (unix:///');
   await engine.mustDocker('swarm', 'init', '--advertise-addr', host.ip);
   await engine.mustDocker('secret', 'create', 'password', join(dir, 'password'));
+  await engine.mustDocker('network', 'create', '--driver=overlay', 'back');
   const flags =
-    '--detach --no-resolve-image --secret=password --name=db --mount=source=db,target=/data';
+    '--detach --no-resolve-image --secret=password --name=db --network=back --mount=source=db,target=/data';
   await engine.mustDocker('service', 'create', ...flags.split(' '), 'natswarm-sleep:1');
   const inEngine = () => isWhole((...args) => engine.mustDocker(...args));
   await until(inEngine, 30_000, 'the service');
@@ -68,6 +69,7 @@ test('a single host goes to natswarm and back', async () => {
   await until(() => isWhole((...args) => host.mustDocker(...args)), 30_000, 'it in natswarm');
   expect(await password()).toBe('rows\nsesame');
   expect(existsSync(join(there, 'secrets'))).toBe(false);
+  expect(await host.mustDocker('service', 'ps', '--format={{.Error}}', 'db')).toBe('');
 
   const [natswarm, docker] = [`unix://${host.daemon.socket}`, `unix://${engine.socket}`];
   await mustMigrate(host, '', 'export', back, '--from', natswarm);
