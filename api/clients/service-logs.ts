@@ -29,7 +29,7 @@ type LogSource = Pick<Deps, 'swarm' | 'readers' | 'logTurns'>;
 
 /**
  * Reads one page of the logs of these tasks, the oldest lines first, as far as the clocks of the nodes agree. `places` has the time of the
- * last known line of each task, by its ID: where to continue. Each task has its own, because the clocks differ and a node may be away.
+ * newest known line of each task, by its ID: where to continue. Each task has its own, because the clocks differ and a node may be away.
  */
 export async function readLogPage(source: LogSource, tasks: Iterable<Task>, asked: AskedFields) {
   const read = [...tasks]
@@ -41,7 +41,7 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
     read.map(async (task) => {
       const place = asked.places?.[task.id] ?? asked.since;
       const { lines, isMore } = await linesOf(source, task, optionsFor(place, asked), room);
-      const time = lines.at(-1)?.time ?? place;
+      const time = lines[newestIn(lines)]?.time ?? place;
       return { task, lines, isMore, places: time === undefined ? [] : [[task.id, time] as const] };
     }),
   );
@@ -107,11 +107,17 @@ function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
   return time === undefined ? undefined : { time, stream, text };
 }
 
-/** The pieces of a long line have the same time: a page ends before them, or contains as many as fit. */
+/** Index of the first line with the newest time. The engine writes the two streams concurrently, so it need not be the last line. */
+const newestIn = (lines: readonly TaskLine[]): number =>
+  lines.reduce((newest, { time }, n) => (time > (lines[newest]?.time ?? '') ? n : newest), 0);
+
+/**
+ * The engine continues at the first line behind a time, and the pieces of a long line have the same time. So a page ends before its newest
+ * line, or contains as many as fit.
+ */
 function wholeTimes(lines: readonly TaskLine[]): readonly TaskLine[] {
-  const last = lines.at(-1)?.time;
-  const before = lines.filter(({ time }) => time !== last);
-  return before.length === 0 ? lines : before;
+  const end = newestIn(lines);
+  return end === 0 ? lines : lines.slice(0, end);
 }
 
 const nanosPerS = 1_000_000_000n;

@@ -34,7 +34,10 @@ class Logs {
 
   async *#read({ task, options }: LogReading): AsyncGenerator<LogChunk> {
     const since = Number(options.since.split('.')[1] ?? 0);
-    const behind = (this.#written[task.id] ?? []).filter(([at]) => at >= since);
+    const written = this.#written[task.id] ?? [];
+    // like Docker's: everything from the first such line on
+    const first = written.findIndex(([at]) => at >= since);
+    const behind = first < 0 ? [] : written.slice(first);
     for (const [at, text] of behind.slice(-Number(options.tail)))
       yield { stream: 'stdout', data: Buffer.from(`${time(at)} ${text}\n`) };
   }
@@ -87,6 +90,22 @@ test('more than there is room for comes page by page, with nothing lost or doubl
       written.map(([, text]) => `${task} ${text.slice(0, 9)}`),
     );
 });
+
+test.each([2, 3, 7])(
+  'lines of two streams that the engine wrote out of order, %i at a time, come once',
+  async (group) => {
+    const written = many(300 * group, 'x'.repeat(1_000));
+    const reversed = written.map(
+      (_, n) => written[n - 2 * (n % group) + group - 1] ?? ([0, ''] as const),
+    );
+    const logs = new Logs({ a: reversed });
+    expect(await logs.readAll({ places: {} })).toEqual(
+      written.map(([, text]) => `a ${text.slice(0, 9)}`),
+    );
+    const { places } = await readLogPage(logs.source, logs.tasks, {});
+    expect(await logs.readAll({ places })).toEqual([]);
+  },
+);
 
 test('pieces of one line have one time: as many as there is room for, and then what follows', async () => {
   const piece = (text: string) => [5, text.padEnd(16_384, '.')] as const;
