@@ -31,7 +31,8 @@ export async function untilManagers(
   const isSo = async (host: Host): Promise<boolean> => {
     const seen = Object.entries(await managersSeenBy(host)).filter(([, status]) => status !== '');
     leader = seen.find(([, status]) => status === 'Leader')?.[0] ?? '';
-    const well = seen.filter(([, status]) => status !== 'Unreachable').map(([name]) => name);
+    // one that does not vote yet is `Unknown`
+    const well = seen.filter(([, status]) => /Reachable|Leader/.test(status)).map(([name]) => name);
     return (
       leader !== '' && String(well.toSorted()) === String(wanted) && seen.length === well.length
     );
