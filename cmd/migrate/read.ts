@@ -34,7 +34,7 @@ export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
       ask<FoundNode[]>('GET', '/nodes'),
       ask<FoundService[]>('GET', '/services?status=true'),
       ask<FoundTask[]>('GET', filtered('/tasks', { 'desired-state': ['running'] })),
-      ask<FoundNetwork[]>('GET', filtered('/networks', { scope: ['swarm'] })),
+      swarmNetworks(ask),
       ask<FoundFile[]>('GET', '/secrets'),
       ask<FoundFile[]>('GET', '/configs'),
       clusterVolumes(ask),
@@ -73,3 +73,6 @@ async function networkOf(ask: Ask, id: string): Promise<readonly FoundNetwork[]>
     throw error;
   }
 }
+
+export const swarmNetworks = (ask: Ask): Promise<FoundNetwork[]> =>
+  ask('GET', filtered('/networks', { scope: ['swarm'] }));

@@ -2,14 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { errorText } from '../../domain/errors.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
-import { filtered } from '../ask-daemon.ts';
 import type { DaemonHost } from '../host.ts';
 import { exchange } from '../node/join-cluster.ts';
 import { hasSystemd } from '../systemd.ts';
 import { type Ask, asker, during, type Info, progress, waitFor } from './ask.ts';
-import type { FoundNetwork, FoundNode } from './found.ts';
+import type { FoundNode } from './found.ts';
 import { hostnameOf } from './hold.ts';
-import { runsNatswarm } from './read.ts';
+import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
 
 /** The swarm that the node joins. */
@@ -106,9 +105,6 @@ async function leave(
       `the engine still has the old networks ${left.join(', ')}: restart it if tasks are rejected with "Pool overlaps"`,
     );
 }
-
-const swarmNetworks = (ask: Ask): Promise<readonly FoundNetwork[]> =>
-  ask('GET', filtered('/networks', { scope: ['swarm'] }));
 
 /**
  * Waits until the engine has removed the networks of the swarm that it has left: until then it refuses others with their subnets.
