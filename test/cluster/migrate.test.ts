@@ -55,7 +55,7 @@ const inTask = async ({ engine }: Host, task: string, ...argv: string[]): Promis
 
 /** For how long no host answers at a port, ms; until the file `stop` is there. */
 const watcher = `
-const { existsSync } = require('node:fs'), { get } = require('node:http');
+const { existsSync } = require('node:fs'), { dirname } = require('node:path'), { get } = require('node:http');
 const [stop, hosts, ports] = process.argv.slice(1).map((word) => word.split(','));
 const ask = (host, port) => new Promise((answer) => {
   const asked = get({ host, port, timeout: 2000, agent: false }, (page) => { page.resume(); page.on('close', () => answer(page.complete)); });
@@ -63,7 +63,8 @@ const ask = (host, port) => new Promise((answer) => {
 });
 Promise.all(ports.map(async (port) => {
   let last = performance.now(), longest = 0;
-  while (!existsSync(stop[0])) {
+  // the folder goes with the hosts, also after a failure
+  while (!existsSync(stop[0]) && existsSync(dirname(stop[0]))) {
     if (await Promise.any(hosts.map(async (host) => { if (!(await ask(host, port))) throw 0; })).then(() => true, () => false)) {
       longest = Math.max(longest, performance.now() - last);
       last = performance.now();
