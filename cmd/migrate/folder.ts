@@ -1,11 +1,11 @@
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
 import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
+import { writeSecrets } from './secret-files.ts';
 import type { Moved } from './translate.ts';
 
 const swarmFile = 'swarm.json';
-const secretsDir = 'secrets';
 
 /** Fails early if the folder cannot be used. */
 export function requireRoom(dir: string, isReplacing: boolean): void {
@@ -14,9 +14,7 @@ export function requireRoom(dir: string, isReplacing: boolean): void {
 
 export function writeExport(dir: string, moved: Moved, secrets: ReadonlyMap<string, Buffer>): void {
   const file = ownFolder(dir);
-  removeSecrets(dir);
-  const secretFile = ownFolder(file(secretsDir));
-  for (const [name, content] of secrets) writeOwnFile(secretFile(name), content);
+  writeSecrets(dir, secrets);
   // last: without this file the folder is not a complete export
   writeOwnFile(file(swarmFile), `${JSON.stringify(moved, undefined, 2)}\n`, true);
 }
@@ -35,16 +33,4 @@ export function readExport(dir: string): Moved {
   if (moved.Format !== 1 || !Array.isArray(moved.Services) || !Array.isArray(moved.Nodes))
     throw new Error(`${file} was not written by this version of natswarm migrate export`);
   return moved as Moved;
-}
-
-/** Undefined if the export does not contain it. */
-export function readSecret(dir: string, name: string): Buffer | undefined {
-  const file = join(dir, secretsDir, name);
-  if (!existsSync(file)) return undefined;
-  requireOwn(file);
-  return readFileSync(file);
-}
-
-export function removeSecrets(dir: string): void {
-  rmSync(join(dir, secretsDir), { recursive: true, force: true });
 }

@@ -1,10 +1,12 @@
+import { existsSync } from 'node:fs';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../host.ts';
-import { type Ask, asker, attempt } from './ask.ts';
-import { readExport, readSecret, removeSecrets } from './folder.ts';
+import { type Ask, asker, attempt, progress } from './ask.ts';
+import { readExport } from './folder.ts';
 import type { FoundCluster, FoundFile, FoundNetwork, FoundService } from './found.ts';
 import { labelNodes } from './nodes.ts';
 import { managerInfo } from './read.ts';
+import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
 import { type Moved, type MovedFile, withIds } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 
@@ -31,7 +33,13 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   const isComplete = await makeFiles(ask, 'secret', moved.Secrets, failed, ({ Name, Driver }) =>
     Driver === undefined ? readSecret(dir, Name)?.toString('base64') : '',
   );
-  if (isComplete) removeSecrets(dir);
+  if (isComplete) {
+    removeSecrets(dir);
+    for (const file of moved.Secrets.map(({ Name }) => secretPath(dir, Name)).filter(existsSync))
+      progress(
+        `Kept ${file}: the export has no record of writing it. The swarm no longer needs it.`,
+      );
+  }
   await makeVolumes(ask, moved.Volumes ?? [], failed);
   await makeServices(ask, moved, failed);
   return failed;
@@ -66,7 +74,7 @@ async function makeNetworks(ask: Ask, { Networks }: Moved, failed: string[]): Pr
       await attempt(`network ${body.Name}`, failed, () => ask('POST', '/networks/create', body));
 }
 
-/** Returns whether all nodes have joined. */
+/** Returns whether all of them exist now. */
 async function makeFiles(
   ask: Ask,
   kind: 'secret' | 'config',

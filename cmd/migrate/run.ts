@@ -8,6 +8,7 @@ import { importSwarm } from './import.ts';
 import { awaitNodes } from './nodes.ts';
 import { orderOf, planLines } from './plan.ts';
 import { managerInfo, readSwarm } from './read.ts';
+import { requireNoConflict } from './secret-files.ts';
 import { readSecrets } from './secrets.ts';
 import { switchNode } from './switch.ts';
 import { translate } from './translate.ts';
@@ -61,6 +62,8 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   const wanted = translation.moved.Secrets.map(({ Name }) => Name);
   const readable = found.secrets.filter(({ Spec }) => wanted.includes(Spec.Name));
   const contents = secrets ? await readSecrets(host, info, readable) : new Map<string, Buffer>();
+  // before the old swarm is changed
+  requireNoConflict(dir, contents);
   const ask = asker(host);
   for (const hold of holds) await keep(ask, hold);
   const { moved } = translate(holds.length === 0 ? found : await readSwarm(ask));
@@ -75,7 +78,9 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
     ),
     ...(first === info.Name
       ? []
-      : [`Copy the folder to ${first} (scp -rp), then remove ${dir}/secrets here.`]),
+      : [
+          `Copy the folder to ${first} (scp -rp), then remove the exported secrets from ${dir}/secrets here.`,
+        ]),
     `Next, on ${first}: natswarm migrate switch ${dir}`,
   ].join('\n');
 }

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync } from 'node:fs';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
@@ -72,8 +72,12 @@ test('a single host goes to natswarm and back', async () => {
   expect(await host.mustDocker('service', 'ps', '--format={{.Error}}', 'db')).toBe('');
 
   const [natswarm, docker] = [`unix://${host.daemon.socket}`, `unix://${engine.socket}`];
-  await mustMigrate(host, '', 'export', back, '--from', natswarm);
+  await mkdir(join(back, 'secrets'), { recursive: true });
+  await writeFile(join(back, 'secrets', 'tls.key'), 'not from the export');
+  await mustMigrate(host, '', 'export', back, '--from', natswarm, '--no-secrets');
+  await mustMigrate(host, '', 'export', back, '--from', natswarm, '--replace');
   await mustMigrate(host, '', 'switch', back, '--from', natswarm, '--host', docker);
   await until(inEngine, 30_000, 'it in Docker again');
+  expect(await readdir(join(back, 'secrets'))).toEqual(['tls.key']);
   expect(await password()).toBe('rows\nsesame');
 });
