@@ -2,7 +2,7 @@ import { type Bus, BusError, type BusMessage, type Unsubscribe } from '../bus/po
 import { subjects } from '../bus/subjects.ts';
 import { wireFault } from '../bus/wire-fault.ts';
 import { Fault } from '../domain/errors.ts';
-import type { Clock } from '../supervisors/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { Registry } from '../supervisors/registry.ts';
 
 /** A message in an actor's mailbox. Its body has not been checked. */

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import type { EngineClient } from '../engine/engine-client.ts';
 import { compareText } from '../domain/ids.ts';
-import type { Report } from '../supervisors/report.ts';
+import type { Report } from '../lib/report.ts';
 import type { Recorder } from './events/recorder.ts';
 import { Filters } from './filters.ts';
 import type { EngineIdentity, HeaderMap } from './identity.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import type { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import type { EngineClient } from '../engine/engine-client.ts';
 import { answerHead } from './answer-head.ts';
 import { hasBody, requestHeaders } from './headers.ts';
 import { type BodyReader, bodyOf, ChunkedBody } from './hijack-body.ts';

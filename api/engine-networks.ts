@@ -1,5 +1,5 @@
-import { hasStatus } from '../actors/agent/adapters/docker-errors.ts';
-import type { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import { hasStatus } from '../engine/docker-errors.ts';
+import type { EngineClient } from '../engine/engine-client.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { networkOfStandIn, standInLabel } from '../domain/network/stand-in.ts';
 

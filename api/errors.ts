@@ -1,4 +1,4 @@
-import { EngineReply } from '../actors/agent/adapters/docker-errors.ts';
+import { EngineReply } from '../engine/docker-errors.ts';
 import { EngineError } from '../actors/agent/ports.ts';
 import { errorText, Fault, type FaultCode } from '../domain/errors.ts';
 

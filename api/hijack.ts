@@ -1,6 +1,6 @@
 import { type ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import type { EngineClient } from '../engine/engine-client.ts';
 import type { Deps } from './call.ts';
 import { carry, isBulk } from './carry.ts';
 import { describeError } from './errors.ts';

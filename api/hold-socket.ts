@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { limits } from '../domain/limits.ts';
-import { pause, systemClock } from '../supervisors/clock.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import { listenUnix } from './listen.ts';
 
 /** How long a connection waits for the daemon, and the pause between attempts, ms. */

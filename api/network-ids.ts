@@ -1,4 +1,4 @@
-import type { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import type { EngineClient } from '../engine/engine-client.ts';
 import { clusterIdOf, engineNetworks } from './engine-networks.ts';
 
 /** A network's ID, as the engine's answers about containers have it, and as its events have it. */

@@ -1,6 +1,6 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
-import { type EngineClient, isRepeatable } from '../actors/agent/adapters/engine-client.ts';
+import { type EngineClient, isRepeatable } from '../engine/engine-client.ts';
 import type { Deps } from './call.ts';
 import { HttpError } from './errors.ts';
 import { answerHeaders, hasBody, hasOneLength, requestHeaders } from './headers.ts';

@@ -1,6 +1,6 @@
 import type { View } from '../domain/store/view.ts';
-import { aborted, timeoutSignal } from '../supervisors/clock.ts';
-import { firstToEnd } from '../supervisors/scopes.ts';
+import { aborted, timeoutSignal } from '../lib/clock.ts';
+import { firstToEnd } from '../lib/scopes.ts';
 import type { LocalSwarm } from './ports.ts';
 
 /** How long Docker's daemon lets a client wait for a join; for a node that is down a short wait is enough, ms. */

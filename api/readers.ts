@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import { limits } from '../domain/limits.ts';
-import type { Report } from '../supervisors/report.ts';
+import type { Report } from '../lib/report.ts';
 import { HttpError } from './errors.ts';
 
 /** Limits, for all clients together, how much of the answers is unread and how many streams are open. */

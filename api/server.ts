@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Server as NetServer, Socket } from 'node:net';
-import { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import { EngineClient } from '../engine/engine-client.ts';
 import { limits } from '../domain/limits.ts';
 import type { Deps, Routes } from './call.ts';
 import { Recorder } from './events/recorder.ts';

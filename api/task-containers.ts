@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { EngineClient } from '../actors/agent/adapters/engine-client.ts';
+import { EngineClient } from '../engine/engine-client.ts';
 import { type Task, taskName } from '../domain/model/objects.ts';
 import type { View } from '../domain/store/view.ts';
 import { parseJson, readRequestBody } from './body.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { InvalidArgumentError, Option } from 'commander';
 import { meant } from '../domain/nearest.ts';
-import type { DaemonHost } from './host.ts';
+import type { DaemonHost } from './client/host.ts';
 
 export interface StackDeployOptions {
   readonly composeFile: readonly string[];

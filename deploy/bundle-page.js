@@ -2,7 +2,7 @@
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 
-const from = 'cmd/dashboard/page';
+const from = 'dashboard/ui';
 const to = 'dist/page';
 rmSync(to, { recursive: true, force: true });
 const { metafile } = await build({

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { boundCommand } from '../supervisors/bound-command.ts';
+import { boundCommand } from '../lib/bound-command.ts';
 import { heldChainIn } from './held.ts';
 
 export interface ArrivalListener {

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { Rounds } from '../supervisors/async.ts';
+import { Rounds } from '../lib/async.ts';
 import type { Machine } from './ports.ts';
 import type { Problems } from './problems.ts';
 

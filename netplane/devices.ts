@@ -2,7 +2,7 @@ import { isIPv6 } from 'node:net';
 import { EngineError, type StandInNetworks } from '../actors/agent/ports.ts';
 import { subnetsOf } from '../domain/model/network.ts';
 import { ipv4Block, ipv4Number, isIn } from '../domain/network/ipv4.ts';
-import { Rounds } from '../supervisors/async.ts';
+import { Rounds } from '../lib/async.ts';
 import type { Encryption } from './encryption.ts';
 import {
   type LocalOverlay,

@@ -1,4 +1,4 @@
-import type { Report } from '../supervisors/report.ts';
+import type { Report } from '../lib/report.ts';
 
 const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/nft ENOENT/, 'install nftables'],

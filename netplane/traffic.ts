@@ -2,7 +2,7 @@ import { isIPv6 } from 'node:net';
 import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { rowKey } from '../domain/network/rows.ts';
-import { Rounds } from '../supervisors/async.ts';
+import { Rounds } from '../lib/async.ts';
 import { Cuts } from './cuts.ts';
 import { isHeldVerdict } from './held.ts';
 import type { Entries, EntryChanges } from './ledger.ts';

@@ -1,5 +1,5 @@
 import type { AnyActorLogic, AnyActorRef, InputFrom, SnapshotFrom } from 'xstate';
-import { systemClock } from '../supervisors/clock.ts';
+import { systemClock } from '../lib/clock.ts';
 import { type ChildActor, type Incarnation, Registry } from '../supervisors/registry.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
 import { objectRestarts } from '../supervisors/trees.ts';

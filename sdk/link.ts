@@ -1,5 +1,5 @@
 import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
-import { background } from '../supervisors/report.ts';
+import { background } from '../lib/report.ts';
 import { SwarmError } from './errors.ts';
 
 interface Reply {

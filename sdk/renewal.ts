@@ -1,4 +1,4 @@
-import { pause, systemClock } from '../supervisors/clock.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import { requestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
 

@@ -1,5 +1,5 @@
 import type { AnyActorLogic } from 'xstate';
-import { background } from '../supervisors/report.ts';
+import { background } from '../lib/report.ts';
 import { OwnActors, RemoteActor, type RunOptions } from './actors.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';

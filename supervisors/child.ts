@@ -1,7 +1,7 @@
 import { type Actor, type AnyActorLogic, createActor } from 'xstate';
-import { type Clock, scopeOver } from './clock.ts';
+import { type Clock, scopeOver } from '../lib/clock.ts';
 import type { ChildActor, Registry } from './registry.ts';
-import { background, type Report } from './report.ts';
+import { background, type Report } from '../lib/report.ts';
 import type { ChildExit } from './restart-policy.ts';
 
 export interface ChildPorts {

@@ -1,5 +1,5 @@
-import { scopeOver } from '../../supervisors/clock.ts';
-import { background, type Report } from '../../supervisors/report.ts';
+import { scopeOver } from '../../lib/clock.ts';
+import { background, type Report } from '../../lib/report.ts';
 
 /** One task's calls to its engine, one at a time. An actor for each would cost as much as the rest of the task. */
 export class EngineCalls<End> {

@@ -2,7 +2,7 @@ import { type LogAsk, logAskFrom } from '../../bus/log-bodies.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { frameOf, type LogChunk } from '../../domain/logs/frames.ts';
-import { background } from '../../supervisors/report.ts';
+import { background } from '../../lib/report.ts';
 import { FeedHandler } from './feed-handler.ts';
 import { Feed } from './feed.ts';
 import { type AgentPartPorts, type Executor, NoContainer } from './ports.ts';

@@ -7,7 +7,7 @@ import {
   type TablesAsk,
 } from '../../bus/network-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { aborted } from '../../supervisors/clock.ts';
+import { aborted } from '../../lib/clock.ts';
 import { retryPauseMs } from './uplink.ts';
 import { LocalTable } from './local-table.ts';
 import type { Netplane, UplinkPorts } from './ports.ts';

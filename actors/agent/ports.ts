@@ -16,8 +16,8 @@ import type { NodeCsiInfo } from '../../domain/model/csi.ts';
 import type { TableChange } from '../../domain/network/rows.ts';
 import type { TemplateNode } from '../../domain/spec/template/data.ts';
 import type { Registry } from '../../supervisors/registry.ts';
-import type { Report } from '../../supervisors/report.ts';
-import type { Runtime } from '../../supervisors/runtime.ts';
+import type { Report } from '../../lib/report.ts';
+import type { Runtime } from '../../lib/runtime.ts';
 
 export type { LogChunk, LogQuery as LogOptions };
 

@@ -4,7 +4,7 @@ import { reportPaceOf } from '../../domain/assign/heartbeat.ts';
 import { limits } from '../../domain/limits.ts';
 import type { TaskStatus } from '../../domain/model/objects.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
-import { background } from '../../supervisors/report.ts';
+import { background } from '../../lib/report.ts';
 import type { StatusReporter, UplinkPorts } from './ports.ts';
 import { shortErrorText } from './task-status.ts';
 import { refusalOf, retryPauseMs } from './uplink.ts';

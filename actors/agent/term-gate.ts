@@ -1,5 +1,5 @@
 import { isNewer, type LeaderTerm } from '../../bus/protocol.ts';
-import type { Report } from '../../supervisors/report.ts';
+import type { Report } from '../../lib/report.ts';
 
 /** Stores the highest obeyed term across restarts of the daemon. Both calls are synchronous and durable. */
 export interface LeaderTermStore {

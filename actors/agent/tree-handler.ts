@@ -3,7 +3,7 @@ import { type TreeAnswer, type TreeRow, treeAskFrom } from '../../bus/tree-bodie
 import { wireFault } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { printableLine } from '../../domain/printable.ts';
-import type { Clock } from '../../supervisors/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Registry, TreeLine } from '../../supervisors/registry.ts';
 import type { Message } from '../mailboxes.ts';
 

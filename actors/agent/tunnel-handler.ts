@@ -2,7 +2,7 @@ import type { FeedAnswer } from '../../bus/feed-bodies.ts';
 import { type TaskPort, type TunnelAsk, tunnelAskFrom } from '../../bus/tunnel-bodies.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { background } from '../../supervisors/report.ts';
+import { background } from '../../lib/report.ts';
 import type { ByteStream } from '../byte-stream.ts';
 import { FeedHandler, refusal } from './feed-handler.ts';
 import type { WriteAsk } from './feed.machine.ts';

@@ -10,8 +10,8 @@ import { searchMs } from '../../domain/assign/leader-search.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import { clusterNetworks, localNetworks, pluginAddressOn } from '../../domain/spec/networks.ts';
-import { backoffMs } from '../../supervisors/async.ts';
-import { type Clock, pause, timeoutOn } from '../../supervisors/clock.ts';
+import { backoffMs } from '../../lib/async.ts';
+import { type Clock, pause, timeoutOn } from '../../lib/clock.ts';
 import {
   abortedError,
   type ChosenEndpoint,

@@ -8,8 +8,8 @@ import { scaleEveryMs } from '../../domain/orchestrate/autoscale.ts';
 import { figureIn } from '../../domain/spec/figure.ts';
 import { placementOf } from '../../domain/spec/labels.ts';
 import { isMeasured, type LoadSource, loadSourceOf } from '../../domain/spec/scale-labels.ts';
-import { Queue } from '../../supervisors/async.ts';
-import { pause } from '../../supervisors/clock.ts';
+import { Queue } from '../../lib/async.ts';
+import { pause } from '../../lib/clock.ts';
 import {
   abortedError,
   type ContainerUsage,

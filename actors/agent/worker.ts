@@ -4,13 +4,13 @@ import { limits } from '../../domain/limits.ts';
 import { type Task, taskName, type TaskStatus } from '../../domain/model/objects.ts';
 import { taskFrom } from '../../domain/model/template.ts';
 import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/task-state.ts';
-import { Queue } from '../../supervisors/async.ts';
-import { pause } from '../../supervisors/clock.ts';
-import { background } from '../../supervisors/report.ts';
+import { Queue } from '../../lib/async.ts';
+import { pause } from '../../lib/clock.ts';
+import { background } from '../../lib/report.ts';
 import type { ChildExit } from '../../supervisors/restart-policy.ts';
-import { inScope } from '../../supervisors/scopes.ts';
+import { inScope } from '../../lib/scopes.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
-import { type TraceSpan, tracer } from '../../supervisors/tracer.ts';
+import { type TraceSpan, tracer } from '../../lib/tracer.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { TaskHooks } from './hooks/task-hooks.ts';
 import {

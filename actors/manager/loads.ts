@@ -1,7 +1,7 @@
 import type { Bus, BusMessage, Unsubscribe } from '../../bus/ports.ts';
 import { loadFrom, type NodeLoad } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
-import type { Clock } from '../../supervisors/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 export interface LoadPorts {
   readonly bus: Pick<Bus, 'subscribe'>;

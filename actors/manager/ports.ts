@@ -7,7 +7,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { StepResult, VolumeStep } from '../../domain/orchestrate/volume-steps.ts';
 import type { Registry } from '../../supervisors/registry.ts';
-import type { Runtime } from '../../supervisors/runtime.ts';
+import type { Runtime } from '../../lib/runtime.ts';
 import type { CaPorts } from './leader/reconcile/ca.ts';
 
 /** Drivers of secrets that this manager can reach. */

@@ -1,7 +1,7 @@
 import type { LogEntry } from '../../bus/log-entry.ts';
 import type { Assign } from '../../bus/protocol.ts';
 import type { Change } from '../../domain/store/changes.ts';
-import { tracer } from '../../supervisors/tracer.ts';
+import { tracer } from '../../lib/tracer.ts';
 
 export const changedId = (change: Change): string =>
   'object' in change ? change.object.id : change.id;

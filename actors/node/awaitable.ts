@@ -1,6 +1,6 @@
 import { daemonFault } from '../../domain/errors.ts';
-import { ChangeSignal } from '../../supervisors/async.ts';
-import { type Clock, systemClock } from '../../supervisors/clock.ts';
+import { ChangeSignal } from '../../lib/async.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { dockerTexts } from './membership/swarm-texts.ts';
 
 /** Something that comes and goes, such as this node's manager, and the callers that wait for it. */

@@ -2,8 +2,8 @@ import type { InitRequest, JoinRequest } from '../../domain/members/requests.ts'
 import type { Change } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Registry } from '../../supervisors/registry.ts';
-import type { Report } from '../../supervisors/report.ts';
-import type { Runtime } from '../../supervisors/runtime.ts';
+import type { Report } from '../../lib/report.ts';
+import type { Runtime } from '../../lib/runtime.ts';
 import type { AgentFiles, AgentPorts } from './agent/agent-part.ts';
 import type { NodeIdentity, OwnAddresses } from './identity.ts';
 import type { ManagerFiles, ManagerPorts } from './manager/ports.ts';

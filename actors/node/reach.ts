@@ -1,5 +1,5 @@
 import { BusError } from '../../bus/ports.ts';
-import type { Clock } from '../../supervisors/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Registry } from '../../supervisors/registry.ts';
 import type { Reach } from '../mailboxes.ts';
 import type { Manager } from '../manager/manager.ts';

@@ -12,7 +12,7 @@ import { type RealUse, unknownUse } from '../../domain/schedule/real-use.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { ActorChild } from '../../supervisors/child.ts';
-import { timeoutOn } from '../../supervisors/clock.ts';
+import { timeoutOn } from '../../lib/clock.ts';
 import { reasonOf } from '../../supervisors/restart-policy.ts';
 import type { Supervisor } from '../../supervisors/supervisor.ts';
 import type { ContainerPlace } from '../agent/ports.ts';

@@ -2,7 +2,7 @@ import type { RunningManager } from '../../actors/node/manager/ports.ts';
 import type { LogEntry } from '../../bus/log-entry.ts';
 import type { Archive, Bus, Unsubscribe } from '../../bus/ports.ts';
 import type { Applied } from '../../domain/store/changes.ts';
-import type { Report } from '../../supervisors/report.ts';
+import type { Report } from '../../lib/report.ts';
 import type { Deps } from '../call.ts';
 import type { PlacedEvent } from './event-feed.ts';
 

@@ -13,7 +13,7 @@ import type { Service } from '../../domain/model/objects.ts';
 import { decode } from '../../domain/spec/decode.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
-import { Queue } from '../../supervisors/async.ts';
+import { Queue } from '../../lib/async.ts';
 import type { Caller, RouteReply } from '../call.ts';
 import { clientFault, describeError } from '../errors.ts';
 import { replyAgain } from '../idempotency.ts';

@@ -2,7 +2,7 @@ import type { Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { limits } from '../../domain/limits.ts';
-import { background } from '../../supervisors/report.ts';
+import { background } from '../../lib/report.ts';
 import { past } from '../watch/past.ts';
 import { ClientBounds } from './bounds.ts';
 import { Discovery } from './discovery.ts';

@@ -3,7 +3,7 @@ import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import { timeoutSignal } from '../../supervisors/clock.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
 import type { AskedFields } from './fields.ts';
 

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { limits } from '../../domain/limits.ts';
-import { aborted, pause, systemClock, timeoutSignal } from '../../supervisors/clock.ts';
-import { firstToEnd } from '../../supervisors/scopes.ts';
+import { aborted, pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
 import type { Deps } from '../call.ts';
 import type { Filters } from '../filters.ts';
 import { eventsWithClusterIds } from '../network-ids.ts';

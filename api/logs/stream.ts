@@ -7,7 +7,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
-import { background, type Report } from '../../supervisors/report.ts';
+import { background, type Report } from '../../lib/report.ts';
 import type { LocalSwarm } from '../ports.ts';
 import type { Readers } from '../readers.ts';
 import type { Sink } from '../sink.ts';

@@ -1,4 +1,4 @@
-import { isPinned } from '../../actors/agent/adapters/docker-config.ts';
+import { isPinned } from '../../engine/docker-config.ts';
 import { mayMeanOther } from '../../domain/commands/local-images.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';

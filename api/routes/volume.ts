@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { hasStatus } from '../../actors/agent/adapters/docker-errors.ts';
+import { hasStatus } from '../../engine/docker-errors.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { fieldsOfBody, parseJson, readJson, readRequestBody } from '../body.ts';

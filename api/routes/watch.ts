@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { systemClock } from '../../supervisors/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { readJson } from '../body.ts';
 import { type Deps, type Handler, ok, type Routes, type RouteCall } from '../call.ts';
 import { HttpError } from '../errors.ts';

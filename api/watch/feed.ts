@@ -1,5 +1,5 @@
-import { pause } from '../../supervisors/clock.ts';
-import { background } from '../../supervisors/report.ts';
+import { pause } from '../../lib/clock.ts';
+import { background } from '../../lib/report.ts';
 import type { FeedPorts } from './ports.ts';
 import type { Place } from './recent-lines.ts';
 import { WatchSession } from './session.ts';

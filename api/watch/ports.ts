@@ -1,5 +1,5 @@
-import type { Clock } from '../../supervisors/clock.ts';
-import type { Report } from '../../supervisors/report.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
 import type { NodeFigures } from '../metrics/ports.ts';
 import type { LocalSwarm } from '../ports.ts';
 import type { Turns } from '../turns.ts';

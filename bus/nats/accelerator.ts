@@ -1,6 +1,6 @@
 import { limits } from '../../domain/limits.ts';
-import { type Clock, pause } from '../../supervisors/clock.ts';
-import { background } from '../../supervisors/report.ts';
+import { type Clock, pause } from '../../lib/clock.ts';
+import { background } from '../../lib/report.ts';
 import { askServers, leads, metaGroup, type ServerReport } from './jsz.ts';
 import type { NatsLink } from './link.ts';
 import {

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { boundCommand } from '../../supervisors/bound-command.ts';
+import { boundCommand } from '../../lib/bound-command.ts';
 import { replaceFile } from '../durable-file.ts';
 import { ServerError } from './errors.ts';
 

@@ -5,9 +5,9 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { connect, errors, type NatsConnection } from 'nats';
 import { searchMs } from '../../domain/assign/leader-search.ts';
 import type { NKey } from '../../pki/mod.ts';
-import { within } from '../../supervisors/async.ts';
-import { pause, systemClock } from '../../supervisors/clock.ts';
-import { firstToEnd } from '../../supervisors/scopes.ts';
+import { within } from '../../lib/async.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
 import { firstGreeting } from './lifeline.ts';
 import { authenticatorOf } from './users.ts';
 

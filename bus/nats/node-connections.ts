@@ -1,5 +1,5 @@
 import { limits } from '../../domain/limits.ts';
-import { background } from '../../supervisors/report.ts';
+import { background } from '../../lib/report.ts';
 import type { Unsubscribe } from '../ports.ts';
 import { accounts } from './config.ts';
 import type { NatsLink } from './link.ts';

@@ -1,4 +1,4 @@
-import { Lasting, Throttle, warningsMax } from '../../supervisors/throttle.ts';
+import { Lasting, Throttle, warningsMax } from '../../lib/throttle.ts';
 import type { LogLevel } from './server.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { readCertificates } from '../../pki/mod.ts';
-import type { Clock } from '../../supervisors/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { BusTls } from './dialer.ts';
 import type { ClusterChanges, NatsServer } from './server.ts';
 

@@ -4,9 +4,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { Latch, Queue } from '../../supervisors/async.ts';
-import { pause, systemClock } from '../../supervisors/clock.ts';
-import { firstToEnd } from '../../supervisors/scopes.ts';
+import { Latch, Queue } from '../../lib/async.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
 import { replaceFile } from '../durable-file.ts';
 import { clearStale, recordChild, type ServerExit, spawnBound } from './child.ts';
 import {

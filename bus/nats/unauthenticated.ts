@@ -1,6 +1,6 @@
 import { type Shares, surplus, type Unauthenticated } from '../../domain/fair-share.ts';
 import { limits } from '../../domain/limits.ts';
-import { type Clock, pause } from '../../supervisors/clock.ts';
+import { type Clock, pause } from '../../lib/clock.ts';
 import type { NatsLink } from './link.ts';
 import { connectionsOf, kickMany } from './server-requests.ts';
 

@@ -18,17 +18,17 @@ import {
   unwrap,
   wrap,
 } from '../../pki/mod.ts';
-import { timeoutSignal } from '../../supervisors/clock.ts';
-import type { Config } from '../config.ts';
-import { engineFacts } from '../daemon/engine-facts.ts';
-import { newId } from '../daemon/wiring.ts';
-import type { Interfaces } from '../node/addresses.ts';
-import { managerPlace } from '../node/found-cluster.ts';
-import { beginGeneration } from '../node/generation.ts';
-import { applyLock } from '../node/key-lock.ts';
-import type { NodeFiles } from '../node/node-files.ts';
-import { ownAddresses } from '../node/own-addresses.ts';
-import { keysOfCertificate } from '../node/own-certificate.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Config } from '../../daemon/config.ts';
+import { engineFacts } from '../../daemon/engine-facts.ts';
+import { newId } from '../../daemon/wiring.ts';
+import type { Interfaces } from '../../daemon/node/addresses.ts';
+import { managerPlace } from '../../daemon/node/found-cluster.ts';
+import { beginGeneration } from '../../daemon/node/generation.ts';
+import { applyLock } from '../../daemon/node/key-lock.ts';
+import type { NodeFiles } from '../../daemon/node/node-files.ts';
+import { ownAddresses } from '../../daemon/node/own-addresses.ts';
+import { keysOfCertificate } from '../../daemon/node/own-certificate.ts';
 
 const purpose = 'backup';
 /** Added to generations and numbers, because the cluster may have continued for long after the backup: numbers are never reused. */

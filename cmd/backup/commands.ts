@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { addDaemonOptions } from '../config.ts';
-import { hostFlag } from '../host.ts';
+import { addDaemonOptions } from '../../daemon/config.ts';
+import { hostFlag } from '../client/host.ts';
 import { replaceFlag } from '../new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { BackupOptions, RestoreOptions } from './run.ts';

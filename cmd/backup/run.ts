@@ -3,11 +3,11 @@ import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
 import { unpackBackup } from '../../actors/manager/replica/backup.ts';
 import { formatUnlockKey, newKey, parseUnlockKey } from '../../pki/mod.ts';
-import { askDaemon } from '../ask-daemon.ts';
-import { readConfig } from '../config.ts';
-import { claimDirectory } from '../daemon/directory.ts';
+import { askDaemon } from '../client/ask-daemon.ts';
+import { readConfig } from '../../daemon/config.ts';
+import { claimDirectory } from '../../daemon/directory.ts';
 import { requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
-import { NodeFiles } from '../node/node-files.ts';
+import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { describeBackup, openBackup, prepareRestore, restoreBackup, sealBackup } from './backup.ts';
 
 export interface BackupOptions {

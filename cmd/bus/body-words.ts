@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { errorText } from '../../domain/errors.ts';
 import type { JsonSchema } from '../../domain/spec/json-schema.ts';
 import { truthIn } from '../../domain/truth.ts';
-import { readText } from '../read-text.ts';
+import { readText } from '../../daemon/read-text.ts';
 
 /** Makes a body from arguments like `id=web` and `spec=@web.json`. Throws for invalid ones. */
 export function bodyFrom(

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createRequest, generateKeys, privateKeyFromPem, privateKeyToPem } from '../../pki/mod.ts';
-import { askDaemon, askDaemonJson } from '../ask-daemon.ts';
+import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { ownFolder, requireFree, writeOwnFile } from '../new-file.ts';

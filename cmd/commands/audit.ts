@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import type { PastPage } from '../../api/watch/past.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import { printableJson } from '../../domain/printable.ts';
-import { askDaemonJson } from '../ask-daemon.ts';
-import { placeText } from '../dashboard/event-cache.ts';
-import { hostFlag } from '../host.ts';
+import { askDaemonJson } from '../client/ask-daemon.ts';
+import { placeText } from '../../dashboard/server/event-cache.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {

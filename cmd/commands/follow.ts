@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { askDaemon } from '../ask-daemon.ts';
-import { hostFlag } from '../host.ts';
+import { askDaemon } from '../client/ask-daemon.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 export function addFollowCommand(program: Command): void {

@@ -1,9 +1,9 @@
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
-import { pause, systemClock } from '../../supervisors/clock.ts';
-import { askDaemon, askDaemonJson } from '../ask-daemon.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../host.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 interface ImagesOfNode {

@@ -5,8 +5,8 @@ import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
-import { askHost, findHost, messageIn } from '../ask-daemon.ts';
-import { connectTo, type DaemonHost, hostFlag } from '../host.ts';
+import { askHost, findHost, messageIn } from '../client/ask-daemon.ts';
+import { connectTo, type DaemonHost, hostFlag } from '../client/host.ts';
 
 export function addPortForwardCommand(program: Command): void {
   program

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { askDaemonJson } from '../ask-daemon.ts';
+import { askDaemonJson } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../host.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 export interface Rebalanced {

@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
-import { askDaemon, askDaemonJson } from '../ask-daemon.ts';
-import { hostFlag } from '../host.ts';
-import { repeatable } from '../option-values.ts';
+import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
+import { hostFlag } from '../client/host.ts';
+import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 
 interface LabelOptions {

@@ -1,4 +1,4 @@
-import { programWithDaemon } from '../daemon-command.ts';
-import { runDaemon } from './daemon.ts';
+import { programWithDaemon } from './command.ts';
+import { runDaemon } from '../../daemon/daemon.ts';
 
 export const daemonProgram = programWithDaemon(runDaemon);

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
-import { hostFlag } from '../host.ts';
-import { port, refused, repeatable } from '../option-values.ts';
+import { hostFlag } from '../client/host.ts';
+import { port, refused, repeatable } from '../../daemon/option-values.ts';
 import type { DashboardFlags, PagePlace } from './run.ts';
 
 /** Default address; another port is used if it is taken. */

@@ -6,11 +6,11 @@ import type { Server } from 'node:http';
 import { type AddressInfo, isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findHost } from '../ask-daemon.ts';
-import { actorLog, createLogger } from '../daemon/log.ts';
+import { findHost } from '../client/ask-daemon.ts';
+import { actorLog, createLogger } from '../../daemon/log.ts';
 import { Daemon } from './daemon.ts';
-import { readPageFiles } from './page-files.ts';
-import { createDashboard } from './server.ts';
+import { readPageFiles } from '../../dashboard/server/page-files.ts';
+import { createDashboard } from '../../dashboard/server/server.ts';
 
 export interface DashboardFlags {
   readonly host?: string;

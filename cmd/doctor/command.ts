@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../host.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
 

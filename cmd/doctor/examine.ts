@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
-import { askDaemonJson, findHost, type SwarmInfo } from '../ask-daemon.ts';
-import { addDaemonOptions, type Config, readConfig } from '../config.ts';
+import { askDaemonJson, findHost, type SwarmInfo } from '../client/ask-daemon.ts';
+import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { type Finding, renderFindings } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';

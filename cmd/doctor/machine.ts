@@ -1,8 +1,8 @@
 import { roomOf } from '../../domain/disk-room.ts';
 import { endText } from '../../domain/troubles/cluster.ts';
-import { certificateTimes } from '../daemon/node-figures.ts';
-import { spaceOf } from '../disk-space.ts';
-import { NodeFiles } from '../node/node-files.ts';
+import { certificateTimes } from '../../daemon/node-figures.ts';
+import { spaceOf } from '../../storage/disk-space.ts';
+import { NodeFiles } from '../../daemon/node/node-files.ts';
 import type { Finding } from './finding.ts';
 import { networksFindings } from './networks.ts';
 

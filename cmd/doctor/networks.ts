@@ -10,7 +10,7 @@ import { nameserversIn } from '../../netplane/resolv-conf.ts';
 import { changeText, loadText, type Shape } from '../../netplane/ruleset.ts';
 import { run } from '../../netplane/run.ts';
 import { Tunnel } from '../../netplane/wireguard.ts';
-import { isLocal } from '../node/addresses.ts';
+import { isLocal } from '../../daemon/node/addresses.ts';
 import type { Finding } from './finding.ts';
 
 /** The checks leave nothing behind: the namespace ends with the program. */

@@ -1,7 +1,7 @@
 import type { Whole } from '../../api/watch/rows.ts';
-import { timeoutSignal } from '../../supervisors/clock.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { Daemon } from '../dashboard/daemon.ts';
-import type { DaemonHost } from '../host.ts';
+import type { DaemonHost } from '../client/host.ts';
 import type { Finding } from './finding.ts';
 
 const patienceMs = 10_000;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { reporting } from '../reporting.ts';
-import { hasSystemd } from '../systemd.ts';
+import { hasSystemd } from '../../daemon/systemd.ts';
 import { dockerSocket, movedSocket } from './engine-place.ts';
 import { thisMachine } from './service-manager.ts';
 import { returnSocket, takeSocket } from './take-socket.ts';

@@ -4,8 +4,8 @@ import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { promisify } from 'node:util';
 import { sync as writeFile } from 'write-file-atomic';
-import { pause, systemClock, timeoutSignal } from '../../supervisors/clock.ts';
-import { askJson, socketHost } from '../ask-daemon.ts';
+import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
+import { askJson, socketHost } from '../client/ask-daemon.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
 const run = promisify(execFile);

@@ -3,9 +3,9 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import type { Command } from 'commander';
-import { askHost, askJson, filtered, type SwarmInfo, socketHost } from '../ask-daemon.ts';
+import { askHost, askJson, filtered, type SwarmInfo, socketHost } from '../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
-import { hasSystemd } from '../systemd.ts';
+import { hasSystemd } from '../../daemon/systemd.ts';
 import { unitFile } from './take-socket.ts';
 
 interface Options {

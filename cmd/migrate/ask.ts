@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import { askJson, type SwarmInfo } from '../ask-daemon.ts';
-import { type DaemonHost, defaultHost, hostFrom } from '../host.ts';
+import { askJson, type SwarmInfo } from '../client/ask-daemon.ts';
+import { type DaemonHost, defaultHost, hostFrom } from '../client/host.ts';
 
 /** Sends one request to Docker's API and resolves with its JSON. Rejects with a `Refusal`. */
 export type Ask = <T>(

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../host.ts';
+import { hostFlag } from '../client/host.ts';
 import { replaceFlag } from '../new-file.ts';
-import { repeatable } from '../option-values.ts';
+import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './ask.ts';
 import type { ExportOptions, FromOptions, SwitchOptions } from './run.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { sameData } from '../../domain/same-data.ts';
-import type { DaemonHost } from '../host.ts';
+import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
 import type { FoundCluster, FoundFile, FoundNetwork, FoundService } from './found.ts';

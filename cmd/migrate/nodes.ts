@@ -1,5 +1,5 @@
 import { sameData } from '../../domain/same-data.ts';
-import type { DaemonHost } from '../host.ts';
+import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, type Info, progress, waitFor } from './ask.ts';
 import { readExport } from './folder.ts';
 import type { FoundNode } from './found.ts';

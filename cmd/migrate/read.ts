@@ -1,5 +1,5 @@
-import { filtered, Refusal } from '../ask-daemon.ts';
-import type { DaemonHost } from '../host.ts';
+import { filtered, Refusal } from '../client/ask-daemon.ts';
+import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, type Info } from './ask.ts';
 import type {
   FoundCluster,

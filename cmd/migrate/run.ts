@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { meant } from '../../domain/nearest.ts';
-import { findHost } from '../ask-daemon.ts';
+import { findHost } from '../client/ask-daemon.ts';
 import { type Ask, asker, newHost, oldHost, progress } from './ask.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, hostnameOf, type ServiceHold } from './hold.ts';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
-import { framesOf } from '../../actors/agent/adapters/docker-logs.ts';
-import { askHost, filtered } from '../ask-daemon.ts';
-import type { DaemonHost } from '../host.ts';
+import { framesOf } from '../../engine/docker-logs.ts';
+import { askHost, filtered } from '../client/ask-daemon.ts';
+import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, type Info, waitFor } from './ask.ts';
 import type { FoundFile, FoundNode } from './found.ts';
 

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer, request } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { askHost } from '../ask-daemon.ts';
-import { connectTo, type DaemonHost } from '../host.ts';
+import { askHost } from '../client/ask-daemon.ts';
+import { connectTo, type DaemonHost } from '../client/host.ts';
 
 export type Noun = 'service' | 'network' | 'secret' | 'config';
 

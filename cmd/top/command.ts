@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { findHost } from '../ask-daemon.ts';
+import { findHost } from '../client/ask-daemon.ts';
 import { Daemon } from '../dashboard/daemon.ts';
-import type { State } from '../dashboard/page/state.ts';
-import { verdictOf } from '../dashboard/page/verdict.ts';
-import { Relay } from '../dashboard/relay.ts';
-import { hostFlag } from '../host.ts';
+import type { State } from '../../dashboard/model/state.ts';
+import { verdictOf } from '../../dashboard/model/verdict.ts';
+import { Relay } from '../../dashboard/server/relay.ts';
+import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { draw, type Seen } from './draw.ts';
 import { firstLook, press } from './look.ts';

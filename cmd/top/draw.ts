@@ -1,7 +1,7 @@
-import type { State } from '../dashboard/page/state.ts';
-import { compare } from '../dashboard/page/tally.ts';
-import { type Connection, verdictOf } from '../dashboard/page/verdict.ts';
-import { duration } from '../dashboard/page/words.ts';
+import type { State } from '../../dashboard/model/state.ts';
+import { compare } from '../../dashboard/model/tally.ts';
+import { type Connection, verdictOf } from '../../dashboard/model/verdict.ts';
+import { duration } from '../../dashboard/model/words.ts';
 import type { Look } from './look.ts';
 import { nodeRows, nodeTitles, type Row, serviceRows, serviceTitles } from './rows.ts';
 import { clean, clip, inColumn, widthOf } from './text.ts';

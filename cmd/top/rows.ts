@@ -1,7 +1,7 @@
-import type { State } from '../dashboard/page/state.ts';
-import { countRunning, doesRun, isJob, isUpdating } from '../dashboard/page/tally.ts';
-import { bytes, percent, tagOf } from '../dashboard/page/words.ts';
-import { cellState, type PageNode, type PageService } from '../dashboard/protocol.ts';
+import type { State } from '../../dashboard/model/state.ts';
+import { countRunning, doesRun, isJob, isUpdating } from '../../dashboard/model/tally.ts';
+import { bytes, percent, tagOf } from '../../dashboard/model/words.ts';
+import { cellState, type PageNode, type PageService } from '../../dashboard/model/protocol.ts';
 import type { Sort } from './look.ts';
 import { clean } from './text.ts';
 

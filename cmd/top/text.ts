@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import stringWidth from 'string-width';
-import { plain } from '../dashboard/page/words.ts';
+import { plain } from '../../dashboard/model/words.ts';
 
 const graphemes = new Intl.Segmenter('en', { granularity: 'grapheme' });
 /** Marks and joiners of zero width. */

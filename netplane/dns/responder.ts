@@ -2,7 +2,7 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { limits } from '../../domain/limits.ts';
-import { background, type Report } from '../../supervisors/report.ts';
+import { background, type Report } from '../../lib/report.ts';
 import { answer, failure, isKnown } from './answer.ts';
 import { askUpstreams } from './forward.ts';
 import type { NameSource } from './ports.ts';

@@ -5,7 +5,7 @@ import { get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { Daemon as Client } from '../../cmd/dashboard/daemon.ts';
-import { createDashboard } from '../../cmd/dashboard/server.ts';
+import { createDashboard } from '../../dashboard/server/server.ts';
 
 export interface PagesOrder {
   readonly socket: string;

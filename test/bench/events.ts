@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import type { NatsConnection } from 'nats';
-import { within } from '../../supervisors/async.ts';
+import { within } from '../../lib/async.ts';
 import { connectPlain, letIn } from '../support/bus-clients.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { withManager } from '../support/one-manager.ts';

@@ -1,6 +1,6 @@
 import { join as path } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ShownTask } from '../../cmd/deploy/progress.ts';
+import type { ShownTask } from '../../cmd/compose/progress.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, startHosts } from '../support/hosts.ts';
 import { join, swarmOfManagers, write } from '../support/swarm-hosts.ts';

@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type BusConnection, connectBus } from '../../bus/nats/bus.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { tlsOf } from '../../cmd/daemon/wiring.ts';
-import { NodeFiles } from '../../cmd/node/node-files.ts';
+import { tlsOf } from '../../daemon/wiring.ts';
+import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';

@@ -13,9 +13,9 @@ import {
 import { fromJSON } from '@grpc/proto-loader';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import type { MountedVolume } from '../../actors/agent/ports.ts';
-import { csiProtocol } from '../../cmd/volumes/csi-protocol.ts';
-import { nodeVolumes } from '../../cmd/volumes/node-volumes.ts';
-import { volumeControllers } from '../../cmd/volumes/volume-controllers.ts';
+import { csiProtocol } from '../../storage/csi/csi-protocol.ts';
+import { nodeVolumes } from '../../storage/csi/node-volumes.ts';
+import { volumeControllers } from '../../storage/csi/volume-controllers.ts';
 import type { ClusterVolume, VolumeSpec } from '../../domain/model/volume.ts';
 
 let dir: string;

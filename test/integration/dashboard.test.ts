@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { Daemon } from '../../cmd/dashboard/daemon.ts';
-import type { Line, Whole } from '../../cmd/dashboard/protocol.ts';
-import { createDashboard, type DashboardOptions } from '../../cmd/dashboard/server.ts';
+import type { Line, Whole } from '../../dashboard/model/protocol.ts';
+import { createDashboard, type DashboardOptions } from '../../dashboard/server/server.ts';
 import {
   type Answer,
   aService,

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { createDockerExecutor } from '../../actors/agent/adapters/docker-executor.ts';
+import { createDockerExecutor } from '../../engine/docker-executor.ts';
 import type { Executor } from '../../actors/agent/ports.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec, Healthcheck } from '../../domain/model/spec.ts';

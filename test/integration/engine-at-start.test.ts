@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { awaitEngine } from '../../cmd/daemon/await-engine.ts';
+import { awaitEngine } from '../../daemon/await-engine.ts';
 import { FakeEngine } from '../support/http-engine.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-start-'));

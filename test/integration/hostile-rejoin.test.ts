@@ -3,7 +3,7 @@
 
 import { createHash, type KeyObject } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { exchange, renewThrough } from '../../cmd/node/join-cluster.ts';
+import { exchange, renewThrough } from '../../daemon/node/join-cluster.ts';
 import {
   createRequest,
   generateKeys,

@@ -8,7 +8,7 @@ import type { JoinHandler } from '../../actors/node/manager/ports.ts';
 import { type JoinListener, listenForJoins } from '../../api/join-listener.ts';
 import { packCheckpoint } from '../../bus/checkpoint-body.ts';
 import type { Checkpoint } from '../../bus/ports.ts';
-import { exchangeBytes } from '../../cmd/node/join-cluster.ts';
+import { exchangeBytes } from '../../daemon/node/join-cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import { TestPki } from '../support/nats.ts';
 import { soon } from '../support/patience.ts';

@@ -2,7 +2,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { isShuttingDown } from '../../cmd/systemd.ts';
+import { isShuttingDown } from '../../daemon/systemd.ts';
 
 test.each([
   ['systemd ends the machine', 'echo stopping; exit 1', true, true],

@@ -21,7 +21,7 @@ import {
 import { decodeVoteAnswer, encodeVoteRequest } from '../../bus/nats/raft-probe.ts';
 import { type AppendOutcome, BusError } from '../../bus/ports.ts';
 import { publicKeyPin } from '../../pki/mod.ts';
-import { systemClock } from '../../supervisors/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { commit } from '../contract/log.ts';
 import { until } from '../support/engine.ts';
 import { type Member, TestCluster } from '../support/nats-cluster.ts';

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { boundCommand } from '../../supervisors/bound-command.ts';
+import { boundCommand } from '../../lib/bound-command.ts';
 import { storeKeyVariable } from '../../bus/nats/config.ts';
 import { ServerError } from '../../bus/nats/errors.ts';
 import { startServer } from '../../bus/nats/server.ts';

@@ -5,9 +5,9 @@ import { createServer, type Server } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { EngineReply } from '../../actors/agent/adapters/docker-errors.ts';
+import { EngineReply } from '../../engine/docker-errors.ts';
 import type { NetworkDrivers } from '../../actors/manager/ports.ts';
-import { networkPlugins } from '../../cmd/manager/network-plugins.ts';
+import { networkPlugins } from '../../engine/plugins/network-plugins.ts';
 import type { Network } from '../../domain/model/objects.ts';
 
 let dir: string;

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
 import { Daemon } from '../../cmd/dashboard/daemon.ts';
-import { readPageFiles } from '../../cmd/dashboard/page-files.ts';
-import { createDashboard } from '../../cmd/dashboard/server.ts';
+import { readPageFiles } from '../../dashboard/server/page-files.ts';
+import { createDashboard } from '../../dashboard/server/server.ts';
 import { aTask, FakeSwarm, type Front, nodeId, serviceId, startFront } from '../support/api.ts';
 import { findChromium, openPage, startBrowser } from '../support/page/browser.ts';
 

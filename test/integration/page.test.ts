@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { cellState, type Status } from '../../cmd/dashboard/protocol.ts';
+import { cellState, type Status } from '../../dashboard/model/protocol.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
 import { type SceneName, scenes } from '../support/page/scenes.ts';
 import { idOf, noon, numberOf } from '../support/page/swarm.ts';

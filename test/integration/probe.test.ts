@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { probeTask } from '../../cmd/daemon/probe-task.ts';
+import { probeTask } from '../../daemon/probe-task.ts';
 import { limits } from '../../domain/limits.ts';
 import { probeUrlIn } from '../../domain/spec/probe-url.ts';
 

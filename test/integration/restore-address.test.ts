@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { prepareRestore } from '../../cmd/backup/backup.ts';
-import type { Config } from '../../cmd/config.ts';
-import { NodeFiles } from '../../cmd/node/node-files.ts';
+import type { Config } from '../../daemon/config.ts';
+import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { FakeEngine } from '../support/http-engine.ts';
 
 test('a bridge of the engine is no address of the host that a backup is restored on', async () => {

@@ -5,8 +5,8 @@ import { createServer, type Server, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { EngineReply } from '../../actors/agent/adapters/docker-errors.ts';
-import { secretPlugins } from '../../cmd/manager/secret-plugins.ts';
+import { EngineReply } from '../../engine/docker-errors.ts';
+import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
 import { limits } from '../../domain/limits.ts';
 
 let dir: string;

@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { socketUsers } from '../../cmd/daemon/socket-user.ts';
+import { socketUsers } from '../../daemon/socket-user.ts';
 
 let dir: string;
 let server: Server;

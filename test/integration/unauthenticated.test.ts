@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { UnauthenticatedConnections } from '../../bus/nats/unauthenticated.ts';
 import { limits } from '../../domain/limits.ts';
-import { systemClock } from '../../supervisors/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { until } from '../support/engine.ts';
 import { connectRaw } from '../support/intruder.ts';
 import { Mutes } from '../support/mute.ts';

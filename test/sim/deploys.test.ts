@@ -3,10 +3,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { serviceStatus, serviceView } from '../../api/view/service.ts';
 import { taskView } from '../../api/view/task.ts';
-import type { Fields } from '../../cmd/deploy/kept-fields.ts';
-import { partsOf } from '../../cmd/deploy/parts.ts';
-import { progressOf, type ShownService, type ShownTask } from '../../cmd/deploy/progress.ts';
-import { type ComposeProject, stackFile } from '../../cmd/deploy/stack-file.ts';
+import type { Fields } from '../../cmd/compose/kept-fields.ts';
+import { partsOf } from '../../cmd/compose/parts.ts';
+import { progressOf, type ShownService, type ShownTask } from '../../cmd/compose/progress.ts';
+import { type ComposeProject, stackFile } from '../../cmd/compose/stack-file.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RecordCheck } from './check/audit.ts';
 import { ScalingCheck } from './check/scaling.ts';

@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { csiProtocol } from '../../cmd/volumes/csi-protocol.ts';
+import { csiProtocol } from '../../storage/csi/csi-protocol.ts';
 import { type Engine, until } from './engine.ts';
 import { createPlugin } from './managed-plugin.ts';
 

@@ -7,7 +7,7 @@ import {
   type SubscribeOptions,
   type Unsubscribe,
 } from '../../bus/ports.ts';
-import type { Clock } from '../../supervisors/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 
 interface Subscription {
   readonly owner: MemoryBus;

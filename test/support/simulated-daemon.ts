@@ -2,9 +2,9 @@
 // named `crash` ends with code 1 after 100 ms; every other runs on. Takes the daemon's own flags.
 
 import { Command } from 'commander';
-import { addDaemonOptions, readConfig } from '../../cmd/config.ts';
-import { runDaemon } from '../../cmd/daemon/daemon.ts';
-import { systemClock } from '../../supervisors/clock.ts';
+import { addDaemonOptions, readConfig } from '../../daemon/config.ts';
+import { runDaemon } from '../../daemon/daemon.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { SimulatedEngine } from '../sim/world/container-engine.ts';
 import { simulatedExecutor } from '../sim/world/executor.ts';
 

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { Command } from 'commander';
 import { dirname, join } from 'node:path';
-import { addDaemonOptions } from '../../cmd/config.ts';
+import { addDaemonOptions } from '../../daemon/config.ts';
 import { documents, manual, prose } from '../support/documents.ts';
 import { projectFiles, readProjectFile } from '../support/project-files.ts';
 

@@ -20,7 +20,7 @@ const linesMax = { product: 400, others: 500 } as const;
 /** Product files that nothing in the product imports, and why they are there. */
 const entries: Readonly<Record<string, string>> = {
   'cmd/cli.ts': 'the program',
-  'cmd/dashboard/page/main.tsx': 'the live page',
+  'dashboard/ui/main.tsx': 'the live page',
   'sdk/browser.ts': 'the SDK for pages',
 };
 
@@ -55,12 +55,12 @@ test('nothing is left for later in a comment', () => {
   expect(linesWith(texts, new RegExp(`\\b(${marks.join('|')})\\b`))).toEqual([]);
 });
 
-test('nobody writes to the console: logs go through cmd/daemon/log.ts', () => {
+test('nobody writes to the console: logs go through daemon/log.ts', () => {
   const call = new RegExp(`\\bcons${'ole'}\\.`);
   expect(linesWith(sources.filter(isProduct), call)).toEqual([]);
 });
 
-test('no timeout gets lost in AbortSignal.any: supervisors/clock.ts has one that does not', () => {
+test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does not', () => {
   const folders = /^(?:supervisors|bus|actors|cmd|sdk)\//;
   const lossy = /AbortSignal\.timeout\(/;
   expect(
@@ -71,7 +71,7 @@ test('no timeout gets lost in AbortSignal.any: supervisors/clock.ts has one that
   ).toEqual([]);
 });
 
-test('no daemon calls AbortSignal.any, whose sources never forget a signal: supervisors/scopes.ts does', () => {
+test('no daemon calls AbortSignal.any, whose sources never forget a signal: lib/scopes.ts does', () => {
   const inDaemons = sources.filter((file) => isProduct(file) && !file.includes('/page/'));
   expect(linesWith(inDaemons, /AbortSignal\.any\(/)).toEqual([]);
 });

@@ -2,8 +2,8 @@ import type { ServeAsk } from '../../../bus/network-bodies.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { isWanted } from '../../../domain/task-state.ts';
-import { pause } from '../../../supervisors/clock.ts';
-import { inScope } from '../../../supervisors/scopes.ts';
+import { pause } from '../../../lib/clock.ts';
+import { inScope } from '../../../lib/scopes.ts';
 import {
   abortedError,
   type ContainerHost,

@@ -1,5 +1,5 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import { background, type Report } from '../../../supervisors/report.ts';
+import { background, type Report } from '../../../lib/report.ts';
 import type {
   ContainerHost,
   ContainerParts,

@@ -2,8 +2,8 @@ import type { NodeVolume } from '../../../domain/assign/node-volume.ts';
 import { errorText } from '../../../domain/errors.ts';
 import type { VolumeAttachment } from '../../../domain/model/csi.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import { backoffMs } from '../../../supervisors/async.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { backoffMs } from '../../../lib/async.ts';
+import { pause } from '../../../lib/clock.ts';
 import { abortedError, type NodeVolumes, type TaskHook } from '../ports.ts';
 import { fetchDependency, type RequestPorts } from '../uplink.ts';
 

@@ -4,7 +4,7 @@ import type { LeaderTerm } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
 import type { ActorSpec } from '../../../supervisors/child.ts';
-import { aborted } from '../../../supervisors/clock.ts';
+import { aborted } from '../../../lib/clock.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import {
   type Restarts,

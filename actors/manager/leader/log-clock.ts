@@ -1,4 +1,4 @@
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 
 /**
  * The log's time, whole ms since 1970: the wall clock, but never backwards. While the wall clock is behind the log (it was set back, or

@@ -2,7 +2,7 @@ import type { Bus } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
 import type { Room } from '../../../domain/disk-room.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Committer } from './committer.ts';
 

@@ -1,7 +1,7 @@
 import type { LogGroup } from '../../../bus/ports.ts';
 import { leavesLead } from '../../../domain/members/form.ts';
-import { pause } from '../../../supervisors/clock.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import { pause } from '../../../lib/clock.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';
 import { termMs } from './quorum.ts';
 

@@ -1,6 +1,6 @@
 import { type ActorRefFrom, assign, fromCallback, fromPromise, setup } from 'xstate';
-import type { Report } from '../../../supervisors/report.ts';
-import { inScope } from '../../../supervisors/scopes.ts';
+import type { Report } from '../../../lib/report.ts';
+import { inScope } from '../../../lib/scopes.ts';
 import { termMs } from './quorum.ts';
 
 export interface LeadershipInput {

@@ -11,7 +11,7 @@ import { Incompatible } from '../../../domain/format/format.ts';
 import { enterGeneration, leavesLead } from '../../../domain/members/form.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
-import { background } from '../../../supervisors/report.ts';
+import { background } from '../../../lib/report.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';
 import { noLeader } from '../faults.ts';
 import { Committer } from '../leader/committer.ts';

@@ -1,8 +1,8 @@
 import { fromCallback, setup } from 'xstate';
 import type { HeartbeatReply } from '../../../bus/bodies.ts';
 import type { Room } from '../../../domain/disk-room.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
-import { background, type Report } from '../../../supervisors/report.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { background, type Report } from '../../../lib/report.ts';
 import { isAlone, leaseEnd, termMs } from './quorum.ts';
 
 export interface LeaseInput {

@@ -6,7 +6,7 @@ import {
 import { BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { type Room, roomOfMajority } from '../../../domain/disk-room.ts';
-import { ChangeSignal } from '../../../supervisors/async.ts';
+import { ChangeSignal } from '../../../lib/async.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';
 import type { TermPorts } from '../leader/ports.ts';

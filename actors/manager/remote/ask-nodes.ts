@@ -1,6 +1,6 @@
 import { limits } from '../../../domain/limits.ts';
-import { Queue } from '../../../supervisors/async.ts';
-import { aborted, type Clock } from '../../../supervisors/clock.ts';
+import { Queue } from '../../../lib/async.ts';
+import { aborted, type Clock } from '../../../lib/clock.ts';
 
 /** In an urgent search the others have as long as half of the nodes took, times this, and at least `stragglerMs`. */
 const stragglerFactor = 4;

@@ -8,7 +8,7 @@ import { entryIn } from '../../../domain/maps.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';
 import { shortImageName } from '../../../domain/spec/image.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { askNodes } from './ask-nodes.ts';
 import { findImage } from './image-search.ts';
 

@@ -6,7 +6,7 @@ import type { ImageSource } from '../../../domain/images/offer.ts';
 import { limits } from '../../../domain/limits.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { askNodes, type Patience } from './ask-nodes.ts';
 
 export interface ImageSearchPorts {

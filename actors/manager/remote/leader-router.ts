@@ -2,8 +2,8 @@ import { type ForwardedCommand, forwardReplyFrom, indexReplyFrom } from '../../.
 import { type Bus, BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
-import { ChangeSignal, pollMs, Rounds } from '../../../supervisors/async.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import { ChangeSignal, pollMs, Rounds } from '../../../lib/async.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import { isNoLeader, noAnswer, noLeader, tooLarge } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';

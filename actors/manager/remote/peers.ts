@@ -17,7 +17,7 @@ import type { BusMessage, Unsubscribe } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
 import { type ManagerVerb, subjects } from '../../../bus/subjects.ts';
 import { wireFault } from '../../../bus/wire-fault.ts';
-import { background } from '../../../supervisors/report.ts';
+import { background } from '../../../lib/report.ts';
 import { isNoLeader } from '../faults.ts';
 import type { LeaderCommands } from '../leader/commands.ts';
 import type { ManagerOptions } from '../ports.ts';

@@ -1,6 +1,6 @@
 import type { LogEntry } from '../../../bus/log-entry.ts';
-import { background } from '../../../supervisors/report.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import { background } from '../../../lib/report.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import { isLostLeadership, noAnswer } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';

@@ -11,8 +11,8 @@ import { entryIn } from '../../../domain/maps.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { type Backoff, backoffMs } from '../../../supervisors/async.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { type Backoff, backoffMs } from '../../../lib/async.ts';
+import { pause } from '../../../lib/clock.ts';
 import { ask as askActor, type Reach, tell } from '../../mailboxes.ts';
 
 export interface TaskLogsPorts extends Reach {

@@ -4,7 +4,7 @@ import type { TaskPort, TunnelAsk } from '../../../bus/tunnel-bodies.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { pause } from '../../../lib/clock.ts';
 import type { ByteStream } from '../../byte-stream.ts';
 import { ask as askActor, type Reach, tell } from '../../mailboxes.ts';
 

@@ -1,5 +1,5 @@
-import { ChangeSignal } from '../../../supervisors/async.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import { ChangeSignal } from '../../../lib/async.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import { stateContradicted } from '../faults.ts';
 import type { ManagerEvent } from '../ports.ts';
 

@@ -1,5 +1,5 @@
 import type { Journal, StateLog } from '../../../bus/ports.ts';
-import type { Runtime } from '../../../supervisors/runtime.ts';
+import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from './replica.ts';
 
 export interface JournalFlusherPorts extends Pick<Runtime, 'clock' | 'report'> {

@@ -1,6 +1,6 @@
 import type { LogRecord, StateLog, Unsubscribe } from '../../../bus/ports.ts';
 import { limits } from '../../../domain/limits.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { LogContradiction, type Replica } from './replica.ts';
 
 /** Interval between looks for gaps, ms; and after how many looks the log is read without a sign of new records. */

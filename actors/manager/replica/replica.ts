@@ -12,7 +12,7 @@ import type { Applied } from '../../../domain/store/changes.ts';
 import { LogWeight } from '../../../domain/store/log-weight.ts';
 import { Store } from '../../../domain/store/store.ts';
 import type { View } from '../../../domain/store/view.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { decodeCheckpoint, encodeCheckpoint } from './checkpoint.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { type LeftOut, sanitizedChange, sanitizedObjects } from './sanitize.ts';

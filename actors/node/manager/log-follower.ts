@@ -1,7 +1,7 @@
 import { Fault } from '../../../domain/errors.ts';
 import { bestInformedFirst, placedManagers } from '../../../domain/members/form.ts';
-import { pause } from '../../../supervisors/clock.ts';
-import type { Report } from '../../../supervisors/report.ts';
+import { pause } from '../../../lib/clock.ts';
+import type { Report } from '../../../lib/report.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { LogOffer } from './log-membership.ts';
 import type { OwnManager } from './own-manager.ts';

@@ -1,9 +1,9 @@
 import { JournalError } from '../../../bus/ports.ts';
 import { levelOf, requireLevel, tooLow } from '../../../domain/format/levels.ts';
 import { isVoter } from '../../../domain/members/form.ts';
-import { aborted, timeoutOn } from '../../../supervisors/clock.ts';
-import { background, type Report } from '../../../supervisors/report.ts';
-import { firstToEnd } from '../../../supervisors/scopes.ts';
+import { aborted, timeoutOn } from '../../../lib/clock.ts';
+import { background, type Report } from '../../../lib/report.ts';
+import { firstToEnd } from '../../../lib/scopes.ts';
 import { Manager } from '../../manager/manager.ts';
 import type { ManagerEvent, ManagerOptions } from '../../manager/ports.ts';
 import { announceAddresses, announceStart, followState, keepMarks, watchDisk } from './duties.ts';

@@ -1,6 +1,6 @@
 import { fromCallback, fromPromise } from 'xstate';
 import type { Closing } from '../../../supervisors/child.ts';
-import { aborted } from '../../../supervisors/clock.ts';
+import { aborted } from '../../../lib/clock.ts';
 import { reported } from '../../../supervisors/restart-policy.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import type { Part } from '../../../supervisors/trees.ts';

@@ -1,6 +1,6 @@
 import type { ManagerTold } from '../../../domain/model/objects.ts';
-import { Latch } from '../../../supervisors/async.ts';
-import { aborted } from '../../../supervisors/clock.ts';
+import { Latch } from '../../../lib/async.ts';
+import { aborted } from '../../../lib/clock.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { NodeIdentity } from '../identity.ts';
 import { renewalAddress } from '../membership/certificate/renewal.machine.ts';

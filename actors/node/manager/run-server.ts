@@ -1,5 +1,5 @@
 import type { DiskSpace } from '../../../domain/disk-room.ts';
-import { aborted, pause } from '../../../supervisors/clock.ts';
+import { aborted, pause } from '../../../lib/clock.ts';
 import type { OwnManager } from './own-manager.ts';
 import type { StartCheck } from './start-check/start-check.ts';
 

@@ -5,7 +5,7 @@ import {
   type JoinRequest,
 } from '../../../domain/members/requests.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
-import { timeoutOn } from '../../../supervisors/clock.ts';
+import { timeoutOn } from '../../../lib/clock.ts';
 import { removeContainers } from '../../agent/agent.ts';
 import type { Manager } from '../../manager/manager.ts';
 import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts';

@@ -1,6 +1,6 @@
 import type { LogGroup } from '../../../bus/ports.ts';
 import type { LogServer } from '../../../domain/members/plan.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { pause } from '../../../lib/clock.ts';
 import { exchange } from './exchange.ts';
 import type { HandoverHost } from './host.ts';
 import type { HandoverWorld } from './world.ts';

@@ -1,7 +1,7 @@
 import type { KeyLock } from '../../../actors/node/manager/log-membership.ts';
 import type { JoinHandler } from '../../../actors/node/manager/ports.ts';
 import { daemonFault, Fault } from '../../../domain/errors.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { pause } from '../../../lib/clock.ts';
 import { certificateText } from '../world/pki.ts';
 import type { SimProcess } from '../world/process.ts';
 import type { Random } from '../world/random.ts';

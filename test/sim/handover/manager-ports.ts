@@ -10,7 +10,7 @@ import type {
 import type { Checkpoint } from '../../../bus/ports.ts';
 import { newestLevel } from '../../../domain/format/levels.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
-import type { Report } from '../../../supervisors/report.ts';
+import type { Report } from '../../../lib/report.ts';
 import { guardLog } from '../world/guards.ts';
 import { certificateTools, pinOf, simulatedCa } from '../world/pki.ts';
 import { SimProcess } from '../world/process.ts';

@@ -5,7 +5,7 @@ import type { CertificateDisk } from '../../../actors/node/membership/certificat
 import type { NodeDisk, NodePorts, SwarmEntrances } from '../../../actors/node/ports.ts';
 import { newestLevel } from '../../../domain/format/levels.ts';
 import { Registry } from '../../../supervisors/registry.ts';
-import type { Report } from '../../../supervisors/report.ts';
+import type { Report } from '../../../lib/report.ts';
 import { simulatedExecutor } from '../world/executor.ts';
 import { guardExecutor } from '../world/guards.ts';
 import { certificateFrom, requestText, tlsOf } from '../world/pki.ts';

@@ -5,7 +5,7 @@ import {
 import { wantedRootPem } from '../../../domain/ca/signing.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
-import { inScope } from '../../../supervisors/scopes.ts';
+import { inScope } from '../../../lib/scopes.ts';
 import type { Cluster } from './cluster.ts';
 import type { SimHost } from './daemon.ts';
 import { keyText, pinOf, type Certificate as WorldCertificate } from './pki.ts';

@@ -6,7 +6,7 @@ import {
 } from '../../../actors/agent/ports.ts';
 import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 
 /** What a simulated container does. Without any of it: it runs until it is told to stop and ends with code 0. */
 export interface Program {

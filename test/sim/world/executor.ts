@@ -16,7 +16,7 @@ import {
 } from '../../../actors/agent/ports.ts';
 import { exitError } from '../../../actors/agent/task-status.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
-import { within } from '../../../supervisors/async.ts';
+import { within } from '../../../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
 import { isBuilt } from './images.ts';
 

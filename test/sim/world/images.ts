@@ -7,7 +7,7 @@ import {
 import type { ImageOffer, ImageSource } from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { Random } from './random.ts';
 
 /** The name of an image that somebody builds on a node, and that no registry has. */

@@ -2,7 +2,7 @@ import { ImageHandler } from '../../../actors/agent/image-handler.ts';
 import type { ImageExchange } from '../../../actors/agent/ports.ts';
 import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { pause } from '../../../supervisors/clock.ts';
+import { pause } from '../../../lib/clock.ts';
 import { statusOf } from '../workload/specs.ts';
 import type { SimHost } from './daemon.ts';
 import type { SimImages } from './images.ts';

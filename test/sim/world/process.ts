@@ -1,4 +1,4 @@
-import type { Clock } from '../../../supervisors/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { VirtualClock } from '../../support/virtual-clock.ts';
 
 /** How a host's monotonic clock differs from another's: where it began, and how fast it runs. */

@@ -10,8 +10,8 @@ import type {
   ServiceDetails,
   PageTask,
   Why,
-} from '../../../cmd/dashboard/protocol.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+} from '../../../dashboard/model/protocol.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];

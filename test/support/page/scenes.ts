@@ -1,7 +1,7 @@
 // The scenes that the live page is looked at in.
 
-import type { PastEvent, PageService } from '../../../cmd/dashboard/protocol.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+import type { PastEvent, PageService } from '../../../dashboard/model/protocol.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { randomFrom } from './random.ts';
 import {
   addCell,

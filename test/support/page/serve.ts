@@ -3,9 +3,9 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { safeHeaders } from '../../../cmd/dashboard/guard.ts';
-import { readPageFiles } from '../../../cmd/dashboard/page-files.ts';
-import type { Access, Action, Line, PastEvents } from '../../../cmd/dashboard/protocol.ts';
+import { safeHeaders } from '../../../dashboard/server/guard.ts';
+import { readPageFiles } from '../../../dashboard/server/page-files.ts';
+import type { Access, Action, Line, PastEvents } from '../../../dashboard/model/protocol.ts';
 import * as details from './details.ts';
 import { type SceneName, scenes } from './scenes.ts';
 import { type Draft, wholeOf } from './swarm.ts';

@@ -8,8 +8,8 @@ import type {
   PageService,
   TroubleRow,
   Whole,
-} from '../../../cmd/dashboard/protocol.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+} from '../../../dashboard/model/protocol.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { randomFrom } from './random.ts';
 
 /** The time of all scenes. */

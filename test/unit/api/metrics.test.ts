@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { GaugeInput } from '../../../api/metrics/gauges.ts';
 import { Metrics } from '../../../api/metrics/metrics.ts';
 import { countState } from '../../../api/metrics/state.ts';
-import { stopwatches } from '../../../supervisors/stopwatch.ts';
+import { stopwatches } from '../../../lib/stopwatch.ts';
 import { aNode, aService, aTask, FakeSwarm, spec } from '../../support/api.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 

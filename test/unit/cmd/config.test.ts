@@ -8,7 +8,7 @@ import {
   type Config,
   readConfig,
   unknownVariables,
-} from '../../../cmd/config.ts';
+} from '../../../daemon/config.ts';
 
 const dirs: string[] = [];
 afterEach(() => {

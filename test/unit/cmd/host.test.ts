@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connectTo, hostFrom } from '../../../cmd/host.ts';
+import { connectTo, hostFrom } from '../../../cmd/client/host.ts';
 
 const dirs: string[] = [];
 afterEach(() => {

@@ -6,9 +6,9 @@ import { afterEach, expect, test } from '@jest/globals';
 import { tunnelHandler } from '../../../actors/agent/tunnel-handler.ts';
 import { openTunnel } from '../../../actors/manager/remote/tunnel.ts';
 import { BusError } from '../../../bus/ports.ts';
-import { byteStreamOf } from '../../../cmd/daemon/connect-here.ts';
+import { byteStreamOf } from '../../../daemon/connect-here.ts';
 import { limits } from '../../../domain/limits.ts';
-import { systemClock } from '../../../supervisors/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 
 const end = new AbortController();

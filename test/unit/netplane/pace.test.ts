@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Pace } from '../../../netplane/pace.ts';
-import { Rounds } from '../../../supervisors/async.ts';
+import { Rounds } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 

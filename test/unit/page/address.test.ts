@@ -4,7 +4,7 @@ import {
   formatAddress,
   parseAddress,
   tokenIn,
-} from '../../../cmd/dashboard/page/address.ts';
+} from '../../../dashboard/ui/address.ts';
 
 const at = Date.UTC(2026, 2, 12, 3, 4);
 const addresses: readonly (readonly [string, Address])[] = [

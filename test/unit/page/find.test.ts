@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { find, momentIn } from '../../../cmd/dashboard/page/find.ts';
-import { fromWhole } from '../../../cmd/dashboard/page/state.ts';
+import { find, momentIn } from '../../../dashboard/ui/find.ts';
+import { fromWhole } from '../../../dashboard/model/state.ts';
 import { filesOf } from '../../support/page/details.ts';
 import { large, medium } from '../../support/page/scenes.ts';
 import { idOf, wholeOf } from '../../support/page/swarm.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { follow, SILENCE_MS } from '../../../cmd/dashboard/page/follow.ts';
-import { linesOf } from '../../../cmd/dashboard/page/lines.ts';
-import { Refusal, type Server, serverAt } from '../../../cmd/dashboard/page/server.ts';
-import type { State } from '../../../cmd/dashboard/page/state.ts';
-import type { Line } from '../../../cmd/dashboard/protocol.ts';
+import { follow, SILENCE_MS } from '../../../dashboard/ui/follow.ts';
+import { linesOf } from '../../../dashboard/ui/lines.ts';
+import { Refusal, type Server, serverAt } from '../../../dashboard/ui/server.ts';
+import type { State } from '../../../dashboard/model/state.ts';
+import type { Line } from '../../../dashboard/model/protocol.ts';
 import { small } from '../../support/page/scenes.ts';
 import { noon, wholeOf } from '../../support/page/swarm.ts';
 

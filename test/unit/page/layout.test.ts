@@ -6,10 +6,10 @@ import {
   layoutOf,
   type Rect,
   type RowSize,
-} from '../../../cmd/dashboard/page/map/layout.ts';
-import { rowsOf } from '../../../cmd/dashboard/page/map/rows.ts';
-import { fromWhole } from '../../../cmd/dashboard/page/state.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+} from '../../../dashboard/ui/map/layout.ts';
+import { rowsOf } from '../../../dashboard/ui/map/rows.ts';
+import { fromWhole } from '../../../dashboard/model/state.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { anySwarm, paint, wholeOf } from '../../support/page/swarm.ts';
 
 const sizes = [

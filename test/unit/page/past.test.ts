@@ -1,14 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import { rowsOf } from '../../../cmd/dashboard/page/map/rows.ts';
-import { failuresOf, outagesOf, tell } from '../../../cmd/dashboard/page/past/events.ts';
-import { eventsSince } from '../../../cmd/dashboard/page/past/history.ts';
-import { stateAt } from '../../../cmd/dashboard/page/past/replay.ts';
-import { ageAt, shareOf, ticksOf } from '../../../cmd/dashboard/page/past/scale.ts';
-import type { Server } from '../../../cmd/dashboard/page/server.ts';
-import { fromWhole } from '../../../cmd/dashboard/page/state.ts';
-import { countRunning, countStates } from '../../../cmd/dashboard/page/tally.ts';
-import type { PastEvent } from '../../../cmd/dashboard/protocol.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+import { rowsOf } from '../../../dashboard/ui/map/rows.ts';
+import { failuresOf, outagesOf, tell } from '../../../dashboard/ui/past/events.ts';
+import { eventsSince } from '../../../dashboard/ui/past/history.ts';
+import { stateAt } from '../../../dashboard/ui/past/replay.ts';
+import { ageAt, shareOf, ticksOf } from '../../../dashboard/ui/past/scale.ts';
+import type { Server } from '../../../dashboard/ui/server.ts';
+import { fromWhole } from '../../../dashboard/model/state.ts';
+import { countRunning, countStates } from '../../../dashboard/model/tally.ts';
+import type { PastEvent } from '../../../dashboard/model/protocol.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { medium, small } from '../../support/page/scenes.ts';
 import { DAY, HOUR, MINUTE, noon, wholeOf } from '../../support/page/swarm.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { cellAt, layoutOf } from '../../../cmd/dashboard/page/map/layout.ts';
-import { placeAt, step, wordsOf } from '../../../cmd/dashboard/page/map/place.ts';
-import { reservedOf, rowsOf } from '../../../cmd/dashboard/page/map/rows.ts';
-import { fromWhole } from '../../../cmd/dashboard/page/state.ts';
+import { cellAt, layoutOf } from '../../../dashboard/ui/map/layout.ts';
+import { placeAt, step, wordsOf } from '../../../dashboard/ui/map/place.ts';
+import { reservedOf, rowsOf } from '../../../dashboard/ui/map/rows.ts';
+import { fromWhole } from '../../../dashboard/model/state.ts';
 import { large, medium, small } from '../../support/page/scenes.ts';
 import { anySwarm, type Draft, noon, wholeOf } from '../../support/page/swarm.ts';
 

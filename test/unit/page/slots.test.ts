@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { lastFailed, slotRows } from '../../../cmd/dashboard/page/slots.ts';
-import { fromWhole, numberOf } from '../../../cmd/dashboard/page/state.ts';
+import { lastFailed, slotRows } from '../../../dashboard/ui/slots.ts';
+import { fromWhole, numberOf } from '../../../dashboard/model/state.ts';
 import { serviceDetails } from '../../support/page/details.ts';
 import { medium } from '../../support/page/scenes.ts';
 import { noon, wholeOf } from '../../support/page/swarm.ts';

@@ -1,12 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { fromWhole, numberOf, withChanges } from '../../../cmd/dashboard/page/state.ts';
-import {
-  cellName,
-  countRunning,
-  countStates,
-  totalsOf,
-} from '../../../cmd/dashboard/page/tally.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+import { fromWhole, numberOf, withChanges } from '../../../dashboard/model/state.ts';
+import { cellName, countRunning, countStates, totalsOf } from '../../../dashboard/model/tally.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { medium, small } from '../../support/page/scenes.ts';
 import { noon, serviceRow, wholeOf } from '../../support/page/swarm.ts';
 

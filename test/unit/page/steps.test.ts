@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { buttonOf, stepsOf } from '../../../cmd/dashboard/page/act/steps.ts';
-import type { Preview } from '../../../cmd/dashboard/protocol.ts';
+import { buttonOf, stepsOf } from '../../../dashboard/ui/act/steps.ts';
+import type { Preview } from '../../../dashboard/model/protocol.ts';
 
 const none: Preview = {
   version: 1,

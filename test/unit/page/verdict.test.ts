@@ -1,12 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { fromWhole } from '../../../cmd/dashboard/page/state.ts';
-import {
-  type Connection,
-  signOf,
-  tabTitle,
-  verdictOf,
-} from '../../../cmd/dashboard/page/verdict.ts';
-import { cellState } from '../../../cmd/dashboard/protocol.ts';
+import { fromWhole } from '../../../dashboard/model/state.ts';
+import { type Connection, signOf, tabTitle, verdictOf } from '../../../dashboard/model/verdict.ts';
+import { cellState } from '../../../dashboard/model/protocol.ts';
 import { empty, fine, medium, small } from '../../support/page/scenes.ts';
 import { type Draft, noon, wholeOf } from '../../support/page/swarm.ts';
 

@@ -8,7 +8,7 @@ import {
   moment,
   plain,
   tagOf,
-} from '../../../cmd/dashboard/page/words.ts';
+} from '../../../dashboard/model/words.ts';
 
 test.each([
   [-5, '1 s'],

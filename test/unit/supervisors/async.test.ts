@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { backoffMs, inSlices, Latch, Queue, Rounds, within } from '../../../supervisors/async.ts';
+import { backoffMs, inSlices, Latch, Queue, Rounds, within } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { background } from '../../../supervisors/report.ts';
+import { background } from '../../../lib/report.ts';
 
 const reported = async (work: Promise<unknown>): Promise<readonly unknown[]> => {
   const seen: unknown[] = [];

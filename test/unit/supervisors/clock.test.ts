@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
-import { pause, systemClock, timeoutSignal } from '../../../supervisors/clock.ts';
+import { pause, systemClock, timeoutSignal } from '../../../lib/clock.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 

@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
-import { aborted } from '../../../supervisors/clock.ts';
-import { firstToEnd, inScope } from '../../../supervisors/scopes.ts';
+import { aborted } from '../../../lib/clock.ts';
+import { firstToEnd, inScope } from '../../../lib/scopes.ts';
 
 test.each([0, 1])('a scope ends with outer scope %i, and with its reason', (first) => {
   const outer = [new AbortController(), new AbortController()];

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Repeats, Throttle } from '../../../supervisors/throttle.ts';
+import { Repeats, Throttle } from '../../../lib/throttle.ts';
 
 const make = (): Throttle => new Throttle({ burst: 3, perS: 1, kindsMax: 2 });
 

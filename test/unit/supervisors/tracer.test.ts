@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { followedMax, Tracer } from '../../../supervisors/tracer.ts';
+import { followedMax, Tracer } from '../../../lib/tracer.ts';
 
 /** A source that keeps the spans which have ended, as `name < origin`. */
 function traced() {

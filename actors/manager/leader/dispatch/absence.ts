@@ -2,7 +2,7 @@ import { type Bus, BusError } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { searchMsMax } from '../../../../domain/assign/leader-search.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { type Clock, pause } from '../../../../supervisors/clock.ts';
+import { type Clock, pause } from '../../../../lib/clock.ts';
 
 export interface AbsencePorts {
   readonly bus: Pick<Bus, 'request'>;

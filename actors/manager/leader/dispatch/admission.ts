@@ -5,7 +5,7 @@ import { isBarred, nodeFloods } from '../../../../domain/assign/flood.ts';
 import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { entryIn } from '../../../../domain/maps.ts';
-import { background } from '../../../../supervisors/report.ts';
+import { background } from '../../../../lib/report.ts';
 import type { TermPorts } from '../ports.ts';
 import { nodeAddress } from './node.machine.ts';
 

@@ -2,9 +2,9 @@ import type { DependencyAnswer, DrivenSecret } from '../../../../domain/assign/d
 import { errorText, Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { entryIn } from '../../../../domain/maps.ts';
-import { Queue, within } from '../../../../supervisors/async.ts';
-import { timeoutOn } from '../../../../supervisors/clock.ts';
-import { firstToEnd } from '../../../../supervisors/scopes.ts';
+import { Queue, within } from '../../../../lib/async.ts';
+import { timeoutOn } from '../../../../lib/clock.ts';
+import { firstToEnd } from '../../../../lib/scopes.ts';
 import type { SecretDrivers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 

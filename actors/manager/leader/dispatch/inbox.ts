@@ -1,7 +1,7 @@
 import type { Bus } from '../../../../bus/ports.ts';
-import { Rounds } from '../../../../supervisors/async.ts';
-import { pause } from '../../../../supervisors/clock.ts';
-import type { Runtime } from '../../../../supervisors/runtime.ts';
+import { Rounds } from '../../../../lib/async.ts';
+import { pause } from '../../../../lib/clock.ts';
+import type { Runtime } from '../../../../lib/runtime.ts';
 
 export interface InboxPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly bus: Pick<Bus, 'flush'>;

@@ -1,5 +1,5 @@
 import { limits } from '../../../../domain/limits.ts';
-import type { Clock } from '../../../../supervisors/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
 
 /** Shortest time between two declarations, ms: a single loss does not wait, many are gathered. */
 const gatherMs = 100;

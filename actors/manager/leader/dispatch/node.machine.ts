@@ -3,7 +3,7 @@ import type { Assign, Hello, HelloReply, LeaderTerm } from '../../../../bus/prot
 import { wireFault } from '../../../../bus/wire-fault.ts';
 import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
-import type { Clock } from '../../../../supervisors/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
 import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';
 
 export interface NodeInput {

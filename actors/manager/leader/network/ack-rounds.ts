@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../supervisors/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
 
 export interface AckRoundsPorts {
   readonly clock: Clock;

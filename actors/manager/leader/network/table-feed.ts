@@ -10,8 +10,8 @@ import { rowKey, type TableRow } from '../../../../domain/network/rows.ts';
 import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { tableOf, tableRowOf } from '../../../../domain/network/table.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import type { Clock } from '../../../../supervisors/clock.ts';
-import { background, type Report } from '../../../../supervisors/report.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import { background, type Report } from '../../../../lib/report.ts';
 import { AckRounds } from './ack-rounds.ts';
 
 type News<About extends TableNews['about']> = Extract<TableNews, { readonly about: About }>;

@@ -4,8 +4,8 @@ import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
 import { type Applied, type Change, patchNode } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { background } from '../../../../supervisors/report.ts';
-import type { Runtime } from '../../../../supervisors/runtime.ts';
+import { background } from '../../../../lib/report.ts';
+import type { Runtime } from '../../../../lib/runtime.ts';
 import { termMs } from '../../leadership/quorum.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, type ReconcilerPorts } from './reconciler.ts';

@@ -1,6 +1,6 @@
 import { assign, fromPromise, setup } from 'xstate';
 import { isSameReason, type Reason } from '../../../../domain/model/reason.ts';
-import { backoffMs } from '../../../../supervisors/async.ts';
+import { backoffMs } from '../../../../lib/async.ts';
 import type { ChildActor } from '../../../../supervisors/registry.ts';
 
 export interface PlanOutcome {

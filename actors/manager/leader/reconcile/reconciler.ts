@@ -3,13 +3,13 @@ import { reasonText } from '../../../../domain/model/reason.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
-import { inSlices } from '../../../../supervisors/async.ts';
+import { inSlices } from '../../../../lib/async.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import type { ChildActor } from '../../../../supervisors/registry.ts';
-import type { Runtime } from '../../../../supervisors/runtime.ts';
-import { stopwatches } from '../../../../supervisors/stopwatch.ts';
+import type { Runtime } from '../../../../lib/runtime.ts';
+import { stopwatches } from '../../../../lib/stopwatch.ts';
 import { Supervisor, type SupervisorPorts } from '../../../../supervisors/supervisor.ts';
-import { tracer } from '../../../../supervisors/tracer.ts';
+import { tracer } from '../../../../lib/tracer.ts';
 import { isLostLeadership, isNoLeader } from '../../faults.ts';
 import type { Committed, Decide, Origin } from '../committer.ts';
 import {

@@ -3,7 +3,7 @@ import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
-import { type TraceSpan, tracer } from '../../../../supervisors/tracer.ts';
+import { type TraceSpan, tracer } from '../../../../lib/tracer.ts';
 import { changedId } from '../../traces.ts';
 import {
   type ClusterReconciler,

@@ -18,9 +18,9 @@ import {
   type VolumeStep,
 } from '../../../../domain/orchestrate/volume-steps.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
-import { backoffMs, Queue, within } from '../../../../supervisors/async.ts';
-import { timeoutOn } from '../../../../supervisors/clock.ts';
-import { background } from '../../../../supervisors/report.ts';
+import { backoffMs, Queue, within } from '../../../../lib/async.ts';
+import { timeoutOn } from '../../../../lib/clock.ts';
+import { background } from '../../../../lib/report.ts';
 import type { VolumeControllers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';

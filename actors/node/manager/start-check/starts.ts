@@ -6,7 +6,7 @@ import {
   startsKept,
 } from '../../../../domain/members/starts.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { Queue, Rounds } from '../../../../supervisors/async.ts';
+import { Queue, Rounds } from '../../../../lib/async.ts';
 
 export type SeenMarks = ReadonlyMap<string, DiskMark>;
 

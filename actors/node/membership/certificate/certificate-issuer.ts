@@ -7,7 +7,7 @@ import { Fault } from '../../../../domain/errors.ts';
 import type { Cluster, Node } from '../../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../../domain/model/spec.ts';
 import { joinsPerS } from '../../../../domain/spec/cluster-labels.ts';
-import type { Clock } from '../../../../supervisors/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
 import type { Manager } from '../../../manager/manager.ts';
 import type { Issued, JoinAsk, RejoinAsk } from './issued.ts';
 

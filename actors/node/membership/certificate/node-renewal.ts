@@ -1,5 +1,5 @@
 import type { HeldCertificate } from '../../../../domain/ca/renewal.ts';
-import type { Runtime } from '../../../../supervisors/runtime.ts';
+import type { Runtime } from '../../../../lib/runtime.ts';
 import type { Part } from '../../../../supervisors/trees.ts';
 import { firstOf } from '../join/joining.ts';
 import { provideRenewal } from './renewal.machine.ts';

@@ -2,7 +2,7 @@ import { assign, fromPromise, setup } from 'xstate';
 import { type HeldCertificate, renewalOf, renewalRetryAt } from '../../../../domain/ca/renewal.ts';
 import { errorText } from '../../../../domain/errors.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
-import type { Report } from '../../../../supervisors/report.ts';
+import type { Report } from '../../../../lib/report.ts';
 
 /** Where a request for a new certificate is sent. */
 export const renewalAddress = 'renewal';

@@ -3,7 +3,7 @@ import type { Checkpoint } from '../../../../bus/ports.ts';
 import { trustedRootsPem } from '../../../../domain/ca/signing.ts';
 import { daemonFault, Fault } from '../../../../domain/errors.ts';
 import type { ManagerTold, Node } from '../../../../domain/model/objects.ts';
-import type { Report } from '../../../../supervisors/report.ts';
+import type { Report } from '../../../../lib/report.ts';
 import type { Manager } from '../../../manager/manager.ts';
 import { type LogOffer, logOffer } from '../../manager/log-membership.ts';
 import type { OwnManager } from '../../manager/own-manager.ts';

@@ -1,7 +1,7 @@
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { type Clock, pause } from '../../../../supervisors/clock.ts';
-import { inScope } from '../../../../supervisors/scopes.ts';
+import { type Clock, pause } from '../../../../lib/clock.ts';
+import { inScope } from '../../../../lib/scopes.ts';
 
 /**
  * Limits the rate at which one manager admits new nodes: a stolen token must not fill the state before it is rotated. The

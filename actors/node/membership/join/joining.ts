@@ -1,6 +1,6 @@
 import { Fault } from '../../../../domain/errors.ts';
 import type { JoinRequest } from '../../../../domain/members/requests.ts';
-import { type Clock, pause } from '../../../../supervisors/clock.ts';
+import { type Clock, pause } from '../../../../lib/clock.ts';
 import type { OwnAddresses } from '../../identity.ts';
 
 /** Requests a certificate from a manager. Rejects with its `Fault`, and with `Unavailable` without an answer. */

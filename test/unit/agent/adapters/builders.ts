@@ -1,5 +1,5 @@
-import { EngineReply } from '../../../../actors/agent/adapters/docker-errors.ts';
-import { dockerOver, type EngineCall } from '../../../../actors/agent/adapters/engine-client.ts';
+import { EngineReply } from '../../../../engine/docker-errors.ts';
+import { dockerOver, type EngineCall } from '../../../../engine/engine-client.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { ContainerSpec } from '../../../../domain/model/spec.ts';
 

@@ -5,7 +5,7 @@ import {
   stopGraceSeconds,
   withParts,
   withTag,
-} from '../../../../actors/agent/adapters/docker-config.ts';
+} from '../../../../engine/docker-config.ts';
 import { EngineError } from '../../../../actors/agent/ports.ts';
 import { containerName } from '../../../../domain/model/objects.ts';
 import type { ContainerSpec, Mount } from '../../../../domain/model/spec.ts';

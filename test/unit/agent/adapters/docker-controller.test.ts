@@ -1,12 +1,9 @@
 import { expect, test } from '@jest/globals';
-import {
-  DockerController,
-  type Shared,
-} from '../../../../actors/agent/adapters/docker-controller.ts';
-import { traitsOf } from '../../../../actors/agent/adapters/docker-facts.ts';
+import { DockerController, type Shared } from '../../../../engine/docker-controller.ts';
+import { traitsOf } from '../../../../engine/docker-facts.ts';
 import { type ControllerHooks, EngineError, noHooks } from '../../../../actors/agent/ports.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
-import { Queue } from '../../../../supervisors/async.ts';
+import { Queue } from '../../../../lib/async.ts';
 import { settle } from '../../../support/settle.ts';
 import { exited, inspected, reply, running, ScriptedEngine, taskOf } from './builders.ts';
 

@@ -4,7 +4,7 @@ import {
   hasStatus,
   isMissingImage,
   replyError,
-} from '../../../../actors/agent/adapters/docker-errors.ts';
+} from '../../../../engine/docker-errors.ts';
 import { EngineError } from '../../../../actors/agent/ports.ts';
 
 test('nobody there, or no longer: to be repeated', () => {

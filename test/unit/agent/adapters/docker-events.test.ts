@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { EngineEvents } from '../../../../actors/agent/adapters/docker-events.ts';
+import { EngineEvents } from '../../../../engine/docker-events.ts';
 import { EngineError } from '../../../../actors/agent/ports.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { settle } from '../../../support/settle.ts';

@@ -6,7 +6,7 @@ import {
   factsOf,
   foundOf,
   hasEnded,
-} from '../../../../actors/agent/adapters/docker-facts.ts';
+} from '../../../../engine/docker-facts.ts';
 import { versionShown } from '../../../../domain/version.ts';
 import { exited, inspected, running, taskOf } from './builders.ts';
 

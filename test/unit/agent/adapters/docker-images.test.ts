@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Images } from '../../../../actors/agent/adapters/docker-images.ts';
+import { Images } from '../../../../engine/docker-images.ts';
 import { EngineError } from '../../../../actors/agent/ports.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { settle } from '../../../support/settle.ts';

@@ -1,9 +1,5 @@
 import { expect, test } from '@jest/globals';
-import {
-  containerLog,
-  framesOf,
-  rawLinesOf,
-} from '../../../../actors/agent/adapters/docker-logs.ts';
+import { containerLog, framesOf, rawLinesOf } from '../../../../engine/docker-logs.ts';
 import { EngineError, type LogChunk, type LogOptions } from '../../../../actors/agent/ports.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { bytes, ScriptedEngine } from './builders.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { traitsOf } from '../../../../actors/agent/adapters/docker-facts.ts';
+import { traitsOf } from '../../../../engine/docker-facts.ts';
 
 const plain = ['name=seccomp,profile=builtin', 'name=cgroupns'];
 const mapped = { uid: 100_000, gid: 200_000 };

@@ -1,10 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { EngineReply } from '../../../../actors/agent/adapters/docker-errors.ts';
-import type { EngineCall } from '../../../../actors/agent/adapters/engine-client.ts';
-import {
-  InstalledPlugins,
-  PluginController,
-} from '../../../../actors/agent/adapters/plugin-controller.ts';
+import { EngineReply } from '../../../../engine/docker-errors.ts';
+import type { EngineCall } from '../../../../engine/engine-client.ts';
+import { InstalledPlugins, PluginController } from '../../../../engine/plugin-controller.ts';
 import type { PluginUse } from '../../../../actors/agent/ports.ts';
 import type { PluginSpec } from '../../../../domain/model/plugin.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';

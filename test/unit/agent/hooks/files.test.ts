@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { filesHook } from '../../../../actors/agent/hooks/files.ts';
 import type { FileStore } from '../../../../actors/agent/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { systemClock } from '../../../../supervisors/clock.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 import { taskDraft } from '../../commands/helpers.ts';
 
 const File = { Name: 'key', UID: '7', GID: '8', Mode: 0o400 };

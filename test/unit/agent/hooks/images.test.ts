@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { ImagesHook } from '../../../../actors/agent/hooks/images.ts';
 import { EngineError, type ImageExchange } from '../../../../actors/agent/ports.ts';
-import { systemClock } from '../../../../supervisors/clock.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 import { imageOffer } from '../../../support/image-offer.ts';
 import { taskDraft } from '../../commands/helpers.ts';
 

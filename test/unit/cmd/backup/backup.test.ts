@@ -11,8 +11,8 @@ import {
 import { encodeCheckpoint } from '../../../../actors/manager/replica/checkpoint.ts';
 import { pack } from '../../../../bus/codec.ts';
 import { restoreBackup } from '../../../../cmd/backup/backup.ts';
-import { addDaemonOptions, readConfig } from '../../../../cmd/config.ts';
-import { NodeFiles } from '../../../../cmd/node/node-files.ts';
+import { addDaemonOptions, readConfig } from '../../../../daemon/config.ts';
+import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { Incompatible } from '../../../../domain/format/format.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import { World } from '../../commands/helpers.ts';

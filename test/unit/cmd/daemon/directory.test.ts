@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { claimDirectory } from '../../../../cmd/daemon/directory.ts';
+import { claimDirectory } from '../../../../daemon/directory.ts';
 
 let base = '';
 beforeEach(() => {

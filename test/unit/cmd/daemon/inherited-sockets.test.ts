@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { apiSockets, pathsByInode } from '../../../../cmd/daemon/inherited-sockets.ts';
+import { apiSockets, pathsByInode } from '../../../../daemon/inherited-sockets.ts';
 
 const fallback = { hosts: ['unix:///run/natswarm.sock'], engineSocket: '/run/docker.sock' };
 const held = { fd: 3, path: '/run/natswarm.sock' };

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { expect, test } from '@jest/globals';
-import { actorLog, createLogger, serverLog, warning } from '../../../../cmd/daemon/log.ts';
+import { actorLog, createLogger, serverLog, warning } from '../../../../daemon/log.ts';
 
 function logTo(lines: Record<string, unknown>[]) {
   const sink = new Writable({

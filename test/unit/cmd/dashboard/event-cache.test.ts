@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { EventCache, newestMax } from '../../../../cmd/dashboard/event-cache.ts';
+import { EventCache, newestMax } from '../../../../dashboard/server/event-cache.ts';
 
 const pageMax = 500;
 

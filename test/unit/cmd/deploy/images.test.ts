@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { contentName } from '../../../../cmd/deploy/images.ts';
+import { contentName } from '../../../../cmd/compose/images.ts';
 
 const id = `sha256:f0e1d2c3b4a5${'0'.repeat(52)}`;
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { progressOf, type ShownService, type ShownTask } from '../../../../cmd/deploy/progress.ts';
+import { progressOf, type ShownService, type ShownTask } from '../../../../cmd/compose/progress.ts';
 
 const service = (
   RunningTasks: number,

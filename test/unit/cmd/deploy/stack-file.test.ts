@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { ReadProject } from '../../../../cmd/deploy/compose.ts';
-import { below, fieldsOf, hasNames } from '../../../../cmd/deploy/fields.ts';
-import { type ComposeProject, stackFile } from '../../../../cmd/deploy/stack-file.ts';
+import type { ReadProject } from '../../../../cmd/compose/compose.ts';
+import { below, fieldsOf, hasNames } from '../../../../cmd/compose/fields.ts';
+import { type ComposeProject, stackFile } from '../../../../cmd/compose/stack-file.ts';
 import { composeProjects, expectRecorded, recorded } from '../../../support/compose-files.ts';
 
 test.each(composeProjects)('%s: its stack, and a line for each field that is left out', (name) => {

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { digestOf } from '../../../../cmd/images/manifest.ts';
+import { digestOf } from '../../../../storage/images/manifest.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { Member } from './members.ts';
 

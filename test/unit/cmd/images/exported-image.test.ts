@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { ExportedImage } from '../../../../cmd/images/exported-image.ts';
-import { digestOf } from '../../../../cmd/images/manifest.ts';
+import { ExportedImage } from '../../../../storage/images/exported-image.ts';
+import { digestOf } from '../../../../storage/images/manifest.ts';
 import { Member } from './members.ts';
 
 const member = new Member('n1');

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Readable } from 'node:stream';
-import { gathered } from '../../../../cmd/images/gathered.ts';
+import { gathered } from '../../../../storage/images/gathered.ts';
 
 test.each([
   [[], []],

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { FetchedImages } from '../../../../cmd/images/fetched-images.ts';
-import { EngineImages } from '../../../../cmd/images/image-exchange.ts';
+import { FetchedImages } from '../../../../storage/images/fetched-images.ts';
+import { EngineImages } from '../../../../storage/images/image-exchange.ts';
 import { Member } from './members.ts';
 
 const member = new Member('n1');

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { request, type RequestOptions } from 'node:https';
-import { digestOf } from '../../../../cmd/images/manifest.ts';
+import { digestOf } from '../../../../storage/images/manifest.ts';
 import type { ImageSource } from '../../../../domain/images/offer.ts';
 import { identity, imageId, Member, newCluster, ticket } from './members.ts';
 

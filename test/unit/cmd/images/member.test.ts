@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { TLSSocket } from 'node:tls';
-import { memberReader } from '../../../../cmd/images/member.ts';
+import { memberReader } from '../../../../storage/images/member.ts';
 import { readCertificate } from '../../../../pki/mod.ts';
 import { identity, newCluster } from './members.ts';
 

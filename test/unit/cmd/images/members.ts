@@ -3,11 +3,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BlobStore } from '../../../../cmd/images/blob-store.ts';
-import type { Blob } from '../../../../cmd/images/blob.ts';
-import { type ImageListener, listenForImages } from '../../../../cmd/images/image-listener.ts';
-import { digestOf } from '../../../../cmd/images/manifest.ts';
-import { memberReader } from '../../../../cmd/images/member.ts';
+import { BlobStore } from '../../../../storage/images/blob-store.ts';
+import type { Blob } from '../../../../storage/images/blob.ts';
+import { type ImageListener, listenForImages } from '../../../../storage/images/image-listener.ts';
+import { digestOf } from '../../../../storage/images/manifest.ts';
+import { memberReader } from '../../../../storage/images/member.ts';
 import type { ImageSource } from '../../../../domain/images/offer.ts';
 import { Authority, createCluster, generateKeys, privateKeyToPem } from '../../../../pki/mod.ts';
 import type { Role } from '../../../../pki/mod.ts';

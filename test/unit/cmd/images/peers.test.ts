@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import type { Blob } from '../../../../cmd/images/blob.ts';
-import { digestOf } from '../../../../cmd/images/manifest.ts';
-import { ImagePeers } from '../../../../cmd/images/peers.ts';
+import type { Blob } from '../../../../storage/images/blob.ts';
+import { digestOf } from '../../../../storage/images/manifest.ts';
+import { ImagePeers } from '../../../../storage/images/peers.ts';
 import type { ImageSource } from '../../../../domain/images/offer.ts';
 import { identity, Member } from './members.ts';
 

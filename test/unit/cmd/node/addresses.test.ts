@@ -4,7 +4,7 @@ import {
   type Interfaces,
   resolveAdvertise,
   resolveListen,
-} from '../../../../cmd/node/addresses.ts';
+} from '../../../../daemon/node/addresses.ts';
 import { joinHostPort } from '../../../../domain/members/endpoint.ts';
 
 const at = (address: string, internal = false): NetworkInterfaceInfo =>

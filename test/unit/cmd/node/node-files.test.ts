@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import writeFileAtomic from 'write-file-atomic';
-import { NodeFiles } from '../../../../cmd/node/node-files.ts';
+import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { generateKeys, newKey, privateKeyToPem } from '../../../../pki/mod.ts';
 
 let dir = '';

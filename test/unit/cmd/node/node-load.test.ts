@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { expect, test } from '@jest/globals';
 import { loadFrom } from '../../../../bus/protocol.ts';
-import { loadReader } from '../../../../cmd/node/node-load.ts';
+import { loadReader } from '../../../../daemon/node/node-load.ts';
 
 test('the load of this machine is of the form that managers take', async () => {
   const read = loadReader(tmpdir());

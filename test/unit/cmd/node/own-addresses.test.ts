@@ -1,8 +1,8 @@
 import type { NetworkInterfaceInfo } from 'node:os';
 import { expect, test } from '@jest/globals';
-import type { Interfaces } from '../../../../cmd/node/addresses.ts';
-import { movedAddresses, ownAddresses } from '../../../../cmd/node/own-addresses.ts';
-import { cliListenAddr } from '../../../../cmd/api-url.ts';
+import type { Interfaces } from '../../../../daemon/node/addresses.ts';
+import { movedAddresses, ownAddresses } from '../../../../daemon/node/own-addresses.ts';
+import { cliListenAddr } from '../../../../daemon/api-url.ts';
 
 const at = (address: string, internal = false): NetworkInterfaceInfo =>
   ({ address, family: address.includes(':') ? 'IPv6' : 'IPv4', internal }) as NetworkInterfaceInfo;

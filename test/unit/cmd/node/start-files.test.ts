@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { SeenDisks } from '../../../../actors/node/manager/start-check/starts.ts';
-import { putAside, setStateAside, statesAside } from '../../../../cmd/node/generation.ts';
-import { NodeFiles } from '../../../../cmd/node/node-files.ts';
-import { seenFile, startsIn } from '../../../../cmd/node/start-files.ts';
+import { putAside, setStateAside, statesAside } from '../../../../daemon/node/generation.ts';
+import { NodeFiles } from '../../../../daemon/node/node-files.ts';
+import { seenFile, startsIn } from '../../../../daemon/node/start-files.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { startsKept } from '../../../../domain/members/starts.ts';
 

@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from '@jest/globals';
-import { fromWhole } from '../../../../cmd/dashboard/page/state.ts';
-import { cellState, type TroubleRow } from '../../../../cmd/dashboard/protocol.ts';
+import { fromWhole } from '../../../../dashboard/model/state.ts';
+import { cellState, type TroubleRow } from '../../../../dashboard/model/protocol.ts';
 import { draw, type Seen, type Size } from '../../../../cmd/top/draw.ts';
 import { firstLook, type Look } from '../../../../cmd/top/look.ts';
 import { widthOf } from '../../../../cmd/top/text.ts';

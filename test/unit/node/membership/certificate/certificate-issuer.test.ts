@@ -4,7 +4,7 @@ import {
   CertificateIssuer,
   type CertificateIssuerOptions,
 } from '../../../../../actors/node/membership/certificate/certificate-issuer.ts';
-import { certificateTools } from '../../../../../cmd/manager/certificate-tools.ts';
+import { certificateTools } from '../../../../../daemon/manager/certificate-tools.ts';
 import { commands } from '../../../../../domain/commands/mod.ts';
 import type { Cluster } from '../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../domain/store/store.ts';

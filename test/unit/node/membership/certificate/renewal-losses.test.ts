@@ -11,9 +11,9 @@ import { CertificateIssuer } from '../../../../../actors/node/membership/certifi
 import type { Issued } from '../../../../../actors/node/membership/certificate/issued.ts';
 import { renewalPart } from '../../../../../actors/node/membership/certificate/node-renewal.ts';
 import { renewalAddress } from '../../../../../actors/node/membership/certificate/renewal.machine.ts';
-import { certificateTools } from '../../../../../cmd/manager/certificate-tools.ts';
-import { certificateFiles } from '../../../../../cmd/node/certificate-files.ts';
-import { NodeFiles } from '../../../../../cmd/node/node-files.ts';
+import { certificateTools } from '../../../../../daemon/manager/certificate-tools.ts';
+import { certificateFiles } from '../../../../../daemon/node/certificate-files.ts';
+import { NodeFiles } from '../../../../../daemon/node/node-files.ts';
 import { nodePin } from '../../../../../domain/commands/keys.ts';
 import { Fault } from '../../../../../domain/errors.ts';
 import type { Cluster, Node } from '../../../../../domain/model/objects.ts';
@@ -31,7 +31,7 @@ import {
   readRequest,
 } from '../../../../../pki/mod.ts';
 import { ActorChild, type ActorSpec } from '../../../../../supervisors/child.ts';
-import { systemClock } from '../../../../../supervisors/clock.ts';
+import { systemClock } from '../../../../../lib/clock.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
 
 const clusterId = 'c'.repeat(25);

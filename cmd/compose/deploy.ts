@@ -1,0 +1,100 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { errorText } from '../../domain/errors.ts';
+import { findHost } from '../client/ask-daemon.ts';
+import { plan } from '../plan/run.ts';
+import { stackDeploy } from '../stack-deploy.ts';
+import { createBindSources } from './bind-sources.ts';
+import { type ComposeOptions, findCompose, readProject } from './compose.ts';
+import { renewContents } from './contents.ts';
+import { converged } from './convergence.ts';
+import { buildImages, builtServices, withBuiltImages } from './images.ts';
+import { Interruption } from './interruption.ts';
+import { partsOf, pruneServices } from './parts.ts';
+import { rollBack, stackBefore } from './rollback.ts';
+import { StackApi } from './stack-api.ts';
+import { stackFile } from './stack-file.ts';
+
+export interface DeployOptions extends ComposeOptions {
+  /** The name of `file` in `docker stack deploy`. */
+  readonly composeFile?: readonly string[];
+  readonly host?: string;
+  readonly build: boolean;
+  readonly prune?: boolean;
+  readonly resolveImage: string;
+  readonly withRegistryAuth?: boolean;
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+  readonly timeout: number;
+  readonly rollbackOnFailure?: boolean;
+}
+
+/** Limit for the way back of a stack that does not run, ms. */
+const waitMs = 600_000;
+
+const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
+const say = (line: string): boolean => process.stdout.write(`${line}\n`);
+
+/** `natswarm deploy`. */
+export async function deploy(given: string | undefined, options: DeployOptions): Promise<string> {
+  const { build, detach, dryRun = false, envFile = [], rollbackOnFailure } = options;
+  if (detach === true && rollbackOnFailure === true)
+    throw new Error('--rollback-on-failure has to wait for the services: leave out --detach');
+  const interruption = new Interruption('Interrupted; nothing was deployed.');
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-deploy-'));
+  process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
+
+  const compose = await findCompose();
+  const read = await readProject(compose, options, given, dir);
+  for (const line of read.warnings) warn(line);
+  const stack = given ?? read.project.name;
+  const host = await findHost(options.host);
+  const api = new StackApi(host, stack);
+  // before anything is built: this daemon may be away, or no manager
+  const nodes = await api.get<readonly object[]>('/nodes');
+  if (build && !dryRun) await buildImages(compose, read, envFile, host);
+  else if (build)
+    for (const [name] of builtServices(read.project))
+      warn(`${name}: build: a dry run builds nothing; the plan has the image that was built last`);
+  const project = build ? await withBuiltImages(read.project, api, dryRun) : read.project;
+  const projectDir = nodes.length > 1 ? read.projectDir : undefined;
+  const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
+  for (const line of made.notes) warn(line);
+
+  for (const [path, content] of made.files) writeFileSync(path, content, { mode: 0o600 });
+  const file = join(dir, 'stack.json');
+  const write = (part: object): void => writeFileSync(file, JSON.stringify(part), { mode: 0o600 });
+  const planned = { ...options, composeFile: [file] };
+  if (dryRun) {
+    write(made.stack);
+    return plan(stack, { ...planned, renewsContents: true });
+  }
+
+  if (host.url.startsWith('unix:')) createBindSources(project);
+  const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
+  try {
+    interruption.hold(`Interrupted; perhaps only a part of ${stack} was deployed.`);
+    await renewContents(api, made.stack);
+    if (options.prune === true) await pruneServices(api, made.stack, say);
+    for (const part of partsOf(made.stack)) {
+      write(part);
+      process.stderr.write(await stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'));
+    }
+    // secrets must not stay on the disk while the command waits
+    rmSync(dir, { recursive: true, force: true });
+    interruption.enter(
+      `The swarm continues the deploy${before === undefined ? '' : ', and will not roll it back'}. "docker stack ps ${stack}" shows how far it is.`,
+    );
+    if (detach === true) return `"docker stack ps ${stack}" shows how far its tasks are.`;
+    await converged(api, options.timeout, say);
+    return `${stack} runs.`;
+  } catch (error) {
+    if (before === undefined) throw error;
+    warn(`natswarm: ${errorText(error)}`);
+    interruption.enter(`Interrupted; perhaps only a part of ${stack} was rolled back.`);
+    for (const line of await rollBack(api, before)) say(line);
+    await converged(api, waitMs, say);
+    throw new Error(`${stack} was rolled back`, { cause: error });
+  }
+}

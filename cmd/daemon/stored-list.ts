@@ -1,9 +1,0 @@
-import { existsSync, readFileSync } from 'node:fs';
-import writeFileAtomic from 'write-file-atomic';
-import type { StoredList } from '../../actors/agent/ports.ts';
-
-/** Keeps in a file what the engine does not remember. */
-export const storedList = <T>(file: string): StoredList<T> => ({
-  read: () => (existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as T[]) : []),
-  write: (items) => writeFileAtomic.sync(file, `${JSON.stringify(items)}\n`, { mode: 0o600 }),
-});

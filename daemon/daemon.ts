@@ -1,0 +1,155 @@
+import { setMaxListeners } from 'node:events';
+import { setPriority } from 'node:os';
+import { createDockerExecutor } from '../engine/docker-executor.ts';
+import { dockerNetworks } from '../engine/docker-networks.ts';
+import type { Executor } from '../actors/agent/ports.ts';
+import { SwarmNode } from '../actors/node/swarm-node.ts';
+import { errorText } from '../domain/errors.ts';
+import { aborted, systemClock } from '../lib/clock.ts';
+import { Registry } from '../supervisors/registry.ts';
+import type { Report } from '../lib/report.ts';
+import { Supervisor } from '../supervisors/supervisor.ts';
+import { jointRestarts, trees } from '../supervisors/trees.ts';
+import type { Config } from './config.ts';
+import { NodeFiles } from './node/node-files.ts';
+import { nodePorts } from './node/wire-node.ts';
+import { version } from './version.ts';
+import { awaitEngine } from './await-engine.ts';
+import { claimDirectory } from './directory.ts';
+import { type EngineFacts, engineFacts } from './engine-facts.ts';
+import { apiSockets, takeInheritedSockets } from './inherited-sockets.ts';
+import { actorLog, createLogger, type Logger } from './log.ts';
+import { storedList } from './stored-list.ts';
+import { nodeApi, serveApi } from './serve-api.ts';
+import { startTraces } from './traces.ts';
+
+/** Limit for a clean shutdown, ms. Containers continue in either case. */
+const stopLimitMs = 9_000;
+
+export interface DaemonParts {
+  /** Replaces the Docker Engine: benchmarks run simulated containers. */
+  readonly executor?: Executor;
+  /** Where tests find the daemon's actors to make them crash. */
+  readonly registry?: Registry;
+}
+
+/** Priority of this process and its children: heartbeats must not wait on a machine whose containers use all CPUs. */
+const niceness = -5;
+
+/** Runs the daemon until SIGTERM or SIGINT. Sets the process' exit code; never rejects. */
+export async function runDaemon(config: Config, parts: DaemonParts = {}): Promise<void> {
+  const logger = createLogger(config.logLevel);
+  // its reader may have ended
+  process.stderr.on('error', () => undefined);
+  // many tasks and requests wait for one signal; from the eleventh on, Node.js 20 would write of a leak into the log
+  setMaxListeners(0);
+  try {
+    setPriority(niceness);
+  } catch {
+    // a container may lack the permission: the daemon runs with the normal priority
+  }
+  const scope = new AbortController();
+  for (const signal of ['SIGTERM', 'SIGINT'] as const)
+    process.once(signal, () => {
+      logger.info({ signal }, 'stopping');
+      scope.abort();
+      // remaining handles would keep the process alive
+      setTimeout(() => process.exit(1), stopLimitMs).unref();
+    });
+  process.on('uncaughtException', (error) => {
+    logger.fatal({ error: error.stack ?? String(error) }, 'uncaught');
+    process.exit(70);
+  });
+  try {
+    const traces = actorLog(logger, { actor: 'traces' });
+    const endTraces = await startTraces(config.traceEndpoint, traces);
+    await serve(config, parts, logger, scope.signal);
+    await endTraces();
+    logger.info({}, 'stopped');
+    process.exit(0);
+  } catch (error) {
+    logger.fatal({ error: errorText(error) }, 'cannot_run');
+    process.stderr.write(`natswarm: ${errorText(error)}\n`);
+    process.exit(1);
+  }
+}
+
+async function serve(
+  config: Config,
+  parts: DaemonParts,
+  logger: Logger,
+  scope: AbortSignal,
+): Promise<void> {
+  const { unknownVariables, ...settings } = config;
+  logger.info({ version, ...settings }, 'starting');
+  for (const name of unknownVariables) logger.warn({ name }, 'unknown_variable');
+  const sockets = apiSockets(config, takeInheritedSockets());
+  const files = new NodeFiles(config.stateDir);
+  claimDirectory('state-dir', config.stateDir);
+  claimDirectory('run-dir', config.runDir);
+  const executor =
+    parts.executor ??
+    createDockerExecutor({
+      socketPath: config.engineSocket,
+      scope,
+      isOffline: config.preferOfflineImage,
+      allowed: config.allowed,
+      registryRetryMs: config.registryRetryMs,
+      pluginUses: storedList(files.path('plugins.json')),
+      report: actorLog(logger, { actor: 'engine' }),
+    });
+  const facts = await awaitEngine(config.engineSocket, executor, logger, scope);
+  if (facts === undefined) return;
+  refuseSwarmMode(facts, config);
+  const { registry = new Registry() } = parts;
+  const report = actorLog(logger, { actor: 'daemon' });
+  let escalate: (reason: unknown) => void = () => undefined;
+  const escalated = new Promise<never>((_, reject) => {
+    escalate = reject;
+  });
+  const reportNode: Report = (event, fields, level) =>
+    report(event, { node: node.local().nodeId, ...fields }, level);
+  const supervisor = new Supervisor({
+    clock: systemClock,
+    report: reportNode,
+    registry,
+    restarts: jointRestarts(trees.daemon.flags, Math.random, (reason) => escalate(reason)),
+  });
+  const engineSubnets = async (): Promise<readonly string[]> =>
+    (await engineFacts(config.engineSocket, scope)).subnets;
+  const node = new SwarmNode(
+    nodePorts({
+      api: () => api.deps,
+      config,
+      files,
+      executor,
+      logger,
+      registry,
+      engineSubnets,
+      ...(parts.executor === undefined && {
+        networks: dockerNetworks(config.engineSocket, scope),
+      }),
+    }),
+    supervisor,
+  );
+  const log = actorLog(logger, { actor: 'api' });
+  const api = nodeApi(node, config, files, log);
+  const renew = (): void => node.renew();
+  process.on('SIGHUP', renew);
+  node.start();
+  const closeApi = await serveApi(api, config, sockets, log);
+  logger.info({ hosts: config.hosts, sockets, swarm: node.local().state }, 'ready');
+  await Promise.race([aborted(scope), escalated]);
+  // first: what follows takes longer than clients of the other managers should wait
+  await Promise.all([node.handOver(), closeApi()]);
+  await supervisor.stopAll();
+}
+
+function refuseSwarmMode(facts: EngineFacts, config: Config): void {
+  if (facts.swarmState === 'inactive') return;
+  throw new Error(
+    `the Docker Engine at ${config.engineSocket} runs its own swarm mode (${facts.swarmState}). ` +
+      'Two orchestrators cannot share an engine. To keep its services, start with "natswarm migrate plan". To drop them: ' +
+      `"docker -H unix://${config.engineSocket} swarm leave --force", then start natswarm again.`,
+  );
+}

@@ -1,0 +1,87 @@
+import { networkInterfaces } from 'node:os';
+import { timeoutSignal } from '../lib/clock.ts';
+import { askJson, filtered, socketHost } from '../cmd/client/ask-daemon.ts';
+import { isLocal } from './node/addresses.ts';
+
+interface Network {
+  readonly IPAM?: {
+    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
+  };
+}
+
+/** What the daemon needs to know of its engine. Rejects if it does not answer. */
+export async function engineFacts(socketPath: string, signal: AbortSignal) {
+  const [info, networks] = await Promise.all([
+    get<{ Swarm?: { LocalNodeState?: string } }>(socketPath, '/info', signal),
+    get<readonly Network[]>(socketPath, '/networks', signal),
+  ]);
+  return {
+    /** `LocalNodeState` of the engine's own swarm mode. */
+    swarmState: info.Swarm?.LocalNodeState ?? 'inactive',
+    subnets: networks.flatMap((n) => (n.IPAM?.Config ?? []).flatMap((c) => c.Subnet ?? [])),
+  };
+}
+export type EngineFacts = Awaited<ReturnType<typeof engineFacts>>;
+
+interface Container {
+  readonly Id: string;
+  readonly NetworkSettings: {
+    readonly Networks?: Readonly<
+      Record<string, { readonly IPAddress: string; readonly NetworkID: string }>
+    > | null;
+  };
+}
+
+/** The container of one of this machine's tasks, and the gateway's address, which alone reaches the cluster's networks. */
+export async function taskPlace(
+  socketPath: string,
+  taskId: string,
+): Promise<{ readonly host: string; readonly localAddress?: string }> {
+  const signal = timeoutSignal(addressLimitMs);
+  const container = await containerOf(socketPath, taskId, signal);
+  const networks = Object.values(container?.NetworkSettings.Networks ?? {});
+  const place = networks.find(({ IPAddress }) => IPAddress !== '');
+  if (place === undefined) throw new Error(`the container of task ${taskId} has no address`);
+  const { IPAM } = await get<Network>(socketPath, `/networks/${place.NetworkID}`, signal);
+  const gateway = IPAM?.Config?.[0]?.Gateway ?? '';
+  const isOwn = isLocal(gateway, networkInterfaces());
+  return { host: place.IPAddress, ...(isOwn && { localAddress: gateway }) };
+}
+const addressLimitMs = 5_000;
+
+async function containerOf(
+  socketPath: string,
+  taskId: string,
+  signal: AbortSignal,
+): Promise<Container | undefined> {
+  const path = filtered('/containers/json', { label: [`com.docker.swarm.task.id=${taskId}`] });
+  return (await get<readonly Container[]>(socketPath, path, signal))[0];
+}
+
+interface InspectedContainer {
+  readonly ResolvConfPath: string;
+  readonly Mounts: readonly { readonly Source: string; readonly Destination: string }[];
+  readonly NetworkSettings: { readonly SandboxKey: string };
+}
+
+/**
+ * Finds the network namespace of one of this machine's tasks, and its `resolv.conf`, as files of this machine. Rejects if its container does
+ * not run.
+ */
+export async function taskSandbox(
+  socketPath: string,
+  taskId: string,
+): Promise<{ readonly namespace: string; readonly resolvConf: string }> {
+  const signal = timeoutSignal(addressLimitMs);
+  const container = await containerOf(socketPath, taskId, signal);
+  if (container === undefined) throw new Error(`task ${taskId} has no container here`);
+  const path = `/containers/${container.Id}/json`;
+  const found = await get<InspectedContainer>(socketPath, path, signal);
+  const mount = found.Mounts.find(({ Destination }) => Destination === '/etc/resolv.conf');
+  const { SandboxKey: namespace } = found.NetworkSettings;
+  if (namespace === '') throw new Error(`the container of task ${taskId} has no network`);
+  return { namespace, resolvConf: mount?.Source ?? found.ResolvConfPath };
+}
+
+const get = <T>(socketPath: string, path: string, signal: AbortSignal): Promise<T> =>
+  askJson(socketHost(socketPath), { method: 'GET', path, signal });

@@ -1,0 +1,69 @@
+import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { isTcp } from './api-url.ts';
+import type { Config } from './config.ts';
+
+/** A Unix socket that the service manager holds for the daemon: it survives restarts, and connections wait in it. */
+export interface InheritedSocket {
+  readonly fd: number;
+  readonly path: string;
+}
+
+/** A Unix socket that serves the API. */
+export type ApiSocket = Partial<InheritedSocket> & Pick<InheritedSocket, 'path'>;
+
+const firstFd = 3;
+const variables = ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES'] as const;
+
+/** Takes over the sockets of sd_listen_fds(3), and removes their variables from the environment of child processes. */
+export function takeInheritedSockets(): readonly InheritedSocket[] {
+  const [pid, count, names = ''] = variables.map((name) => process.env[name]);
+  for (const name of variables) delete process.env[name];
+  if (Number(pid) !== process.pid) return [];
+  const paths = pathsByInode(readFileSync('/proc/net/unix', 'utf8'));
+  return Array.from({ length: Number(count) }, (_, n) => {
+    const fd = firstFd + n;
+    const inode = /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/self/fd/${fd}`))?.[1] ?? '';
+    const path = paths.get(inode);
+    if (path !== undefined) return { fd, path };
+    throw new Error(
+      `${names.split(':')[n] ?? `descriptor ${fd}`} passes something other than a Unix socket with a path: ` +
+        'remove it from the unit’s ListenStream, and serve the API over TCP with --host tcp://ADDRESS:PORT',
+    );
+  });
+}
+
+/** @param table of /proc/net/unix: its seventh column is the inode, the rest of the line the path */
+export function pathsByInode(table: string): ReadonlyMap<string, string> {
+  const rows = table.matchAll(/^(?:\S+ +){6}(\d+) (\/.*)$/gm);
+  return new Map([...rows].map(([, inode = '', path = '']) => [inode, path]));
+}
+
+/** Throws if the engine's own socket is among them: the daemon would forward requests to itself. */
+export function apiSockets(
+  { hosts, engineSocket }: Pick<Config, 'hosts' | 'engineSocket'>,
+  inherited: readonly InheritedSocket[],
+): readonly ApiSocket[] {
+  const sockets = new Map<string, ApiSocket>();
+  for (const host of hosts)
+    if (!isTcp(host)) {
+      const path = host.replace('unix://', '');
+      sockets.set(realPath(path), { path });
+    }
+  for (const socket of inherited) sockets.set(realPath(socket.path), socket);
+  if (sockets.has(realPath(engineSocket)))
+    throw new Error(
+      `${engineSocket} is where natswarm serves its API, so the engine cannot be there: name the engine’s socket with ` +
+        '--engine (`natswarm install --take-socket` moves the engine to another one)',
+    );
+  return [...sockets.values()];
+}
+
+/** /var/run is a link to /run; the socket itself may not exist yet. */
+function realPath(path: string): string {
+  try {
+    return join(realpathSync(dirname(path)), basename(path));
+  } catch {
+    return path;
+  }
+}

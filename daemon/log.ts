@@ -1,0 +1,101 @@
+import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino';
+import { boundedLines } from '../bus/nats/server-lines.ts';
+import { printableJson } from '../domain/printable.ts';
+import { isRecord } from '../domain/same-data.ts';
+import type { Report } from '../lib/report.ts';
+import { boundedReport, type Series } from '../lib/throttle.ts';
+import { logOutput } from './log-output.ts';
+
+export type { Logger };
+
+/** Writes JSON lines, by default to stdout. Fields that could hold secrets are redacted. */
+export function createLogger(level: string, destination: DestinationStream = logOutput()): Logger {
+  const options: LoggerOptions = {
+    level,
+    base: null,
+    timestamp: pino.stdTimeFunctions.isoTime,
+    // the log contains names and addresses of unauthenticated clients, and the output of nats-server
+    hooks: { streamWrite: printableJson },
+    formatters: { level: (label) => ({ level: label }) },
+    redact: {
+      paths: [
+        'token',
+        'joinToken',
+        'unlockKey',
+        'key',
+        'password',
+        'registryAuth',
+        '*.token',
+        '*.joinToken',
+        '*.unlockKey',
+        '*.key',
+        '*.password',
+        '*.registryAuth',
+      ],
+      censor: '[redacted]',
+    },
+  };
+  return pino(options, destination);
+}
+
+/** Reports of attempts that are repeated automatically. */
+const series: Series = {
+  tries: {
+    bus_not_reached: '',
+    hello_refused: '',
+    hello_unanswered: '',
+    not_described: '',
+    manager_not_enrolled: '',
+    seat_not_told: 'by',
+    state_not_fetched: 'from',
+    traces_not_sent: '',
+  },
+  successes: { bus_reached: 'bus_not_reached' },
+};
+
+/** What a supervisor's decision means for the reader of the log. */
+const exitTodo: Readonly<Record<string, string>> = {
+  restart: 'nothing: it is started again. If this repeats, its error says why',
+  escalate: 'nothing: the part that it belongs to is started again',
+  forget: 'nothing: the actor that started it handles this',
+};
+
+const monotonicNow = (): number => performance.now();
+
+/** A logger for one actor, limited by `boundedReport`. */
+export function actorLog(logger: Logger, bindings: object): Report {
+  const child = logger.child(bindings);
+  const write: Report = (event, fields, level = 'info') => {
+    // a line for each command, which most daemons do not log
+    if (!child.isLevelEnabled(level)) return;
+    child[level](withErrorTexts(event === 'child_exit' ? withTodo(fields) : fields), event);
+  };
+  return boundedReport(write, series, monotonicNow);
+}
+
+export const warning =
+  (report: Report): Report =>
+  (event, fields) =>
+    report(event, fields, 'warn');
+
+function withTodo(fields: object): object {
+  const { decision } = fields as { readonly decision?: string };
+  return { ...fields, todo: exitTodo[decision ?? ''] };
+}
+
+/** The output of nats-server, limited by `boundedLines`. */
+export const serverLog = (
+  logger: Logger,
+  now: () => number = monotonicNow,
+): ReturnType<typeof boundedLines> =>
+  boundedLines((level, line) => logger[level](line, 'nats_server'), now);
+
+/** JSON would show nothing of an Error, so its text is logged. */
+function withErrorTexts(fields: object, depth = 3): object {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, value]: [string, unknown]) => {
+      if (value instanceof Error) return [name, value.message];
+      return [name, isRecord(value) && depth > 0 ? withErrorTexts(value, depth - 1) : value];
+    }),
+  );
+}

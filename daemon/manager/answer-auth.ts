@@ -1,0 +1,86 @@
+import type { NodeIdentity } from '../../actors/node/identity.ts';
+import type { BusAccess, RunningManager } from '../../actors/node/manager/ports.ts';
+import { provedKeys } from '../../actors/node/membership/certificate/proved-keys.ts';
+import { subjectsOf } from '../../api/clients/subjects.ts';
+import { relayAsks } from '../../bus/nats/actor-relay.ts';
+import { serveAuth } from '../../bus/nats/auth.ts';
+import type { Unsubscribe } from '../../bus/ports.ts';
+import { isBarred } from '../../domain/assign/flood.ts';
+import { trustedRootsPem } from '../../domain/ca/signing.ts';
+import { asksLevel, levelOf } from '../../domain/format/levels.ts';
+import type { View } from '../../domain/store/view.ts';
+import { cachedRoots, nkeyFromSeed, readCertificate } from '../../pki/mod.ts';
+import type { Report } from '../../lib/report.ts';
+import { clientsOf } from '../serve-clients.ts';
+import { type ManagerWiring, ownBus, ownLink } from '../wiring.ts';
+import type { NodeFiles } from '../node/node-files.ts';
+
+/** Authenticates connections to this manager's nats-server, while a manager runs that knows the cluster's nodes. */
+export async function openAccess(
+  wiring: ManagerWiring,
+  identity: NodeIdentity,
+  report: Report,
+  scope: AbortSignal,
+): Promise<BusAccess> {
+  const { files, users } = wiring;
+  const link = await ownLink(wiring, identity, users.auth, 'auth', scope);
+  // separate, so that many clients do not delay the manager's messages
+  const clients = await ownBus(wiring, identity, 'clients', report, scope);
+  const asks = await ownLink(wiring, identity, users.bus, 'asks', scope);
+  const root = rootOf(files, scope);
+  let archived = Promise.resolve();
+  const serve = (manager: RunningManager): Unsubscribe => {
+    const noteKey = provedKeys(manager);
+    const endRelay = relayAsks(asks, (id) => manager.view().get('client', id) !== undefined);
+    const endClients = clientsOf(wiring, manager, clients, identity.nodeId, report);
+    const endAuth = serveAuth(link, {
+      onProved: (nodeId, pem) =>
+        noteKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
+      issuer: nkeyFromSeed(files.mustKeys().busIssuerSeed),
+      clusterId: identity.clusterId,
+      roots: cachedRoots(() => rootsOf(manager.view(), root())),
+      isRevoked: (nodeId, role) => {
+        const node = manager.view().node(nodeId);
+        return node === undefined || (role === 'manager' && node.role !== 'manager');
+      },
+      isBarred: (id) => {
+        const member = manager.view().node(id) ?? manager.view().get('client', id);
+        return member !== undefined && isBarred(member, Date.now());
+      },
+      now: Date.now,
+      ofClient: (clientId) => {
+        const view = manager.view();
+        const client = view.get('client', clientId);
+        return client && subjectsOf(client, levelOf(view.cluster()) >= asksLevel);
+      },
+      onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
+    });
+    return () => {
+      endRelay();
+      archived = endClients();
+      endAuth();
+    };
+  };
+  return {
+    serve,
+    close: async () => {
+      await archived;
+      await Promise.all([asks.close(), clients.close(), link.close()]);
+    },
+  };
+}
+
+/** Caches the root's file, which every connection needs, until it changes. */
+function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
+  let pem = files.certificate('root');
+  const forget = files.onCertificates(() => (pem = files.certificate('root')));
+  scope.addEventListener('abort', forget, { once: true });
+  return () => pem;
+}
+
+/** Either of the two may be late: a message updates the file, the log the state of a manager that has just started. */
+function rootsOf(view: View, known: string): string {
+  const cluster = view.cluster();
+  const stated = cluster === undefined ? known : trustedRootsPem(cluster);
+  return stated === known ? known : `${stated}\n${known}`;
+}

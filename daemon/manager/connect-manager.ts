@@ -1,0 +1,77 @@
+import type { NodeIdentity } from '../../actors/node/identity.ts';
+import type { ManagerLinks } from '../../actors/node/manager/ports.ts';
+import { accelerateElections } from '../../bus/nats/accelerator.ts';
+import { NatsLogGroup } from '../../bus/nats/log-group.ts';
+import { NatsLog } from '../../bus/nats/log.ts';
+import { NodeConnections } from '../../bus/nats/node-connections.ts';
+import { cutOff } from '../../bus/nats/server-requests.ts';
+import { waitForJetStream } from '../../bus/nats/server.ts';
+import { countConnections } from '../../bus/nats/server-requests.ts';
+import { UnauthenticatedConnections } from '../../bus/nats/unauthenticated.ts';
+import { limits } from '../../domain/limits.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { readings } from '../../lib/readings.ts';
+import { background, type Report } from '../../lib/report.ts';
+import { warning } from '../log.ts';
+import { type ManagerWiring, ownBus, ownLink } from '../wiring.ts';
+
+/** Connects a manager to its own nats-server, and maintains the server while connected. */
+export async function connectManager(
+  wiring: ManagerWiring,
+  identity: NodeIdentity,
+  report: Report,
+  scope: AbortSignal,
+): Promise<ManagerLinks> {
+  const { files, users } = wiring;
+  const closing: (() => Promise<void>)[] = [];
+  const close = async (): Promise<void> => {
+    for (const end of closing.splice(0).toReversed()) await end();
+  };
+  try {
+    const logLink = await ownLink(wiring, identity, users.log, 'log', scope);
+    closing.push(() => logLink.close());
+    const system = await ownLink(wiring, identity, users.system, 'system', scope);
+    closing.push(() => system.close());
+    const unauthenticated = new UnauthenticatedConnections({
+      system,
+      clock: systemClock,
+      report: warning(report),
+    });
+    background(unauthenticated.run(scope), report, 'strangers_not_counted');
+    readings.busConnections.from(() => countConnections(system));
+    const bus = await ownBus(wiring, identity, 'manager', report, scope);
+    closing.push(() => bus.close());
+    const stateLog = new NatsLog({
+      link: logLink,
+      onError: (error) => report('log_tail_failed', { error: error.message }, 'warn'),
+    });
+    const group = new NatsLogGroup({
+      stateLog,
+      link: logLink,
+      system,
+      servers: () => files.peers().length,
+    });
+    const elections = {
+      system,
+      clock: systemClock,
+      report,
+      stalledForMs: () => stateLog.stalledForMs(),
+    };
+    if (identity.form === 'several') accelerateElections(elections, scope);
+    return {
+      bus,
+      log: stateLog,
+      group,
+      ready: (limit) => waitForJetStream(logLink, limit),
+      create: (first, copies) => stateLog.createIfMissing(first, copies),
+      limit: (isLimited) => {
+        new NodeConnections({ system, isLimited, report: warning(report) }).watch();
+      },
+      cutOff: (nodeId) => cutOff(system, nodeId, limits.busConnectionsMax),
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}

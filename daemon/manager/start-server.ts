@@ -1,0 +1,141 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeIdentity } from '../../actors/node/identity.ts';
+import type { OwnServer } from '../../actors/node/manager/ports.ts';
+import { ServerError } from '../../bus/nats/errors.ts';
+import type { ClusterOptions, NatsServer, WebSocketOptions } from '../../bus/nats/server.ts';
+import { startServer } from '../../bus/nats/server.ts';
+import { ServerReloads } from '../../bus/nats/server-reloads.ts';
+import { serverFault } from '../../bus/nats/server-version.ts';
+import { checkStore, mistrustStore, rememberStore } from '../../bus/nats/store-sums.ts';
+import { nkeyFromSeed, publicKeyPin } from '../../pki/mod.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import type { Config } from '../config.ts';
+import { serverLog } from '../log.ts';
+import { listenHost, type ManagerWiring, tlsOf } from '../wiring.ts';
+
+const healingToDo = 'check this disk; damaged data is dropped and copied from the other managers';
+const aloneToDo =
+  'check this disk; if the log cannot be opened, continue from the journal: docker swarm init --force-new-cluster';
+
+/** Starts this manager's nats-server on its store. The running server is notified of changed certificates and peers. */
+export async function startOwnServer(
+  wiring: ManagerWiring,
+  identity: NodeIdentity,
+  onReload: () => void,
+  report: Report,
+  scope: AbortSignal,
+): Promise<OwnServer> {
+  const { config, files, logger, users } = wiring;
+  const { nodeId, generation, form, listenAddr } = identity;
+  const isOneOfSeveral = form === 'several';
+  const storeDir = files.path('store', String(generation));
+  await checkServer(config.natsServer, existsSync(files.path('store')), report);
+  await lookAtStore(storeDir, isOneOfSeveral, report);
+  const keys = files.mustKeys();
+  const server = await startServer({
+    binary: config.natsServer,
+    runDir: config.runDir,
+    storeDir,
+    storeKey: Buffer.from(keys.dataKey, 'hex'),
+    nodeId,
+    host: listenHost(listenAddr),
+    port: config.busPort,
+    ...(config.wsPort > 0 && { websocket: webSocketOf(config) }),
+    tls: tlsOf(files),
+    issuer: nkeyFromSeed(keys.busIssuerSeed).publicKey,
+    users,
+    ...(isOneOfSeveral && { cluster: clusterOf(wiring, identity) }),
+    logger: serverLog(logger.child({ actor: 'bus-server', node: nodeId })),
+    onReload,
+    signal: scope,
+  });
+  report('bus_server_up', { pid: server.pid, address: server.address });
+  const endReloads = reloadOnChange(wiring, identity, server, onReload, report);
+  return {
+    exited: server.exited.then(
+      ({ signal, code }) => `nats-server ended (${signal ?? `code ${code}`})`,
+    ),
+    storeLost: server.storeLost,
+    removed: server.removed,
+    stop: async () => {
+      endReloads();
+      await server.stop();
+      await rememberStore(storeDir).catch(({ message }: Error) =>
+        report('log_copy_not_noted', { error: message }, 'warn'),
+      );
+    },
+  };
+}
+
+/** A new manager refuses a nats-server that is too old; existing ones continue, and their log says what to do. */
+async function checkServer(binary: string, isThere: boolean, report: Report): Promise<void> {
+  const fault = await serverFault(binary);
+  if (fault === undefined) return;
+  if (!isThere) throw new ServerError('too-old', fault);
+  report('nats_server_old', { error: fault }, 'warn');
+}
+
+const webSocketOf = ({ wsPort: port, tlsDir }: Config): WebSocketOptions => ({
+  port,
+  ...(tlsDir !== '' && { tls: { cert: join(tlsDir, 'cert.pem'), key: join(tlsDir, 'key.pem') } }),
+});
+
+/** Returns how to stop it. */
+function reloadOnChange(
+  wiring: ManagerWiring,
+  identity: NodeIdentity,
+  server: NatsServer,
+  onReload: () => void,
+  report: Report,
+): () => void {
+  const { files } = wiring;
+  const reloads = new ServerReloads({
+    server,
+    clock: systemClock,
+    tls: () => tlsOf(files),
+    cluster: () => clusterOf(wiring, identity),
+    onReloaded: () => {
+      report('bus_server_reloaded', {});
+      onReload();
+    },
+    onFailed: ({ message }) => report('bus_server_not_reloaded', { error: message }, 'warn'),
+  });
+  const ends = [
+    files.onCertificates(() => reloads.certificatesChanged()),
+    identity.form === 'several' ? files.onPeers(() => reloads.peersChanged()) : () => undefined,
+    () => reloads.end(),
+  ];
+  // all of it may have changed while the server started
+  reloads.peersChanged();
+  return () => {
+    for (const end of ends) end();
+  };
+}
+
+/** One of several servers gets the damaged part of its copy from the others; a single one continues with what is intact. */
+async function lookAtStore(
+  storeDir: string,
+  isOneOfSeveral: boolean,
+  report: Report,
+): Promise<void> {
+  const blocks = await checkStore(storeDir);
+  if (blocks.length > 0)
+    report('log_copy_damaged', { blocks, todo: isOneOfSeveral ? healingToDo : aloneToDo }, 'warn');
+  if (isOneOfSeveral) await mistrustStore(storeDir);
+}
+
+/** The group of the log's servers: one name for each generation, so that a server of an older one stays outside. */
+function clusterOf({ config, files }: ManagerWiring, identity: NodeIdentity): ClusterOptions {
+  const peers = files.peers();
+  const others = peers.filter(({ nodeId }) => nodeId !== identity.nodeId);
+  return {
+    name: `${identity.clusterId}-${identity.generation}`,
+    host: listenHost(identity.listenAddr),
+    port: config.routePort,
+    routes: others.map(({ route }) => route),
+    // the server only needs the key in use: a new one that was only requested changes nothing here
+    pinnedCerts: [publicKeyPin(files.certificate('node')), ...others.flatMap(({ pins }) => pins)],
+  };
+}

@@ -1,0 +1,81 @@
+import type { ManagerPorts } from '../../actors/node/manager/ports.ts';
+import { createOwnUsers } from '../../bus/nats/users.ts';
+import {
+  askExternalCa,
+  caTools,
+  formatUnlockKey,
+  makeJoinToken,
+  newJoinSecret,
+  newKey,
+} from '../../pki/mod.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Registry } from '../../supervisors/registry.ts';
+import type { Report } from '../../lib/report.ts';
+import { actorLog } from '../log.ts';
+import { externalCas, type ManagerWiring, newId, tlsOf } from '../wiring.ts';
+import { spaceOf } from '../../storage/disk-space.ts';
+import { managerPlace } from '../node/found-cluster.ts';
+import { mendCertificate } from '../node/own-certificate.ts';
+import { newStartId } from '../node/start-files.ts';
+import { openAccess } from './answer-auth.ts';
+import { volumeControllers } from '../../storage/csi/volume-controllers.ts';
+import { certificateTools } from './certificate-tools.ts';
+import { connectManager } from './connect-manager.ts';
+import { managerClient } from './manager-client.ts';
+import { managerFiles } from './manager-files.ts';
+import { runJoinListener } from './run-join-listener.ts';
+import { networkPlugins } from '../../engine/plugins/network-plugins.ts';
+import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
+import { startOwnServer } from './start-server.ts';
+
+/** Provides files, nats-server and network of this machine to the parts of a manager. */
+export function managerPorts(
+  options: Omit<ManagerWiring, 'users'> & { readonly registry: Registry },
+  nodeId: string,
+): ManagerPorts {
+  const wiring: ManagerWiring = { ...options, users: createOwnUsers() };
+  const { config, files, logger, registry } = options;
+  return {
+    files: managerFiles(files),
+    client: managerClient(() => tlsOf(files)),
+    mendCertificate: (identity, report) => mendCertificate(files, identity, report),
+    startServer: (identity, onReload, report, scope) =>
+      startOwnServer(wiring, identity, onReload, report, scope),
+    connect: (identity, report, scope) => connectManager(wiring, identity, report, scope),
+    openAccess: (identity, report, scope) => openAccess(wiring, identity, report, scope),
+    certificateTools: (report) =>
+      certificateTools({
+        now: Date.now,
+        connect: externalCas(files),
+        onCaFailure: caFailure(report),
+      }),
+    listen: (handler, identity, report) => runJoinListener(files, handler, identity, report),
+    told: (identity) => managerPlace(identity, config),
+    leading: (report) => ({
+      newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),
+      newUnlockKey: () => formatUnlockKey(newKey()),
+      secretDrivers: secretPlugins(() => options.api().engine),
+      networkDrivers: networkPlugins(() => options.api().engine),
+      volumeControllers: volumeControllers(() => options.api().engine),
+      ca: {
+        tools: caTools(Date.now),
+        ask: (question) => askExternalCa(externalCas(files), question, Date.now, caFailure(report)),
+      },
+    }),
+    space: spaceOf,
+    dirs: { state: config.stateDir, stores: files.path('store') },
+    featureLevel: config.featureLevel,
+    clock: systemClock,
+    wallNow: Date.now,
+    random: Math.random,
+    newId,
+    newStartId,
+    registry,
+    reportOf: (part) => actorLog(logger, { actor: part, node: nodeId }),
+  };
+}
+
+const caFailure =
+  (report: Report) =>
+  (url: string, error: unknown): void =>
+    report('external_ca_failed', { url, error: String(error) }, 'warn');

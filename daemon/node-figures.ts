@@ -1,0 +1,41 @@
+import type { NodeFigures } from '../api/metrics/ports.ts';
+import { renewBy } from '../domain/ca/renewal.ts';
+import type { CertificateTimes } from '../domain/troubles/trouble.ts';
+import { readCertificate } from '../pki/mod.ts';
+import { readings } from '../lib/readings.ts';
+import { spaceOf } from '../storage/disk-space.ts';
+import type { NodeFiles } from './node/node-files.ts';
+
+/** Metrics of this node. Missing ones, such as certificates outside of a swarm, are left out. */
+export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<NodeFigures> {
+  const disk = await spaceOf(stateDir).catch(() => undefined);
+  const certificates = certificateTimes(files);
+  const leaderChanges = await readings.leaderChanges.now();
+  const busConnections = await readings.busConnections.now();
+  return {
+    ...(disk && { disk }),
+    ...(certificates && { certificates }),
+    ...(leaderChanges !== undefined && { leaderChanges }),
+    ...(busConnections !== undefined && { busConnections }),
+    queues: {
+      commands: (await readings.commandsQueued.now()) ?? 0,
+      statuses: (await readings.statusesQueued.now()) ?? 0,
+    },
+  };
+}
+
+/** Undefined outside of a swarm. */
+export function certificateTimes(
+  files: Pick<NodeFiles, 'certificate'>,
+): CertificateTimes | undefined {
+  try {
+    const { notBeforeMs, notAfterMs } = readCertificate(files.certificate('node'));
+    return {
+      endsAt: notAfterMs,
+      renewBy: renewBy({ notBefore: notBeforeMs, notAfter: notAfterMs }),
+      rootEndsAt: readCertificate(files.certificate('root')).notAfterMs,
+    };
+  } catch {
+    return undefined;
+  }
+}

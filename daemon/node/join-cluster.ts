@@ -1,0 +1,245 @@
+import './key-exchange.ts';
+import type { KeyObject } from 'node:crypto';
+import { Agent, request } from 'node:https';
+import type { TLSSocket } from 'node:tls';
+import type { Issued, JoinAsk } from '../../actors/node/membership/certificate/issued.ts';
+import { readAtMost } from '../../domain/read-at-most.ts';
+import { isManagerList } from '../../bus/protocol.ts';
+import { faultOf, wireFaultFrom } from '../../bus/wire-fault.ts';
+import type { RejoinClaim } from '../../domain/ca/ports.ts';
+import { badTokenFault } from '../../domain/commands/join.ts';
+import { daemonFault, Fault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { plainFields } from '../../domain/same-data.ts';
+import {
+  type JoinToken,
+  normalizeCertificates,
+  parseJoinToken,
+  proveRejoin,
+  readCertificate,
+  rejoinChannel,
+  rootMatchesToken,
+  verifyNodeCertificate,
+} from '../../pki/mod.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+
+/** DNS name in every manager's certificate: at any address, only a manager is accepted as the server. */
+const managerName = 'swarm-manager';
+/** Limits for the root, which is available at once, and for the grant, which waits for a commit, ms. */
+const patienceMs = { root: 10_000, grant: 600_000, renewal: 30_000 } as const;
+
+/** Throws Docker's text for a malformed token. Undefined without one: a wrong address is reported first. */
+export function tokenFrom(text: string): JoinToken | undefined {
+  if (text === '') return undefined;
+  const result = parseJoinToken(text);
+  if (!result.ok) throw daemonFault('InvalidArgument', 'invalid join token');
+  return result.token;
+}
+
+/**
+ * Joins through one manager: reads its root without trusting it, compares it with the token's digest, and only then sends token and
+ * request, over a connection verified against that root. Throws `Fault`.
+ */
+export async function joinThrough(
+  addr: string,
+  token: JoinToken | undefined,
+  ask: JoinAsk,
+  signal: AbortSignal,
+): Promise<Issued> {
+  const root = await rootByToken(addr, token, signal);
+  const body = JSON.stringify(ask);
+  const answer = await exchange(addr, {
+    path: '/v1/join',
+    root,
+    body,
+    signal,
+    limitMs: patienceMs.grant,
+  });
+  return grantFrom(answer);
+}
+
+/** Reads the root without trusting it, and compares it with the token's digest. */
+async function rootByToken(
+  addr: string,
+  token: JoinToken | undefined,
+  signal: AbortSignal,
+): Promise<string> {
+  const root = rootOf(await exchange(addr, { path: '/v1/ca', signal, limitMs: patienceMs.root }));
+  // without a token the manager cannot be verified, and it refuses the request
+  if (token === undefined) throw badTokenFault();
+  if (!rootMatchesToken(root, token))
+    throw daemonFault(
+      'Unknown',
+      `remote CA does not match fingerprint. Expected: ${token.rootDigest.toString('hex')}`,
+    );
+  return root;
+}
+
+/** Like `joinThrough`, for a member that returns as the same node. */
+export async function rejoinThrough(
+  addr: string,
+  token: { readonly token: JoinToken | undefined; readonly text: string },
+  claim: Omit<RejoinClaim, 'channel'>,
+  lastKey: KeyObject,
+  signal: AbortSignal,
+): Promise<Issued> {
+  const root = await rootByToken(addr, token.token, signal);
+  const { nodeId, requestPem } = claim;
+  const body = (socket: TLSSocket): string =>
+    JSON.stringify({
+      token: token.text,
+      nodeId,
+      request: requestPem,
+      proof: proveRejoin({ ...claim, channel: rejoinChannel(socket) }, lastKey),
+    });
+  const limitMs = patienceMs.renewal;
+  const grant = grantFrom(
+    await exchange(addr, { path: '/v1/rejoin', root, body, signal, limitMs }),
+  );
+  if (grant.nodeId !== nodeId || grant.clusterId !== claim.clusterId)
+    throw daemonFault('Unknown', 'the manager sent the certificate of another node');
+  return grant;
+}
+
+/** Requests a certificate with the current one. Throws `Fault`, also for one that is worse than the current one. */
+export async function renewThrough(
+  addr: string,
+  own: { readonly cert: string; readonly key: string; readonly ca: string },
+  request: string,
+  signal: AbortSignal,
+): Promise<Issued> {
+  const grant = grantFrom(
+    await exchange(addr, {
+      path: '/v1/renew',
+      root: own.ca,
+      identity: own,
+      body: JSON.stringify({ request }),
+      signal,
+      limitMs: patienceMs.renewal,
+    }),
+  );
+  if (grant.nodeId !== readCertificate(own.cert).nodeId)
+    throw daemonFault('Unknown', 'the manager sent the certificate of another node');
+  return grant;
+}
+
+function rootOf(answer: unknown): string {
+  const root = (answer as { readonly root?: unknown } | null)?.root;
+  if (typeof root !== 'string')
+    throw daemonFault('Unknown', 'the manager sent no root certificate');
+  try {
+    return normalizeCertificates(root);
+  } catch {
+    throw daemonFault('Unknown', 'the manager sent no root certificate');
+  }
+}
+
+/** The manager is trusted at this point, but a node must not store unusable certificates. */
+function grantFrom(answer: unknown): Issued {
+  const { managers, ...told } = plainFields(answer) ?? {};
+  const [certificate, roots, clusterId] = [
+    String(told['certificate']),
+    String(told['roots']),
+    String(told['clusterId']),
+  ];
+  const verified = verifyNodeCertificate(
+    certificate,
+    roots,
+    clusterId,
+    // the clocks of the two may differ; certificates are backdated by an hour
+    Date.now(),
+  );
+  if (!verified.ok)
+    throw daemonFault(
+      'Unknown',
+      `the manager sent a certificate that is refused: ${verified.reason}`,
+    );
+  const { nodeId, role } = verified;
+  const isNode = role !== 'client' && role === told['role'] && nodeId === told['nodeId'];
+  if (!isNode || !isManagerList(managers))
+    throw daemonFault('Unknown', 'the manager sent a malformed answer');
+  return { nodeId, clusterId, role, certificate, roots, managers };
+}
+
+export interface Exchange {
+  readonly path: string;
+  /** The trusted root; without it, the server is not verified, and nothing may be sent. */
+  readonly root?: string;
+  /** The body, or a function that makes it when the connection is open. */
+  readonly body?: string | ((socket: TLSSocket) => string);
+  /** The caller's own certificate. */
+  readonly identity?: { readonly cert: string; readonly key: string };
+  readonly signal: AbortSignal;
+  readonly limitMs: number;
+  /** Largest answer. */
+  readonly bytesMax?: number;
+}
+
+/** Like `exchangeBytes`, for an answer in JSON. */
+export async function exchange(addr: string, options: Exchange): Promise<unknown> {
+  const bytes = await exchangeBytes(addr, options);
+  try {
+    return JSON.parse(bytes.toString('utf8'));
+  } catch {
+    throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable answer`);
+  }
+}
+
+/** Sends one request to a manager's join listener. Rejects with its `Fault`, or `Unavailable` if it does not answer. */
+export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> {
+  const { path, root, body, identity, signal, limitMs } = options;
+  const { bytesMax = limits.joinBodyBytesMax } = options;
+  const { hostname, port } = new URL(`https://${addr}`);
+  return new Promise((resolve, reject) => {
+    const fail = (error: Error): void =>
+      reject(
+        error instanceof Fault
+          ? error
+          : daemonFault('Unavailable', `cannot reach manager ${addr}: ${error.message}`),
+      );
+    const req = request(
+      {
+        host: hostname.replaceAll(/[[\]]/g, ''),
+        port: port === '' ? 443 : Number(port),
+        path,
+        method: body === undefined ? 'GET' : 'POST',
+        agent: new Agent({ keepAlive: false }),
+        servername: managerName,
+        ...(root === undefined ? { rejectUnauthorized: false } : { ca: root }),
+        ...(identity !== undefined && { cert: identity.cert, key: identity.key }),
+        headers: body === undefined ? {} : { 'content-type': 'application/json' },
+        signal: firstToEnd([signal, timeoutSignal(limitMs)]),
+      },
+      (res) => {
+        readAtMost(res, bytesMax, new Error('answer too large')).then(
+          (answer) => (res.statusCode === 200 ? resolve(answer) : fail(faultFrom(answer))),
+          fail,
+        );
+      },
+    );
+    req.on('error', fail);
+    if (typeof body !== 'function') req.end(body);
+    else
+      req.on('socket', (socket) =>
+        socket.once('secureConnect', () => {
+          try {
+            req.end(body(socket as TLSSocket));
+          } catch (error) {
+            req.destroy(error as Error);
+          }
+        }),
+      );
+  });
+}
+
+function faultFrom(answer: Buffer): Error {
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(answer.toString('utf8'));
+  } catch {
+    return new Error('unreadable answer');
+  }
+  const told = wireFaultFrom(plainFields(parsed)?.['error']);
+  return told === undefined ? new Fault('Unknown', 'refused') : faultOf(told);
+}

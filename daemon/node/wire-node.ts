@@ -1,0 +1,138 @@
+import type { Executor, StandInNetworks } from '../../actors/agent/ports.ts';
+import type { AgentPorts } from '../../actors/node/agent/agent-part.ts';
+import { isManager } from '../../actors/node/identity.ts';
+import type { NodePorts, SwarmEntrances } from '../../actors/node/ports.ts';
+import { subjects } from '../../bus/subjects.ts';
+import { parseUnlockKey } from '../../pki/mod.ts';
+import { systemClock, timeoutSignal } from '../../lib/clock.ts';
+import type { Registry } from '../../supervisors/registry.ts';
+import { connectHere } from '../connect-here.ts';
+import { actorLog } from '../log.ts';
+import { probeTask } from '../probe-task.ts';
+import { storedList } from '../stored-list.ts';
+import { taskFileStore } from '../task-file-store.ts';
+import { netplanes } from '../wire-netplane.ts';
+import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
+import { nodeImages } from '../wire-images.ts';
+import { managerPorts } from '../manager/wire-manager.ts';
+import { isShuttingDown } from '../systemd.ts';
+import { certificateFiles } from './certificate-files.ts';
+import { nodeVolumes } from '../../storage/csi/node-volumes.ts';
+import { forcedChanges, forceGeneration } from './force-new-cluster.ts';
+import { drawCluster, managerPlace } from './found-cluster.ts';
+import { putAside } from './generation.ts';
+import { asInitFault } from './init-fault.ts';
+import { joinAttempt } from './join-attempt.ts';
+import { renewThrough } from './join-cluster.ts';
+import { runDirComplaint } from './key-lock.ts';
+import { loadReader } from './node-load.ts';
+import { asksNothing, movedAddresses, ownAddresses } from './own-addresses.ts';
+import { ownCertificate } from './own-certificate.ts';
+import { rejoin } from './rejoin.ts';
+
+export interface NodeWiring extends Omit<ManagerWiring, 'users'> {
+  readonly executor: Executor;
+  readonly registry: Registry;
+  /** Address ranges of the engine's own networks, in CIDR form. */
+  readonly engineSubnets: () => Promise<readonly string[]>;
+  /** Absent with simulated containers. */
+  readonly networks?: StandInNetworks;
+}
+
+/** Provides this machine to the node's life in a swarm. */
+export function nodePorts(wiring: NodeWiring): NodePorts {
+  const { config, files, logger, registry } = wiring;
+  return {
+    disk: files,
+    entrances: entrances(wiring),
+    agent: agentPorts(wiring),
+    manager: (nodeId) => managerPorts(wiring, nodeId),
+    certificates: (identity, ownView) =>
+      certificateFiles(files, () => {
+        const view = ownView();
+        return view && ownCertificate(view, identity, files.certificate('key'));
+      }),
+    renew: (addr, request, scope) => renewThrough(addr, tlsOf(files), request, scope),
+    complaint: () => (files.locks() ? runDirComplaint(config.runDir) : ''),
+    // uncaught, so that the daemon logs it and ends; its service manager starts the next one
+    fail: (error) => {
+      setImmediate(() => {
+        throw error;
+      });
+    },
+    clock: systemClock,
+    wallNow: Date.now,
+    random: Math.random,
+    newId,
+    registry,
+    reportOf: (actor, node) => actorLog(logger, node === undefined ? { actor } : { actor, node }),
+  };
+}
+
+function entrances({ config, files, executor, engineSubnets }: NodeWiring): SwarmEntrances {
+  return {
+    addresses: async (asked, before) =>
+      before !== undefined && asksNothing(asked)
+        ? before
+        : ownAddresses(config, engineSubnets, asked),
+    draw: (request) =>
+      drawCluster(request, config, files, {
+        addresses: () => ownAddresses(config, engineSubnets, request),
+        describe: () => executor.describe(timeoutSignal(describeLimitMs)),
+      }),
+    initFault: asInitFault,
+    unlock: (text) => {
+      const parsed = parseUnlockKey(text);
+      if (!parsed.ok) return 'malformed';
+      return files.unlock(parsed.key) ? undefined : 'wrong';
+    },
+    force: (identity) => forceGeneration(files, identity),
+    putAside: (generation) => {
+      putAside(files, generation, Date.now());
+    },
+    forcedChanges: (view, identity, { spec }) =>
+      forcedChanges(view, identity.nodeId, managerPlace(identity, config), spec),
+    join: (request, advertiseHost) => joinAttempt(request, advertiseHost, config.labels),
+    rejoin: (identity, request, scope) => rejoin(files, identity, request, scope),
+  };
+}
+/** Limit for the engine at init, ms. */
+const describeLimitMs = 10_000;
+
+function agentPorts(wiring: NodeWiring): AgentPorts {
+  const { config, files, executor, engineSubnets, networks, logger } = wiring;
+  return {
+    files,
+    executor,
+    ...(networks !== undefined && { netplane: netplanes({ config, networks, logger }) }),
+    fileStore: taskFileStore(config.runDir),
+    ...(networks !== undefined && {
+      volumes: (report) =>
+        nodeVolumes(wiring.api().engine, report, storedList(files.path('volumes.json'))),
+      images: (identity, report, scope) => nodeImages(wiring, identity, report, scope),
+    }),
+    connectTo: (to) => connectHere(config.engineSocket, to),
+    probe: (taskId, url) => probeTask(config.engineSocket, taskId, url),
+    connect: (identity, servers, report, signal) =>
+      openBus(
+        {
+          servers,
+          name: `agent ${identity.nodeId}`,
+          tls: () => tlsOf(files),
+          inboxPrefix: subjects.inboxPrefix(identity.nodeId),
+          isRemote: !isManager(identity),
+          isManager: isManager(identity),
+          signal,
+        },
+        report,
+      ),
+    ownServer: (identity) => busAddress(config, identity),
+    movedAddresses: (before) => movedAddresses(config, engineSubnets, before),
+    load: loadReader(config.stateDir),
+    settings: {
+      engineGraceMs: config.engineGraceMs,
+      featureLevel: config.featureLevel,
+      isShuttingDown,
+    },
+  };
+}

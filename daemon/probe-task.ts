@@ -1,0 +1,66 @@
+import { request } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { connect as connectTls } from 'node:tls';
+import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
+import { limits } from '../domain/limits.ts';
+import type { ProbeUrl } from '../domain/spec/probe-url.ts';
+import { timeoutSignal } from '../lib/clock.ts';
+import { connectFrom, connectToTask } from './task-network.ts';
+
+/**
+ * Requests an address from the network of a task of this machine, and follows no redirects. So it reaches what the task itself can reach, and
+ * nothing else.
+ */
+export async function probeTask(
+  engineSocket: string,
+  taskId: string,
+  { url, ownPort }: ProbeUrl,
+): Promise<ProbeAnswer> {
+  const signal = timeoutSignal(limits.probeMs);
+  const { protocol, hostname, port, host, pathname, search } = new URL(
+    url.replace('://:', '://localhost:'),
+  );
+  const isTls = protocol === 'https:';
+  try {
+    const plain =
+      ownPort === undefined
+        ? await connectFrom(
+            engineSocket,
+            taskId,
+            { host: hostname.replace(/[[\]]/g, ''), port: Number(port) || (isTls ? 443 : 80) },
+            signal,
+          )
+        : await connectToTask(engineSocket, taskId, ownPort, signal);
+    const socket = isTls ? connectTls({ socket: plain, servername: hostname }) : plain;
+    return await answerOn(socket, { host, path: pathname + search }, signal);
+  } catch (error) {
+    if (signal.aborted) throw new Error(`no answer within ${limits.probeMs / 1_000} s`);
+    throw error;
+  }
+}
+
+/** Sends one GET request. Reads no more of the answer than may be of use. */
+function answerOn(
+  socket: Duplex,
+  { host, path }: { readonly host: string; readonly path: string },
+  signal: AbortSignal,
+): Promise<ProbeAnswer> {
+  const headers = { host, 'user-agent': 'natswarm', accept: '*/*', connection: 'close' };
+  return new Promise<ProbeAnswer>((resolve, reject) => {
+    const asked = request({ createConnection: () => socket, path, headers, signal });
+    asked.on('error', reject);
+    asked.on('response', (answer) => {
+      const chunks: Buffer[] = [];
+      let length = 0;
+      const end = (): void =>
+        resolve({ status: answer.statusCode ?? 0, text: Buffer.concat(chunks).toString() });
+      answer.on('error', reject).on('end', end);
+      answer.on('data', (chunk: Buffer) => {
+        length += chunk.length;
+        if (length <= limits.probeBytesMax) chunks.push(chunk);
+        else reject(new Error(`the answer has more than ${limits.probeBytesMax} bytes`));
+      });
+    });
+    asked.end();
+  }).finally(() => socket.destroy());
+}

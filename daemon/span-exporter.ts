@@ -1,0 +1,73 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  ROOT_CONTEXT,
+  type SpanContext,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from '@opentelemetry/api';
+import { parseTraceParent, setGlobalErrorHandler } from '@opentelemetry/core';
+import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
+import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
+import { BasicTracerProvider, BatchSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import type { SpanFields, SpanSource } from '../lib/tracer.ts';
+
+export interface ExporterOptions {
+  /** Where the collector takes traces, such as `http://collector:4318/v1/traces`. */
+  readonly url: string;
+  readonly version: string;
+  readonly hostname: string;
+  /** Receives why spans were not sent. */
+  readonly onError: (error: unknown) => void;
+}
+
+const textMax = 256;
+/** How long the last spans may take when the daemon ends, ms. */
+const stopMs = 1_000;
+
+const traceparentOf = ({ traceId, spanId, traceFlags }: SpanContext): string =>
+  `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`;
+
+const attributesOf = (fields: SpanFields): SpanFields =>
+  Object.fromEntries(Object.entries(fields).map(([name, value]) => [`natswarm.${name}`, value]));
+
+/**
+ * Sends spans in OpenTelemetry's protocol (OTLP over HTTP, JSON), in batches from a bounded queue: what does not fit is dropped, so a
+ * collector that is slow or away delays nothing. `OTEL_…` variables set the rest, such as headers and sampling.
+ */
+export function spanExporter(options: ExporterOptions): SpanSource & { stop(): Promise<void> } {
+  const { url, version, hostname, onError } = options;
+  setGlobalErrorHandler(onError);
+  const own = { 'service.name': 'natswarm', 'service.version': version, 'host.name': hostname };
+  const provider = new BasicTracerProvider({
+    resource: resourceFromAttributes(own).merge(detectResources({ detectors: [envDetector] })),
+    spanLimits: { attributeValueLengthLimit: textMax },
+    spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter({ url }))],
+  });
+  const spans = provider.getTracer('natswarm', version);
+  return {
+    now: () => performance.now(),
+    begin(name, origin, fields) {
+      const parent = parseTraceParent(origin);
+      const context =
+        parent === null
+          ? ROOT_CONTEXT
+          : trace.setSpanContext(ROOT_CONTEXT, { ...parent, isRemote: true });
+      const kind = name.includes(' /') ? SpanKind.SERVER : SpanKind.INTERNAL;
+      const span = spans.startSpan(name, { kind, attributes: attributesOf(fields) }, context);
+      if (!span.isRecording()) return undefined;
+      return {
+        traceparent: traceparentOf(span.spanContext()),
+        end(error) {
+          if (error !== undefined)
+            span.setStatus({ code: SpanStatusCode.ERROR, message: textOf(error) });
+          span.end();
+        },
+      };
+    },
+    stop: () => Promise.race([provider.shutdown().catch(onError), sleep(stopMs)]),
+  };
+}
+
+const textOf = (error: unknown): string =>
+  (error instanceof Error ? error.message : String(error)).slice(0, textMax);

@@ -1,0 +1,37 @@
+import { chmod, chown, mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { EngineError, type FileStore } from '../actors/agent/ports.ts';
+import { isInMemory } from './node/key-lock.ts';
+
+/** User and group in Docker's form: numbers only. */
+function numberOf(what: string, value: string): number {
+  if (/^\d{1,10}$/.test(value)) return Number(value);
+  if (value === '') return 0;
+  throw new EngineError(`${what} "${value}" of a secret or config is not a number`, false);
+}
+
+/**
+ * Stores files of tasks in the run directory, which is in memory: their content is lost with the machine's power.
+ * @param runDir the daemon's own
+ */
+export function taskFileStore(runDir: string): FileStore {
+  const dir = join(runDir, 'files');
+  return {
+    write: async (taskId, name, data, { UID, GID, Mode }, root) => {
+      if (!isInMemory(runDir))
+        throw new EngineError(
+          `the run directory ${runDir} is on a disk, where no secret may lie: start the daemon with --run-dir on a tmpfs`,
+          false,
+        );
+      const [uid, gid] = [numberOf('UID', UID), numberOf('GID', GID)];
+      await mkdir(join(dir, taskId), { recursive: true, mode: 0o700 });
+      const file = join(dir, taskId, name);
+      await rm(file, { force: true });
+      await writeFile(file, data, { mode: 0o600, flag: 'wx' });
+      await chown(file, root.uid + uid, root.gid + gid);
+      await chmod(file, Mode & 0o777);
+      return file;
+    },
+    remove: (taskId) => rm(join(dir, taskId), { recursive: true, force: true }),
+  };
+}

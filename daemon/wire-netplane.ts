@@ -1,0 +1,54 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeNetplane, StandInNetworks } from '../actors/agent/ports.ts';
+import { ClusterNames } from '../domain/network/names.ts';
+import { DnsResponder } from '../netplane/dns/responder.ts';
+import { linuxMachine } from '../netplane/linux.ts';
+import { createNetplane } from '../netplane/netplane.ts';
+import { nameSource } from '../netplane/resolv-conf.ts';
+import { run } from '../netplane/run.ts';
+import { TableFiles } from '../netplane/table-files.ts';
+import { TableStore } from '../netplane/tables.ts';
+import { Tunnel } from '../netplane/wireguard.ts';
+import type { Config } from './config.ts';
+import { actorLog, type Logger } from './log.ts';
+
+export interface NetplaneWiring {
+  readonly config: Pick<Config, 'runDir'>;
+  readonly networks: StandInNetworks;
+  readonly logger: Logger;
+}
+
+/** This machine's part of the cluster's networks, by node ID: one for the life of the daemon. */
+export function netplanes(wiring: NetplaneWiring): (nodeId: string) => NodeNetplane {
+  let last: { readonly nodeId: string; readonly netplane: NodeNetplane } | undefined;
+  return (nodeId) => {
+    if (last?.nodeId !== nodeId) last = { nodeId, netplane: newNetplane(wiring, nodeId) };
+    return last.netplane;
+  };
+}
+
+function newNetplane({ config, networks, logger }: NetplaneWiring, nodeId: string): NodeNetplane {
+  const dir = join(config.runDir, 'network');
+  const hadNetworks = existsSync(dir);
+  const names = new ClusterNames();
+  const tables = new TableStore(new TableFiles(join(dir, 'tables')), names);
+  const resolvDir = join(dir, 'resolv');
+  const report = actorLog(logger, { actor: 'netplane', node: nodeId });
+  return createNetplane({
+    nodeId,
+    tables,
+    machine: linuxMachine(dir),
+    networks,
+    dns: new DnsResponder({
+      names: nameSource(names, resolvDir, Math.random),
+      random: Math.random,
+      report,
+    }),
+    resolvDir,
+    hadNetworks,
+    newTunnel: (options) => new Tunnel({ ...options, file: join(dir, 'tunnel'), run }),
+    keyFile: join(dir, 'wireguard.key'),
+    report,
+  });
+}

@@ -1,0 +1,95 @@
+/** The state of the swarm, from the lines of the stream. */
+
+import type { Changes, LoadRow, Whole } from './protocol.ts';
+
+/** Columns of the same length; an unused cell has the service -1. */
+export type Cells = Whole['cells'];
+
+export interface Load {
+  readonly cpu: number;
+  readonly memory: number;
+  readonly disk: number;
+}
+
+export interface State extends Omit<Whole, 'kind' | 'load'> {
+  /** By the node's number. */
+  readonly load: ReadonlyMap<number, Load>;
+}
+
+export function fromWhole(whole: Whole): State {
+  const { kind: _, load, ...rest } = whole;
+  return { ...rest, load: withLoad(new Map(), load) };
+}
+
+export const toWhole = ({ load, ...rest }: State): Whole => ({
+  kind: 'whole',
+  ...rest,
+  load: [...load].map(([node, { cpu, memory, disk }]) => [node, cpu, memory, disk]),
+});
+
+/** The state after these changes. Unchanged parts stay the same objects, so they are not rendered again. */
+export const withChanges = (state: State, changes: Changes): State => ({
+  index: changes.index,
+  stream: state.stream,
+  at: changes.at,
+  swarm: changes.swarm ?? state.swarm,
+  nodes: withRows(state.nodes, changes.nodes),
+  services: withRows(state.services, changes.services),
+  networks: changes.networks ?? state.networks,
+  cells: withCells(state.cells, changes.cells),
+  troubles: changes.troubles ?? state.troubles,
+  load: changes.load ? withLoad(state.load, changes.load) : state.load,
+});
+
+function withRows<Row>(
+  rows: readonly (Row | null)[],
+  changes: readonly (readonly [number, Row?])[] = [],
+): readonly (Row | null)[] {
+  if (changes.length === 0) return rows;
+  const next = [...rows];
+  for (const [place, row] of changes) {
+    while (next.length < place) next.push(null);
+    next[place] = row ?? null;
+  }
+  return next;
+}
+
+function withCells(cells: Cells, changes: Changes['cells'] = []): Cells {
+  if (changes.length === 0) return cells;
+  const next = {
+    service: [...cells.service],
+    slot: [...cells.slot],
+    node: [...cells.node],
+    state: [...cells.state],
+    since: [...cells.since],
+  };
+  for (const [cell, service = -1, slot = 0, node = -1, state = 0, since = 0] of changes) {
+    while (next.service.length < cell) {
+      next.service.push(-1);
+      next.slot.push(0);
+      next.node.push(-1);
+      next.state.push(0);
+      next.since.push(0);
+    }
+    next.service[cell] = service;
+    next.slot[cell] = slot;
+    next.node[cell] = node;
+    next.state[cell] = state;
+    next.since[cell] = since;
+  }
+  return next;
+}
+
+function withLoad(load: ReadonlyMap<number, Load>, rows: readonly LoadRow[]) {
+  const next = new Map(load);
+  for (const [node, cpu, memory, disk] of rows) next.set(node, { cpu, memory, disk });
+  return next;
+}
+
+export const numberOf = (
+  rows: readonly ({ readonly id: string; readonly name: string } | null)[],
+  key: string,
+): number => {
+  const byId = rows.findIndex((row) => row?.id === key);
+  return byId >= 0 ? byId : rows.findIndex((row) => row?.name === key);
+};

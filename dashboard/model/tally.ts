@@ -1,0 +1,82 @@
+/** Counts and lists for several views. */
+
+import { type CellState, cellState, type PageService } from './protocol.ts';
+import type { Cells, State } from './state.ts';
+
+export const doesRun = (state: CellState): boolean =>
+  state === cellState.runs || state === cellState.next || state === cellState.last;
+
+export function countStates(cells: Cells): readonly number[] {
+  const counts = [0, 0, 0, 0, 0, 0, 0];
+  cells.state.forEach((state, cell) => {
+    if ((cells.service[cell] ?? -1) >= 0) counts[state] = (counts[state] ?? 0) + 1;
+  });
+  return counts;
+}
+
+export function countRunning({ service, state }: Cells): readonly number[] {
+  const counts: number[] = [];
+  service.forEach((owner, cell) => {
+    if (owner >= 0 && doesRun(state[cell] ?? cellState.waits))
+      counts[owner] = (counts[owner] ?? 0) + 1;
+  });
+  return counts;
+}
+
+/** The cells of one service, in the order of their slots and nodes. */
+export const cellsOf = (cells: Cells, service: number): readonly number[] =>
+  cells.service
+    .flatMap((owner, cell) => (owner === service ? [cell] : []))
+    .toSorted(
+      (a, b) =>
+        (cells.slot[a] ?? 0) - (cells.slot[b] ?? 0) || (cells.node[a] ?? 0) - (cells.node[b] ?? 0),
+    );
+
+export const isUpdating = ({ update }: PageService): boolean =>
+  update?.state === 'updating' || update?.state === 'rollback_started';
+
+export const isJob = ({ mode }: PageService): boolean =>
+  mode === 'replicated-job' || mode === 'global-job';
+
+/** Without the name of its stack. */
+export const shortName = ({ name, stack }: Pick<PageService, 'name' | 'stack'>): string =>
+  stack !== undefined && name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+
+/** `web.3`, or `proxy on node-07` for a global service. */
+export function cellName({ cells, services, nodes }: State, cell: number): string {
+  const service = services[cells.service[cell] ?? -1];
+  if (!service) return 'task';
+  const slot = cells.slot[cell] ?? 0;
+  if (slot > 0) return `${shortName(service)}.${slot}`;
+  const node = nodes[cells.node[cell] ?? -1];
+  return node ? `${shortName(service)} on ${node.name}` : shortName(service);
+}
+
+/** Without jobs, whose tasks end. */
+export function totalsOf({ nodes, services, cells }: State) {
+  const all = nodes.filter((node) => node !== null);
+  const running = countRunning(cells);
+  const totals = { wanted: 0, running: 0, services: 0 };
+  services.forEach((service, number) => {
+    if (!service) return;
+    totals.services += 1;
+    if (isJob(service)) return;
+    totals.wanted += service.wanted;
+    totals.running += running[number] ?? 0;
+  });
+  const ready = all.filter(({ state }) => state === 'ready').length;
+  return { nodes: all.length, ready, ...totals };
+}
+
+/** Sorted by stack and name; services without a stack first. */
+export const inOrder = (services: State['services']): readonly (readonly [number, PageService])[] =>
+  services
+    .flatMap((service, number) => (service ? [[number, service] as const] : []))
+    .toSorted(
+      ([, a], [, b]) =>
+        compare(a.stack ?? '', b.stack ?? '') || compare(shortName(a), shortName(b)),
+    );
+
+/** Sorts `node-9` before `node-10`. Much faster than `localeCompare` with options. */
+const collator = new Intl.Collator('en', { numeric: true });
+export const compare = (a: string, b: string): number => collator.compare(a, b);

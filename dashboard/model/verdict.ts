@@ -1,0 +1,129 @@
+/** The header: one sentence on the state of the swarm. */
+
+import type { Status } from './protocol.ts';
+import { cellState } from './protocol.ts';
+import type { State } from './state.ts';
+import { isUpdating, shortName, totalsOf } from './tally.ts';
+import { clock, figure, many } from './words.ts';
+
+/** The page's connection to the server. */
+export type Connection =
+  | { readonly kind: 'connecting' }
+  | { readonly kind: 'live' }
+  /** `since`: when the last line came, by the browser's clock, ms; `again`: seconds until the next attempt. */
+  | { readonly kind: 'offline'; readonly since?: number; readonly again: number }
+  | { readonly kind: 'refused'; readonly message: string }
+  | { readonly kind: 'status'; readonly status: Status };
+
+export type Sign = 'runs' | 'next' | 'last' | 'starts' | 'waits' | 'failed' | 'lost' | 'well';
+
+export interface Verdict {
+  readonly tone: 'calm' | 'wrong' | 'past';
+  readonly sign: Sign;
+  readonly title: string;
+  readonly more: string;
+}
+
+interface Seen {
+  readonly state: State | undefined;
+  readonly connection: Connection;
+  /** Number of troubles that are not muted. */
+  readonly count: number;
+  /** The shown time, if it is not now. */
+  readonly past?: number;
+}
+
+export function verdictOf({ state, connection, count, past }: Seen): Verdict {
+  const own = ofConnection(connection, state);
+  if (own) return own;
+  if (!state) return { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
+  if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
+  const more = countsOf(state);
+  const title =
+    count > 1 ? `${count} things are wrong` : count === 1 ? '1 thing is wrong' : calmTitle(state);
+  const sign = count > 0 ? 'failed' : 'well';
+  if (past === undefined) return { tone: count > 0 ? 'wrong' : 'calm', sign, title, more };
+  const then = title.replace(' is ', ' was ').replace(' are ', ' were ');
+  return { tone: 'past', sign, title: `${clock(past)}: ${then}`, more };
+}
+
+const calmTitle = ({ services }: State): string =>
+  services.some((service) => service !== null) ? 'All is well' : 'Ready for your first service';
+
+function countsOf(state: State): string {
+  const { nodes, ready, wanted, running, services } = totalsOf(state);
+  const ofNodes = `${figure(ready)} of ${many(nodes, 'node')} ready`;
+  if (services === 0) return ofNodes;
+  const updating = state.services.filter((service) => service !== null && isUpdating(service));
+  const [first] = updating;
+  const rolls =
+    updating.length > 1
+      ? `. ${updating.length} services are being updated`
+      : first
+        ? `. ${shortName(first)} is being updated`
+        : '';
+  return `${ofNodes}, ${figure(running)} of ${many(wanted, 'task')} running${rolls}`;
+}
+
+function leaderless({ nodes }: State): Verdict {
+  const managers = nodes.filter((node) => node?.manager !== undefined);
+  const reachable = managers.filter((node) => node?.manager === 'reachable').length;
+  const needed = Math.floor(managers.length / 2) + 1;
+  const count =
+    reachable < needed
+      ? `${reachable} of ${many(managers.length, 'manager')} reachable, ${needed} needed. `
+      : '';
+  const more = `${count}Tasks keep running; nothing can be changed or replaced.`;
+  return { tone: 'wrong', sign: 'failed', title: 'No leader', more };
+}
+
+const wrong = (title: string, more: string): Verdict => ({
+  tone: 'wrong',
+  sign: 'failed',
+  title,
+  more,
+});
+
+function ofConnection(connection: Connection, state: State | undefined): Verdict | undefined {
+  switch (connection.kind) {
+    case 'connecting':
+      return state ? undefined : { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
+    case 'live':
+      return undefined;
+    case 'offline': {
+      const old =
+        connection.since === undefined
+          ? ''
+          : `The page shows the state of ${clock(connection.since, true)}. `;
+      return wrong('Not connected', `${old}The page tries again every ${connection.again} s.`);
+    }
+    case 'refused':
+      return wrong('Not allowed', connection.message);
+    case 'status':
+      return ofStatus(connection.status);
+  }
+}
+
+function ofStatus({ state, message }: Status): Verdict {
+  const waits = (title: string, more = ''): Verdict => ({
+    tone: 'calm',
+    sign: 'waits',
+    title,
+    more,
+  });
+  return {
+    away: wrong('The daemon does not respond', message),
+    leaderless: wrong('No leader', message),
+    locked: waits('This manager is locked', 'Its state is encrypted.'),
+    worker: waits('This node is a worker'),
+    outside: waits('Not in a swarm'),
+  }[state];
+}
+
+/** The tab's title; a cross marks a swarm with troubles. */
+export const tabTitle = ({ tone, title }: Verdict, name: string | undefined): string =>
+  `${tone === 'wrong' ? '✕' : '■'} ${title}${name === undefined ? '' : `, ${name}`}`;
+
+export const signOf: readonly Sign[] = Object.entries(cellState)
+  .toSorted(([, a], [, b]) => a - b)
+  .map(([name]) => name as Sign);

@@ -1,0 +1,69 @@
+/** Formats numbers, times and sizes. */
+
+import type { LabelRow } from './protocol.ts';
+
+const SECOND = 1000;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+export const DAY = 24 * HOUR;
+
+/** How long something has lasted, ms: `12 s`, `3 min`, `5 h`, `9 days`. */
+export function duration(ms: number): string {
+  // clocks may differ by seconds; later times are in the future of the shown state
+  if (!Number.isFinite(ms) || ms < -MINUTE) return '';
+  if (ms < MINUTE) return `${Math.max(1, Math.round(ms / SECOND))} s`;
+  if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`;
+  if (ms < 2 * DAY) return `${Math.floor(ms / HOUR)} h`;
+  return `${Math.floor(ms / DAY)} days`;
+}
+
+const two = (value: number): string => String(value).padStart(2, '0');
+
+/** The browser's local time: `03:04`. */
+export function clock(at: number, hasSeconds = false): string {
+  const time = new Date(at);
+  const seconds = hasSeconds ? `:${two(time.getSeconds())}` : '';
+  return `${two(time.getHours())}:${two(time.getMinutes())}${seconds}`;
+}
+
+const months = 'Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec'.split(' ');
+
+/** With the date if it is not today: `12 Mar 03:04`. */
+export function moment(at: number, now: number): string {
+  const time = new Date(at);
+  const isToday = time.toDateString() === new Date(now).toDateString();
+  return isToday ? clock(at) : `${time.getDate()} ${months[time.getMonth()]} ${clock(at)}`;
+}
+
+/** `10 000`, with non-breaking spaces. */
+export const figure = (value: number): string =>
+  String(Math.round(value)).replaceAll(/\B(?=(\d{3})+$)/g, '\u00a0');
+
+/** `1 task`, `3 tasks`. */
+export const many = (count: number, what: string): string =>
+  `${figure(count)} ${what}${count === 1 ? '' : 's'}`;
+
+/** `disk=ssd, team`: some labels have no value here. */
+export const labelText = (labels: readonly LabelRow[]): string =>
+  labels.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`)).join(', ');
+
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+
+/** In steps of 1024, like the docker CLI: `--limit-memory 512m` is `512 MiB`. */
+export function bytes(value: number): string {
+  const step = value < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(value) / 10));
+  const scaled = value / 1024 ** step;
+  return `${scaled >= 100 ? Math.round(scaled) : Math.round(scaled * 10) / 10} ${units[step]}`;
+}
+
+export const percent = (share: number): string => `${Math.round(share * 100)}%`;
+
+/** The tag of an image: `2.4.1` for `registry:5000/shop/api:2.4.1`. */
+export function tagOf(image: string): string {
+  const name = image.split('@')[0] ?? '';
+  return /:([^:/]+)$/.exec(name)?.[1] ?? 'latest';
+}
+
+/** Removes control characters, which could hide or reorder text. */
+export const plain = (text: string): string =>
+  text.replaceAll(/(?![\t\n])\p{Cc}|\p{Bidi_Control}/gu, '');

@@ -1,0 +1,118 @@
+import { Refusal } from '../../cmd/client/ask-daemon.ts';
+import type { DockerNode, DockerService } from './docker.ts';
+import type { Action } from '../model/protocol.ts';
+
+/** An action as a request to the daemon's API, and as the command for its preview. */
+export interface Step {
+  readonly path: string;
+  readonly body: object;
+  readonly command: string;
+  readonly commandBody: object;
+  /** The equivalent docker command. */
+  readonly words: string;
+  readonly version: number;
+}
+
+type ServiceVerb = 'scale' | 'image' | 'rollback' | 'restart';
+const serviceVerbs: readonly string[] = ['scale', 'image', 'rollback', 'restart'];
+const availabilities = { drain: 'drain', pause: 'pause', activate: 'active' } as const;
+/** The name of an image, without spaces and quotes. */
+const imageForm = /^[\w][\w.\-/:@]{0,499}$/;
+
+const id = (value: unknown): string => {
+  if (typeof value === 'string' && /^\w{1,64}$/.test(value)) return value;
+  throw new Refusal(400, 'the ID is missing or malformed');
+};
+
+/** Throws a `Refusal` for an invalid action. */
+export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
+  const { do: verb, replicas, image, version } = body;
+  const known = Number.isSafeInteger(version) ? { version: Number(version) } : {};
+  if (verb === 'rebalance') return { do: 'rebalance' };
+  if (typeof verb === 'string' && Object.hasOwn(availabilities, verb))
+    return { do: verb as keyof typeof availabilities, node: id(body['node']), ...known };
+  if (typeof verb !== 'string' || !serviceVerbs.includes(verb))
+    throw new Refusal(
+      400,
+      `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance'].join(', ')}`,
+    );
+  const common = { do: verb as ServiceVerb, service: id(body['service']), ...known };
+  if (verb === 'scale') {
+    if (!Number.isSafeInteger(replicas) || Number(replicas) < 0)
+      throw new Refusal(400, '"replicas" must be a whole number');
+    return { ...common, replicas: Number(replicas) };
+  }
+  if (verb !== 'image') return common;
+  if (typeof image !== 'string' || !imageForm.test(image))
+    throw new Refusal(400, '"image" must be the name of an image');
+  return { ...common, image };
+}
+
+export function nodeStep(node: DockerNode, verb: keyof typeof availabilities): Step {
+  const spec = { ...node.Spec, Availability: availabilities[verb] };
+  const version = node.Version.Index;
+  const hostname = node.Description?.Hostname ?? '';
+  // users paste it into a shell, and a hostname may contain anything
+  const name = /^[\w.-]+$/.test(hostname) && !hostname.startsWith('-') ? hostname : node.ID;
+  return {
+    path: `/nodes/${node.ID}/update?version=${version}`,
+    body: spec,
+    command: 'node.update',
+    commandBody: { id: node.ID, version, spec },
+    words: `docker node update --availability ${availabilities[verb]} ${name}`,
+    version,
+  };
+}
+
+export function serviceStep(
+  service: DockerService,
+  action: Extract<Action, { readonly service: string }>,
+): Step {
+  const { ID, Spec, Version } = service;
+  const { body, words } = serviceChange(Spec, action);
+  const version = Version.Index;
+  const rollback = action.do === 'rollback' ? 'previous' : '';
+  const query = `version=${version}&registryAuthFrom=spec${rollback && `&rollback=${rollback}`}`;
+  return {
+    path: `/services/${ID}/update?${query}`,
+    body,
+    command: 'service.update',
+    commandBody: { id: ID, version, spec: body, registryAuthFrom: 'spec', rollback },
+    words,
+    version,
+  };
+}
+
+function serviceChange(
+  spec: DockerService['Spec'],
+  { do: verb, replicas = 0, image = '' }: Extract<Action, { readonly service: string }>,
+): { readonly body: DockerService['Spec']; readonly words: string } {
+  const { Name, TaskTemplate, Mode } = spec;
+  switch (verb) {
+    case 'scale':
+      if (Mode.Replicated === undefined)
+        throw new Refusal(400, `${Name} has one task on each node: it cannot be scaled`);
+      return {
+        body: { ...spec, Mode: { Replicated: { Replicas: replicas } } },
+        words: `docker service scale ${Name}=${replicas}`,
+      };
+    case 'image': {
+      if (TaskTemplate.ContainerSpec === undefined)
+        throw new Refusal(400, `${Name} is a plugin: it has no image`);
+      const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: image };
+      return {
+        body: { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } },
+        words: `docker service update --image ${image} ${Name}`,
+      };
+    }
+    case 'restart': {
+      const ForceUpdate = (TaskTemplate.ForceUpdate ?? 0) + 1;
+      return {
+        body: { ...spec, TaskTemplate: { ...TaskTemplate, ForceUpdate } },
+        words: `docker service update --force ${Name}`,
+      };
+    }
+    case 'rollback':
+      return { body: spec, words: `docker service rollback ${Name}` };
+  }
+}

@@ -1,0 +1,79 @@
+import type { PastPage } from '../../api/watch/past.ts';
+import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+
+type Event = PastPage['events'][number];
+
+export const newestMax = 5_000;
+/** Limit for cached queries. */
+const questionsMax = 8;
+/** How long a result is reused, ms. */
+const freshMs = 1_000;
+
+export interface Newest {
+  /** The oldest first. */
+  readonly events: readonly Event[];
+  /** Older events were left out, or are no longer known. */
+  readonly hasGap: boolean;
+}
+interface Known extends Newest {
+  /** The requested time, ms. */
+  readonly since: number;
+  readonly next: string;
+  readonly readAt: number;
+}
+
+/** Caches the newest events of the last hours for all pages; only newer ones are requested from the daemon. */
+export class EventCache {
+  readonly #daemon: Pick<Daemon, 'get'>;
+  readonly #now: () => number;
+  /** By `only`. Each update waits for the previous one. */
+  readonly #known = new Map<string, Promise<Known | undefined>>();
+
+  /** @param now ms; never goes back */
+  constructor(daemon: Pick<Daemon, 'get'>, now: () => number) {
+    this.#daemon = daemon;
+    this.#now = now;
+  }
+
+  /** @param since ms since 1970 */
+  async newest(since: number, only: string): Promise<Newest> {
+    const last = this.#known.get(only);
+    const next = this.#update(last, since, only);
+    this.#known.delete(only);
+    // only this caller receives a failure; the next one starts from the last result
+    this.#known.set(
+      only,
+      next.catch(() => last),
+    );
+    const [oldest] = this.#known.keys();
+    if (oldest !== undefined && this.#known.size > questionsMax) this.#known.delete(oldest);
+    const { events, hasGap } = await next;
+    return { events: events.filter(({ time }) => Date.parse(time) >= since), hasGap };
+  }
+
+  async #update(
+    before: Promise<Known | undefined> | undefined,
+    since: number,
+    only: string,
+  ): Promise<Known> {
+    const last = await before;
+    const isUseful = last !== undefined && last.since <= since;
+    if (isUseful && this.#now() - last.readAt < freshMs) return last;
+    const from = isUseful ? last : { since, events: [], next: '', hasGap: false };
+    let { events, next, hasGap } = from;
+    for (let isMore = true; isMore; ) {
+      const query = new URLSearchParams({ since: String(since), after: next, only });
+      const page = await this.#daemon.get<PastPage>(`/natswarm/events?${query.toString()}`);
+      const all = [...events, ...page.events];
+      hasGap ||= !page.isWhole || all.length > newestMax;
+      events = all.slice(-newestMax);
+      next = placeText(page.next);
+      ({ isMore } = page);
+    }
+    return { since: from.since, events, next, hasGap, readAt: this.#now() };
+  }
+}
+
+/** In the form of `?after=`. */
+export const placeText = ({ after, part }: PastPage['next']): string =>
+  part === undefined ? String(after) : `${after}.${part}`;

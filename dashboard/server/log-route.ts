@@ -1,0 +1,62 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { LineStream } from './answer.ts';
+import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { DockerService, DockerTask } from './docker.ts';
+import { logLine, rawLines, taskIn } from './logs.ts';
+
+interface AskedLogs {
+  readonly kind: string;
+  readonly id: string;
+  readonly query: URLSearchParams;
+}
+
+/** Limits for earlier lines of a log. */
+const tailMax = 2_000;
+const tailDefault = 100;
+
+/** Sends the log of a service or task, as fast as the page reads. */
+export async function sendLogs(
+  daemon: Daemon,
+  { kind, id, query }: AskedLogs,
+  req: IncomingMessage,
+  res: ServerResponse,
+): Promise<void> {
+  const tail = Math.min(tailMax, Math.max(0, Number(query.get('tail') ?? tailDefault) || 0));
+  const follow = query.get('follow') === '1' ? 1 : 0;
+  const scope = new AbortController();
+  res.once('close', () => scope.abort());
+  const nameOf = taskNames(daemon);
+  const path = `/${kind}/${id}/logs?stdout=1&stderr=1&timestamps=1&details=1&tail=${tail}&follow=${follow}`;
+  const answer = await daemon.stream(path, scope.signal);
+  const isFramed = answer.headers['content-type'] !== 'application/vnd.docker.raw-stream';
+  const lines = new LineStream(req, res);
+  try {
+    for await (const raw of rawLines(answer, isFramed)) {
+      const task = taskIn(raw);
+      const name = task === '' ? '' : await nameOf(task);
+      lines.write(`${JSON.stringify(logLine(raw, name))}\n`);
+      await lines.room();
+    }
+  } catch (error) {
+    if (!scope.signal.aborted) throw error;
+  }
+  lines.end();
+}
+
+/** Returns a function that finds the name of a task by its ID. Each object is requested once; a removed one keeps its ID as its name. */
+function taskNames(daemon: Daemon): (id: string) => Promise<string> {
+  const known = new Map<string, Promise<string>>();
+  const nameOf = (id: string, ask: () => Promise<string>): Promise<string> => {
+    const name = known.get(id) ?? ask().catch(() => id);
+    known.set(id, name);
+    return name;
+  };
+  const serviceName = async (id: string): Promise<string> =>
+    (await daemon.get<DockerService>(`/services/${id}`)).Spec.Name;
+  return (task) =>
+    nameOf(task, async () => {
+      const { ServiceID, Slot = 0, NodeID = '' } = await daemon.get<DockerTask>(`/tasks/${task}`);
+      const service = await nameOf(ServiceID, () => serviceName(ServiceID));
+      return `${service}.${Slot > 0 ? Slot : NodeID}`;
+    });
+}

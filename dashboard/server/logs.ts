@@ -1,0 +1,65 @@
+import { stripVTControlCharacters } from 'node:util';
+import { frameHeaderBytes } from '../../domain/logs/frames.ts';
+import { printableText } from '../../domain/printable.ts';
+import type { PageLogLine } from '../model/protocol.ts';
+
+/** Limit for the text of a line, characters. */
+const textLengthMax = 10_000;
+const lineBytesMax = 1024 * 1024;
+const taskId = /(?:^|,)com\.docker\.swarm\.task\.id=(\w+)/;
+
+/** A line as the engine sent it, with its time and details. */
+export interface RawLine {
+  readonly isError: boolean;
+  readonly text: string;
+}
+
+/** Lines of Docker's log stream, with or without frames. Longer lines than `lineBytesMax` are truncated. */
+export async function* rawLines(
+  stream: AsyncIterable<Buffer>,
+  isFramed: boolean,
+): AsyncGenerator<RawLine> {
+  const rests = new Map<number, Buffer>();
+  const split = function* (kind: number, data: Buffer): Generator<RawLine> {
+    let rest = Buffer.concat([rests.get(kind) ?? empty, data]);
+    for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
+      yield { isError: kind > 1, text: rest.toString('utf8', 0, end) };
+      rest = rest.subarray(end + 1);
+    }
+    rests.set(kind, rest.length > lineBytesMax ? rest.subarray(0, lineBytesMax) : rest);
+  };
+  let held: Buffer = empty;
+  for await (const chunk of stream) {
+    if (!isFramed) {
+      yield* split(1, chunk);
+      continue;
+    }
+    held = Buffer.concat([held, chunk]);
+    for (;;) {
+      if (held.length < frameHeaderBytes) break;
+      const end = frameHeaderBytes + held.readUInt32BE(4);
+      if (held.length < end) break;
+      yield* split(held[0] ?? 1, held.subarray(frameHeaderBytes, end));
+      held = held.subarray(end);
+    }
+  }
+  for (const [kind, rest] of rests)
+    if (rest.length > 0) yield { isError: kind > 1, text: rest.toString() };
+}
+const empty = Buffer.alloc(0);
+const newline = 0x0a;
+
+/** Parses a line of a log that was requested with `timestamps=1&details=1`. */
+export function logLine({ isError, text }: RawLine, task: string): PageLogLine {
+  const [, time = '', rest = text] = /^(\S+Z) \S* ?(.*)$/s.exec(text) ?? [];
+  const at = Date.parse(time);
+  return {
+    ...(Number.isFinite(at) && { at }),
+    task,
+    ...(isError && { isError }),
+    text: printableText(stripVTControlCharacters(rest).replace(/\r$/, '')).slice(0, textLengthMax),
+  };
+}
+
+export const taskIn = ({ text }: RawLine): string =>
+  taskId.exec(text.split(' ', 2)[1] ?? '')?.[1] ?? '';

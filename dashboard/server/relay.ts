@@ -1,0 +1,132 @@
+import { type Place, RecentLines } from '../../api/watch/recent-lines.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { background, type Report } from '../../lib/report.ts';
+import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
+import type { Connection } from '../model/verdict.ts';
+import type { Changes, Status, Whole } from '../model/protocol.ts';
+
+export interface RelayPorts {
+  readonly daemon: Pick<Daemon, 'watch' | 'explain'>;
+  /** False: texts that may quote errors of tasks are left out. */
+  readonly hasLogs: boolean;
+  readonly log: Report;
+}
+
+export interface Page {
+  readonly write: (lines: string) => void;
+}
+
+/** Pauses between attempts, ms; the last one is repeated. */
+const pausesMs = [1_000, 2_000, 5_000] as const;
+/** How long the stream continues without pages, ms: a page that is reloaded returns at once. */
+const lingerMs = 10_000;
+
+/** Forwards one stream of the daemon to any number of pages. Without pages there is no stream. */
+export class Relay {
+  readonly #ports: RelayPorts;
+  readonly #pages = new Set<Page>();
+  #state: State | undefined;
+  #recent: RecentLines | undefined;
+  /** Set while there is no connection. */
+  #status: Status | undefined;
+  #scope: AbortController | undefined;
+  #linger: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(ports: RelayPorts) {
+    this.#ports = ports;
+  }
+
+  /** Undefined until the daemon has sent it. */
+  get state(): State | undefined {
+    return this.#state;
+  }
+  get connection(): Connection {
+    return this.#status ? { kind: 'status', status: this.#status } : { kind: 'live' };
+  }
+
+  /** Sends the page the whole state, or the changes after `from` if they are known; then all changes. Returns how to end that. */
+  open(page: Page, from?: Place): () => void {
+    clearTimeout(this.#linger);
+    const missed = from && this.#recent?.after(from);
+    const known = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
+    const first = known + (this.#status ? lineOf(this.#status) : '');
+    if (first !== '') page.write(first);
+    this.#pages.add(page);
+    if (this.#scope === undefined) {
+      this.#scope = new AbortController();
+      background(this.#run(this.#scope.signal), this.#ports.log, 'watch_failed');
+    }
+    return () => {
+      this.#pages.delete(page);
+      if (this.#pages.size === 0 && !this.#isClosed)
+        this.#linger = setTimeout(() => this.#stop(), lingerMs);
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#linger);
+    this.#stop();
+  }
+
+  #stop(): void {
+    this.#scope?.abort();
+    this.#scope = undefined;
+    this.#state = undefined;
+    this.#recent = undefined;
+    this.#status = undefined;
+  }
+
+  async #run(scope: AbortSignal): Promise<void> {
+    const { daemon } = this.#ports;
+    for (let tries = 0; !scope.aborted; tries++) {
+      try {
+        for await (const line of daemon.watch(this.#state, scope)) {
+          tries = 0;
+          this.#take(line);
+        }
+        throw new Error('the daemon closed the connection');
+      } catch (error) {
+        const why = await daemon.explain(error);
+        if (scope.aborted) return;
+        this.#status = { kind: 'status', at: Date.now(), ...why };
+        this.#send(lineOf(this.#status));
+      }
+      await pause(systemClock, pausesMs[Math.min(tries, pausesMs.length - 1)] ?? 0, scope);
+    }
+  }
+
+  #take(received: string): void {
+    const all = JSON.parse(received) as Whole | Changes;
+    const line = this.#ports.hasLogs ? all : withoutErrors(all);
+    const text = line === all ? `${received}\n` : lineOf(line);
+    this.#status = undefined;
+    if (line.kind === 'whole') {
+      this.#state = fromWhole(line);
+      this.#recent = new RecentLines(line);
+    } else {
+      this.#state = this.#state && withChanges(this.#state, line);
+      this.#recent?.add(line.index, text);
+    }
+    this.#send(text);
+  }
+
+  #send(lines: string): void {
+    for (const page of this.#pages) page.write(lines);
+  }
+}
+
+const lineOf = (line: Whole | Changes | Status): string => `${JSON.stringify(line)}\n`;
+
+/** The reasons of a service’s troubles may quote errors of its tasks. */
+const withoutErrors = <T extends Whole | Changes>(line: T): T =>
+  line.troubles === undefined
+    ? line
+    : {
+        ...line,
+        troubles: line.troubles.map((trouble) =>
+          trouble.services === undefined ? trouble : { ...trouble, why: '' },
+        ),
+      };

@@ -1,0 +1,137 @@
+import type { PastPage } from '../../api/watch/past.ts';
+import { filtered, Refusal } from '../../cmd/client/ask-daemon.ts';
+import type { Rebalanced } from '../../cmd/commands/rebalance.ts';
+import type { TreeOfNode } from '../../cmd/commands/tree.ts';
+import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
+import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import {
+  fileRows,
+  networkDetails,
+  nodeDetails,
+  serviceDetails,
+  type Texts,
+  tasksMax,
+} from './details.ts';
+import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
+import { EventCache } from './event-cache.ts';
+import { newestEvents, pastEvents } from './past-events.ts';
+import type { Action, Outcome, Preview, Why } from '../model/protocol.ts';
+
+export interface Asked {
+  /** The value of `ID` in the path. */
+  readonly id: string;
+  readonly query: URLSearchParams;
+}
+
+/** Returns the JSON of the response. Rejects with a `Refusal`. */
+type Answer = (asked: Asked) => Promise<object>;
+
+/** The GET routes, by their paths below `/api/`. */
+export function readRoutes(daemon: Daemon, texts: Texts): Readonly<Record<string, Answer>> {
+  const cache = new EventCache(daemon, () => performance.now());
+  const tasksOf = (kind: 'service' | 'node', id: string): Promise<readonly DockerTask[]> =>
+    daemon.get(`${filtered('/tasks', { [kind]: [id] })}&natswarm-limit=${tasksMax + 1}`);
+  return {
+    'services/ID': async ({ id }) => {
+      const service = await daemon.get<DockerService>(`/services/${id}`);
+      return serviceDetails(service, await tasksOf('service', service.ID), texts);
+    },
+    'nodes/ID': async ({ id }) => {
+      const node = await daemon.get<DockerNode>(`/nodes/${id}`);
+      const [tasks, services, trees] = await Promise.all([
+        tasksOf('node', node.ID),
+        daemon.get<readonly DockerService[]>('/services'),
+        // unavailable if the node is down
+        daemon.get<readonly TreeOfNode[]>(`/natswarm/tree/${id}`).catch(() => []),
+      ]);
+      const names = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
+      return nodeDetails(node, tasks, (of) => names.get(of) ?? of, trees[0], texts);
+    },
+    'networks/ID': async ({ id }) =>
+      networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
+    files: async () =>
+      fileRows(
+        ...(await Promise.all([
+          daemon.get<readonly DockerFile[]>('/secrets'),
+          daemon.get<readonly DockerFile[]>('/configs'),
+          daemon.get<readonly DockerService[]>('/services'),
+        ])),
+      ),
+    'tasks/ID/why': async ({ id }) => {
+      const { task, message, filters, fits } = await daemon.get<Why>(`/natswarm/tasks/${id}/why`);
+      return { task, message: texts.hasLogs ? message : '', filters, fits } satisfies Why;
+    },
+    events: async ({ query }) => {
+      if (query.get('newest') === '1') {
+        const newest = await cache.newest(Number(query.get('since')) || 0, query.get('only') ?? '');
+        return newestEvents(newest, texts);
+      }
+      const asked = new URLSearchParams();
+      for (const name of ['since', 'after', 'only']) asked.set(name, query.get(name) ?? '');
+      return pastEvents(await daemon.get<PastPage>(`/natswarm/events?${asked.toString()}`), texts);
+    },
+  };
+}
+
+type Write = (body: Readonly<Record<string, unknown>>) => Promise<object>;
+
+export function writeRoutes(
+  daemon: Daemon,
+  { mayWrite }: { readonly mayWrite: boolean },
+): Readonly<Record<string, Write>> {
+  const stepOf = async (action: Exclude<Action, { do: 'rebalance' }>): Promise<Step> =>
+    'node' in action
+      ? nodeStep(await daemon.get<DockerNode>(`/nodes/${action.node}`), action.do)
+      : serviceStep(await daemon.get<DockerService>(`/services/${action.service}`), action);
+  return {
+    preview: async (body) => {
+      const action = actionFrom(body);
+      if (action.do === 'rebalance') return rebalancing(daemon);
+      const { command, commandBody, version, words } = await stepOf(action);
+      const asked = { command, body: commandBody };
+      const outcome = await daemon.ask<Outcome>({
+        method: 'POST',
+        path: '/natswarm/preview',
+        body: asked,
+      });
+      return { ...outcome, version, command: words } satisfies Preview;
+    },
+    actions: async (body) => {
+      if (!mayWrite)
+        throw new Refusal(403, 'this page is read-only: start it with natswarm dashboard --write');
+      const action = actionFrom(body);
+      if (action.do === 'rebalance') {
+        await daemon.ask({ method: 'POST', path: '/natswarm/rebalance', body: {} });
+        return {};
+      }
+      const step = await stepOf(action);
+      if (action.version !== step.version)
+        throw new Refusal(409, 'it has been changed meanwhile: see the new preview');
+      await daemon.ask({ method: 'POST', path: step.path, body: step.body });
+      return {};
+    },
+  };
+}
+
+async function rebalancing(daemon: Daemon): Promise<Preview> {
+  const [{ Moves, Refused }, nodes] = await Promise.all([
+    daemon.ask<Rebalanced>({ method: 'POST', path: '/natswarm/rebalance', body: { DryRun: true } }),
+    daemon.get<readonly DockerNode[]>('/nodes'),
+  ]);
+  const ids = new Map(nodes.map(({ ID, Description }) => [Description?.Hostname ?? ID, ID]));
+  const replaced = Moves.map(({ Task, From, To }) => ({
+    name: Task,
+    from: ids.get(From) ?? From,
+    to: ids.get(To) ?? To,
+  }));
+  return {
+    version: 0,
+    command: 'natswarm rebalance',
+    created: [],
+    removed: [],
+    replaced,
+    waiting: [],
+    counts: { created: 0, removed: 0, replaced: replaced.length, waiting: 0 },
+    reasons: Refused.map(({ Service, Reason }) => `${Service}: ${Reason}`),
+  };
+}

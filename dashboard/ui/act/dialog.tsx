@@ -1,0 +1,171 @@
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { errorText } from '../../../domain/errors.ts';
+import type { Action, PageNode, PageService, Preview } from '../../model/protocol.ts';
+import { useModal } from '../modal.ts';
+import { access, nodeName, server } from '../model.ts';
+import { Refusal } from '../server.ts';
+import { shortName } from '../../model/tally.ts';
+import { buttonOf, stepsOf } from './steps.ts';
+
+export type Wanted = { readonly title: string } & (
+  | { readonly do: 'scale' | 'image' | 'rollback' | 'restart'; readonly service: PageService }
+  | { readonly do: 'drain' | 'pause' | 'activate'; readonly node: PageNode }
+  | { readonly do: 'rebalance' }
+);
+
+const PAUSE_MS = 300;
+
+/** Undefined while a field is empty or invalid. */
+function actionOf(wanted: Wanted, field: string): Action | undefined {
+  if (wanted.do === 'rebalance') return { do: 'rebalance' };
+  if ('node' in wanted) return { do: wanted.do, node: wanted.node.id };
+  const service = wanted.service.id;
+  if (wanted.do === 'scale')
+    return /^\d{1,6}$/.test(field) ? { do: 'scale', service, replicas: Number(field) } : undefined;
+  if (wanted.do === 'image')
+    return /^\S+$/.test(field) ? { do: 'image', service, image: field } : undefined;
+  return { do: wanted.do, service };
+}
+
+const firstField = (wanted: Wanted): string =>
+  wanted.do === 'scale'
+    ? String(wanted.service.wanted)
+    : wanted.do === 'image'
+      ? wanted.service.image
+      : '';
+
+/** Requests a preview after each change of a field, and carries out the action. */
+function usePreview(action: Action | undefined, close: () => void) {
+  const preview = useSignal<Preview | undefined>(undefined);
+  const error = useSignal('');
+  const isBusy = useSignal(false);
+  const show = async (signal?: AbortSignal): Promise<void> => {
+    if (action) preview.value = await server.value?.post<Preview>('preview', action, signal);
+  };
+  useEffect(() => {
+    const scope = new AbortController();
+    const ask = (): void => {
+      error.value = '';
+      show(scope.signal).catch((reason: unknown) => {
+        if (scope.signal.aborted) return;
+        preview.value = undefined;
+        error.value = errorText(reason);
+      });
+    };
+    const timer = setTimeout(ask, preview.peek() ? PAUSE_MS : 0);
+    return () => {
+      clearTimeout(timer);
+      scope.abort();
+    };
+  }, [JSON.stringify(action)]);
+
+  const start = async (): Promise<void> => {
+    if (!action || !preview.value) return;
+    isBusy.value = true;
+    try {
+      await server.value?.post('actions', { ...action, version: preview.value.version });
+      close();
+    } catch (reason) {
+      error.value = errorText(reason);
+      // another user has changed the object: the preview is outdated
+      if (reason instanceof Refusal && reason.status === 409)
+        await show().catch((again: unknown) => {
+          error.value = errorText(again);
+        });
+    } finally {
+      isBusy.value = false;
+    }
+  };
+  const carryOut = (): void => {
+    start().catch(() => {});
+  };
+  return { preview: preview.value, error: error.value, isBusy: isBusy.value, carryOut };
+}
+
+const nameOf = (wanted: Wanted): string =>
+  'service' in wanted ? shortName(wanted.service) : 'node' in wanted ? wanted.node.name : '';
+
+/** The preview, the equivalent docker command, and with `--write` the button that carries out the action. */
+export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose: () => void }) {
+  const { wanted, onClose } = props;
+  const dialog = useModal();
+  const field = useSignal(firstField(wanted));
+  const action = actionOf(wanted, field.value);
+  const close = (): void => dialog.current?.close();
+  const { preview, error, isBusy, carryOut } = usePreview(action, close);
+  const { mayWrite } = access.value;
+  return (
+    <dialog id="ask" ref={dialog} aria-labelledby="asked" onClose={onClose}>
+      <h2 id="asked">{[wanted.title, nameOf(wanted)].filter(Boolean).join(': ')}</h2>
+      {(wanted.do === 'scale' || wanted.do === 'image') && (
+        <label>
+          {wanted.do === 'scale' ? 'Tasks' : 'Image'}
+          <input
+            type="text"
+            inputMode={wanted.do === 'scale' ? 'numeric' : 'text'}
+            value={field.value}
+            onInput={(event) => (field.value = event.currentTarget.value.trim())}
+          />
+        </label>
+      )}
+      {preview && action && <Steps preview={preview} />}
+      {error !== '' && (
+        <p class="error" role="alert">
+          {error}
+        </p>
+      )}
+      {!mayWrite && (
+        <p class="quiet">
+          This page is read-only. Run the command, or start the page with{' '}
+          <code>natswarm dashboard --write</code>.
+        </p>
+      )}
+      <div class="acts">
+        {mayWrite && action && (
+          <button type="button" class="main" disabled={isBusy || !preview} onClick={carryOut}>
+            {buttonOf(action)}
+          </button>
+        )}
+        {preview && <Copy command={preview.command} isMain={!mayWrite} />}
+        <button type="button" onClick={close}>
+          Cancel
+        </button>
+      </div>
+    </dialog>
+  );
+}
+
+const Steps = ({ preview }: { readonly preview: Preview }) => (
+  <>
+    <ul aria-live="polite">
+      {stepsOf(preview, nodeName).map((step) => (
+        <li key={step}>{step}</li>
+      ))}
+    </ul>
+    <pre>{preview.command}</pre>
+  </>
+);
+
+/** Browsers deny the clipboard to remote pages without a certificate: there the text is selected. */
+function Copy({ command, isMain }: { readonly command: string; readonly isMain: boolean }) {
+  const words = useSignal('Copy command');
+  const copy = (event: MouseEvent): void => {
+    const text = (event.currentTarget as Element).closest('dialog')?.querySelector('pre');
+    const select = (): void => {
+      if (text) getSelection()?.selectAllChildren(text);
+      words.value = 'Selected: press Ctrl+C';
+    };
+    // absent for remote pages without a certificate
+    const clipboard = navigator.clipboard as Clipboard | undefined;
+    if (!clipboard) return select();
+    clipboard.writeText(command).then(() => {
+      words.value = 'Copied';
+    }, select);
+  };
+  return (
+    <button type="button" class={isMain ? 'main' : undefined} onClick={copy}>
+      {words.value}
+    </button>
+  );
+}

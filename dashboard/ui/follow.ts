@@ -1,0 +1,94 @@
+/** Follows the state while the page is visible, and reconnects when the stream ends. */
+
+import type { Access, Line } from '../model/protocol.ts';
+import { Refusal, type Server } from './server.ts';
+import { fromWhole, type State, withChanges } from '../model/state.ts';
+import type { Connection } from '../model/verdict.ts';
+
+/** The server sends a line at least every 10 s. */
+export const SILENCE_MS = 25_000;
+const PAUSES = [1, 2, 5];
+
+export interface Seen {
+  state(state: State): void;
+  access(access: Access): void;
+  connection(connection: Connection): void;
+}
+
+export interface Timing {
+  readonly now: () => number;
+  /** Ends early, without an error, when the signal is aborted. */
+  readonly wait: (ms: number, signal: AbortSignal) => Promise<void>;
+}
+
+export async function follow(
+  server: Server,
+  seen: Seen,
+  { now, wait }: Timing,
+  signal: AbortSignal,
+  from?: State,
+): Promise<State | undefined> {
+  let state = from;
+  let lastAt = from === undefined ? undefined : now();
+  let failures = 0;
+  while (!signal.aborted) {
+    // silence ends this connection only
+    const silence = new AbortController();
+    const connection = AbortSignal.any([signal, silence.signal]);
+    let timer = watchSilence(silence, wait);
+    try {
+      for await (const line of server.lines<Line>(pathAfter(state), connection)) {
+        timer.abort();
+        timer = watchSilence(silence, wait);
+        failures = 0;
+        lastAt = now();
+        state = take(line, state, seen);
+      }
+    } catch (error) {
+      if (error instanceof Refusal && (error.status === 401 || error.status === 403)) {
+        seen.connection({ kind: 'refused', message: error.message });
+        return state;
+      }
+      // invalid data: start with the whole state again
+      if (error instanceof Refusal || error instanceof SyntaxError) state = undefined;
+    } finally {
+      timer.abort();
+    }
+    if (signal.aborted) break;
+    const again = PAUSES[Math.min(failures, PAUSES.length - 1)] ?? 5;
+    failures += 1;
+    seen.connection({ kind: 'offline', again, ...(lastAt !== undefined && { since: lastAt }) });
+    await wait(again * 1000, signal);
+  }
+  return state;
+}
+
+const pathAfter = (state: State | undefined): string =>
+  state ? `watch?after=${state.index}&stream=${encodeURIComponent(state.stream)}` : 'watch';
+
+function watchSilence(silence: AbortController, wait: Timing['wait']): AbortController {
+  const timer = new AbortController();
+  wait(SILENCE_MS, timer.signal)
+    .then(() => {
+      if (!timer.signal.aborted) silence.abort();
+    })
+    .catch(() => {});
+  return timer;
+}
+
+function take(line: Line, state: State | undefined, seen: Seen): State | undefined {
+  if (line.kind === 'access') {
+    seen.access(line);
+    return state;
+  }
+  if (line.kind === 'status') {
+    seen.connection({ kind: 'status', status: line });
+    return state;
+  }
+  const next =
+    line.kind === 'whole' ? fromWhole(line) : state ? withChanges(state, line) : undefined;
+  if (!next) return undefined;
+  seen.connection({ kind: 'live' });
+  seen.state(next);
+  return next;
+}

@@ -1,0 +1,98 @@
+/** Starts the page: removes the token from the address, and follows the swarm while the page is visible. */
+
+import { effect, signal } from '@preact/signals';
+import { render } from 'preact';
+import { tokenIn } from './address.ts';
+import { App } from './app.tsx';
+import { follow } from './follow.ts';
+import {
+  access,
+  connection,
+  followAddress,
+  keepLoad,
+  now,
+  present,
+  server,
+  verdict,
+} from './model.ts';
+import { followEvents, followMoment } from './past/follow.ts';
+import { serverAt } from './server.ts';
+import { tabTitle } from '../model/verdict.ts';
+
+const TOKEN = 'natswarm.token';
+
+/** The token stays in this tab, and out of addresses that are copied or logged. */
+function takeToken(): string {
+  const found = tokenIn(location.hash);
+  if (found === undefined) return sessionStorage.getItem(TOKEN) ?? '';
+  sessionStorage.setItem(TOKEN, found);
+  history.replaceState(null, '', location.pathname + location.search);
+  return found;
+}
+
+const root = document.documentElement;
+const query = new URLSearchParams(location.search);
+const darkness = matchMedia('(prefers-color-scheme: dark)');
+const theme = signal(darkness.matches);
+darkness.addEventListener('change', ({ matches }) => (theme.value = matches));
+effect(() => {
+  root.dataset['theme'] = query.get('theme') ?? (theme.value ? 'dark' : 'light');
+});
+for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name));
+
+const wait = (ms: number, abort: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    const timer = setTimeout(resolve, ms);
+    abort.addEventListener('abort', () => {
+      clearTimeout(timer);
+      resolve();
+    });
+  });
+
+let offset = 0;
+const seen = {
+  state: (state: NonNullable<typeof present.value>): void => {
+    offset = state.at - Date.now();
+    if (!present.peek()) now.value = state.at;
+    present.value = state;
+    keepLoad(state);
+  },
+  access: (line: typeof access.value): void => {
+    access.value = line;
+  },
+  connection: (next: typeof connection.value): void => {
+    if (next.kind !== 'live' || connection.peek().kind !== 'live') connection.value = next;
+  },
+};
+
+/** A hidden page closes its stream: browsers allow six connections to one address. */
+function followWhileSeen(): void {
+  let scope: AbortController | undefined;
+  const update = (): void => {
+    if (document.hidden) scope?.abort();
+    else if (!scope || scope.signal.aborted) {
+      scope = new AbortController();
+      const from = server.peek();
+      if (from)
+        follow(from, seen, { now: Date.now, wait }, scope.signal, present.peek()).catch(
+          (error: unknown) => seen.connection({ kind: 'refused', message: String(error) }),
+        );
+    }
+  };
+  document.addEventListener('visibilitychange', update);
+  update();
+}
+
+server.value = serverAt(takeToken(), fetch.bind(globalThis));
+setInterval(() => {
+  if (!document.hidden) now.value = Date.now() + offset;
+}, 1000);
+effect(() => {
+  document.title = tabTitle(verdict.value, present.value?.swarm.hostname);
+  root.classList.toggle('is-old', connection.value.kind !== 'live' && present.value !== undefined);
+});
+followAddress();
+followWhileSeen();
+followEvents();
+followMoment();
+render(<App />, document.body);

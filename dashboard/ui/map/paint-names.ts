@@ -1,0 +1,145 @@
+/** Draws the beginning of rows: names, load, and why a node refuses a task. */
+
+import type { PageNode } from '../../model/protocol.ts';
+import { bytes, duration, many, percent } from '../../model/words.ts';
+import type { Layout, PlacedRow } from './layout.ts';
+import type { Ink, Pen } from './pen.ts';
+import type { MapRow } from './rows.ts';
+import { isDown, roleOf, type Scene } from './scene.ts';
+
+export function paintName(
+  pen: Pen,
+  layout: Layout,
+  row: MapRow,
+  at: PlacedRow,
+  node: PageNode | null | undefined,
+  { state, muted }: Scene,
+): void {
+  // beside the first line of the row
+  const isTall = at.perLine < row.count && layout.level !== 'lines';
+  const mid = at.y + (isTall ? Math.max(15, at.stepY + 2) : at.height) / 2 + 0.5;
+  const size = at.height >= 15 ? 12 : 10;
+  const isBad = isDown(node) && !muted.has(row.key);
+  const ink: Ink = isBad ? 'bad' : isDown(node) ? 'quiet' : 'ink';
+  const weight = isBad ? 600 : 400;
+  const most = layout.names - 8;
+  const wide = Math.min(most, pen.widthOf(row.label, size, weight));
+  pen.text(row.label, at.x, mid, { ink, size, weight, most });
+  const role = node && roleOf(state, row.key, node);
+  if (role && layout.bars > 0)
+    pen.text(role, at.x + wide + 6, mid, { ink: 'quiet', size, most: most - wide - 6 });
+}
+
+/** After the name: the node's load, or why it refuses the selected task. */
+export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, node: PageNode): void {
+  const { layout, notes, state, reserved, muted, now } = scene;
+  const x = layout.names;
+  const mid = at.y + at.height / 2 + 0.5;
+  const most = layout.bars - 10;
+  const note = notes?.get(row.key);
+  if (note) {
+    const ink = note.isNearest ? 'ink' : 'quiet';
+    pen.text(note.text, x, mid, { ink, weight: note.isNearest ? 600 : 400, most });
+  } else if (node.state !== 'ready') {
+    const age = node.since === undefined ? '' : ` ${duration(now - node.since)}`;
+    const isMuted = muted.has(row.key);
+    const ink = isMuted ? 'quiet' : 'bad';
+    pen.text(`${node.state}${age}`, x, mid, { ink, weight: isMuted ? 400 : 600, most });
+  } else if (node.availability !== undefined) {
+    const words = { pause: 'paused', drain: 'drained' };
+    pen.text(words[node.availability], x, mid, { ink: 'quiet', most });
+  } else {
+    const load = state.load.get(row.key);
+    if (!load) return;
+    paintBar(pen, x, mid, load.cpu);
+    paintBar(pen, x + 95, mid, load.memory, reserved[row.key]);
+  }
+}
+
+/** The used share; a tick marks the share that services have reserved. */
+function paintBar(pen: Pen, x: number, mid: number, share: number, reserved = 0): void {
+  const wide = 44;
+  const isHigh = share >= 0.9;
+  pen.fill('faint', x, mid - 3, wide, 6);
+  pen.fill(isHigh ? 'wait' : 'runs', x, mid - 3, wide * Math.min(1, share), 6);
+  if (reserved > 0) pen.fill('quiet', x + wide * Math.min(1, reserved), mid - 5, 1, 10);
+  const style = { align: 'right', size: 11, weight: isHigh ? 600 : 400 } as const;
+  pen.text(percent(share), x + wide + 34, mid, { ...style, ink: isHigh ? 'ink' : 'quiet' });
+}
+
+export function paintBoxHead(
+  pen: Pen,
+  scene: Scene,
+  row: MapRow,
+  at: PlacedRow,
+  node: PageNode | null | undefined,
+): void {
+  if (!node) return;
+  const { state, width, history, now } = scene;
+  const mid = at.y + 16;
+  const ink = isDown(node) ? 'bad' : 'ink';
+  const load = state.load.get(row.key);
+  const hasRoom = width >= 560 && load !== undefined && !isDown(node);
+  const room = width - (hasRoom ? 350 : 0);
+  const style = { size: 14, weight: 600, ink } as const;
+  const wide = Math.min(pen.widthOf(row.label, 14, 600), room);
+  pen.text(row.label, 0, mid, { ...style, most: room });
+  const after = wide + 10;
+  const words = [
+    isDown(node) && `${node.state}${node.since ? ` ${duration(now - node.since)}` : ''}`,
+    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    roleOf(state, row.key, node),
+    node.cpus > 0 && many(node.cpus, 'CPU'),
+    node.memory > 0 && bytes(node.memory),
+  ].filter(Boolean);
+  const most = room - after;
+  if (most > 30) pen.text(words.join(', '), after, mid, { ink: 'quiet', most });
+  if (!hasRoom) return;
+  const samples = history.get(row.key) ?? [load];
+  paintHour(
+    pen,
+    width - 336,
+    at.y + 4,
+    samples.map(({ cpu }) => cpu),
+    'CPU',
+  );
+  paintHour(
+    pen,
+    width - 164,
+    at.y + 4,
+    samples.map(({ memory }) => memory),
+    'Memory',
+  );
+}
+
+const SAMPLES_MIN = 6;
+
+/** A machine's load in the last hour, since the page was opened. */
+function paintHour(pen: Pen, x: number, y: number, shares: readonly number[], name: string): void {
+  const [left, wide, high] = [x + 50, 74, 24];
+  pen.text(name, x + 42, y + 13, { ink: 'quiet', align: 'right' });
+  if (shares.length < SAMPLES_MIN) {
+    // not enough samples for a line yet
+    pen.fill('faint', left, y + 10, wide, 6);
+    pen.fill('runs', left, y + 10, wide * Math.min(1, shares.at(-1) ?? 0), 6);
+    pen.text(percent(shares.at(-1) ?? 0), x + 158, y + 13, { align: 'right' });
+    return;
+  }
+  pen.fill('faint', left, y + high - 1, wide, 1);
+  const step = wide / Math.max(40, shares.length - 1);
+  const from = left + wide - step * (shares.length - 1);
+  const points = shares.map((share, i) => [from + i * step, y + high - share * high] as const);
+  const { on, inks } = pen;
+  on.beginPath();
+  on.moveTo(from, y + high);
+  for (const [px, py] of points) on.lineTo(px, py);
+  on.lineTo(left + wide, y + high);
+  on.fillStyle = inks.faint;
+  on.fill();
+  on.beginPath();
+  points.forEach(([px, py], i) => (i === 0 ? on.moveTo(px, py) : on.lineTo(px, py)));
+  on.strokeStyle = inks.quiet;
+  on.lineWidth = 1.2;
+  on.stroke();
+  pen.text(percent(shares.at(-1) ?? 0), x + 158, y + 13, { align: 'right' });
+}

@@ -1,0 +1,111 @@
+/** Positions on the map, by pointer or keyboard, and their descriptions. */
+
+import { cellState } from '../../model/protocol.ts';
+import type { State } from '../../model/state.ts';
+import { cellName } from '../../model/tally.ts';
+import { type Sign, signOf } from '../../model/verdict.ts';
+import { duration, many, percent, tagOf } from '../../model/words.ts';
+import { cellAt, type Layout } from './layout.ts';
+import type { MapRows } from './rows.ts';
+
+export interface Place {
+  readonly row: number;
+  /** Index in the row; -1 for the row itself. */
+  readonly cell: number;
+}
+
+export function placeAt(
+  layout: Layout,
+  { rows }: MapRows,
+  x: number,
+  y: number,
+): Place | undefined {
+  const row = layout.rows.findIndex(
+    (at) => x >= at.x && x < at.x + at.width + 8 && y >= at.y && y < at.y + at.height,
+  );
+  const at = layout.rows[row];
+  if (!at) return undefined;
+  const line = Math.floor((y - at.cellsY + 1) / at.stepY);
+  const column = Math.floor((x - at.cellsX + 1) / at.stepX);
+  const cell = line * at.perLine + column;
+  const isThere = line >= 0 && column >= 0 && column < at.perLine && cell < (rows[row]?.count ?? 0);
+  // there may be space between the lines of a row
+  const isCell =
+    layout.level !== 'squares' && isThere && y <= cellAt(at, cell).y + at.cellHeight + 1;
+  return { row, cell: isCell ? cell : -1 };
+}
+
+/** Up and down go from row to row, left and right from cell to cell. */
+export function step(key: string, from: Place | undefined, { rows }: MapRows): Place | undefined {
+  const last = rows.length - 1;
+  if (last < 0) return undefined;
+  const { row, cell } = from ?? { row: -1, cell: -1 };
+  const within = (next: number): Place => ({ row: Math.max(0, Math.min(last, next)), cell: -1 });
+  const sideways = (by: number): Place => {
+    const at = Math.max(0, row);
+    return { row: at, cell: Math.max(-1, Math.min((rows[at]?.count ?? 0) - 1, cell + by)) };
+  };
+  return {
+    ArrowDown: within(row + 1),
+    ArrowUp: within(row - 1),
+    ArrowRight: sideways(1),
+    ArrowLeft: sideways(-1),
+    Home: within(0),
+    End: within(last),
+  }[key];
+}
+
+const stateWords = [
+  'running',
+  'running the new version',
+  'running the old version',
+  'starting',
+  'pending',
+  'failed',
+  'lost with this node',
+];
+
+interface Said {
+  readonly sign?: Sign;
+  readonly name: string;
+  readonly words: string;
+}
+
+/** A description of the position, also for screen readers. */
+export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: number): Said {
+  const row = rows[at.row];
+  if (!row) return { name: '', words: '' };
+  const cell = row.cells[at.cell];
+  if (cell !== undefined && at.cell >= 0) return ofCell(state, cell, now);
+  const node = by === 'node' ? state.nodes[row.key] : undefined;
+  if (!node) return { name: row.label, words: many(row.count, 'task') };
+  const load = state.load.get(row.key);
+  const bad = row.cells.filter((each) => (state.cells.state[each] ?? 0) >= cellState.waits).length;
+  const words = [
+    node.state,
+    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    many(row.count, 'task'),
+    bad > 0 && node.state === 'ready' && `${bad} failed`,
+    load && `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}`,
+  ];
+  return { name: row.label, words: words.filter(Boolean).join(', ') };
+}
+
+function ofCell(state: State, cell: number, now: number): Said {
+  const { cells, services, nodes } = state;
+  const of = cells.state[cell] ?? cellState.runs;
+  const service = services[cells.service[cell] ?? -1];
+  const node = nodes[cells.node[cell] ?? -1];
+  const image = of === cellState.last ? (service?.update?.from ?? service?.image) : service?.image;
+  const isNamed = (cells.slot[cell] ?? 0) === 0;
+  const words = [
+    `${stateWords[of]}${node && !isNamed && of !== cellState.lost ? ` on ${node.name}` : ''}`,
+    image !== undefined && tagOf(image),
+    duration(now - (cells.since[cell] ?? 0) * 1000),
+  ];
+  return {
+    sign: signOf[of] ?? 'runs',
+    name: cellName(state, cell),
+    words: words.filter(Boolean).join(', '),
+  };
+}

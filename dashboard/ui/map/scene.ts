@@ -1,0 +1,47 @@
+/** Everything that the map shows. */
+
+import { cellState, type PageNode } from '../../model/protocol.ts';
+import type { Load, State } from '../../model/state.ts';
+import type { Layout } from './layout.ts';
+import type { MapRow, MapRows } from './rows.ts';
+
+export interface Note {
+  readonly text: string;
+  readonly isNearest?: true;
+}
+
+export interface Scene {
+  readonly state: State;
+  readonly rows: MapRows;
+  readonly layout: Layout;
+  readonly width: number;
+  readonly now: number;
+  /** Numbers of the highlighted services; absent for none. */
+  readonly focus?: ReadonlySet<number> | undefined;
+  readonly node?: number | undefined;
+  readonly cursor?: { readonly row: number; readonly cell: number } | undefined;
+  /** The reserved share of each node's memory, by its number. */
+  readonly reserved: readonly number[];
+  /** Down nodes that the user has muted. */
+  readonly muted: ReadonlySet<number>;
+  /** Why each node refuses the selected task, by the node's number. */
+  readonly notes?: ReadonlyMap<number, Note> | undefined;
+  /** Samples of the last hour by the node's number, oldest first. */
+  readonly history: ReadonlyMap<number, readonly Load[]>;
+}
+
+export const isDown = (node: PageNode | null | undefined): boolean =>
+  node !== null && node !== undefined && node.state !== 'ready';
+
+const worstFirst = [cellState.failed, cellState.waits, cellState.starts];
+
+/** The worst state of a row's tasks; a node that is down is as bad as a failed task. */
+export function worstOf(state: State, row: MapRow, node: PageNode | null | undefined): number {
+  if (isDown(node)) return cellState.failed;
+  const states = new Set(row.cells.map((cell) => state.cells.state[cell]));
+  return worstFirst.find((each) => states.has(each)) ?? cellState.runs;
+}
+
+/** The node's role, as in the docker CLI; '' for a worker. */
+export const roleOf = (state: State, number: number, node: PageNode): string =>
+  state.swarm.leader === number ? 'leader' : node.manager === undefined ? '' : 'manager';

@@ -1,0 +1,146 @@
+/** The page's data as signals; components that read one are rendered again when it changes. */
+
+import { computed, effect, signal } from '@preact/signals';
+import type { Access, PastEvent, TroubleRow } from '../model/protocol.ts';
+import { type Address, formatAddress, parseAddress, type View } from './address.ts';
+import type { Note } from './map/scene.ts';
+import type { Server } from './server.ts';
+import type { Load, State } from '../model/state.ts';
+import { numberOf } from '../model/state.ts';
+import { countRunning } from '../model/tally.ts';
+import { type Connection, verdictOf } from '../model/verdict.ts';
+
+export const connection = signal<Connection>({ kind: 'connecting' });
+export const access = signal<Access>({ kind: 'access', mayWrite: false, hasLogs: true });
+export const server = signal<Server | undefined>(undefined);
+export const present = signal<State | undefined>(undefined);
+/** The state at `address.at`, once it is reconstructed. */
+export const past = signal<State | undefined>(undefined);
+export const address = signal<Address>(parseAddress(location.hash));
+/** The manager's clock, ms; updated every second. */
+export const now = signal(Date.now());
+/** The service under the pointer, by its number. */
+export const hovered = signal<number | undefined>(undefined);
+/** Why each node refuses the pending task that is open, by the node's number. */
+export const notes = signal<ReadonlyMap<number, Note> | undefined>(undefined);
+/** Events of the last day, newest first. */
+export const events = signal<readonly PastEvent[]>([]);
+/** Samples of the last hour, by the node's number. */
+export const history = signal<ReadonlyMap<number, readonly Load[]>>(new Map());
+
+export const isPast = computed(() => address.value.at !== undefined);
+export const shown = computed(() => (isPast.value ? past.value : present.value));
+/** The time of the shown state; ages are relative to it. */
+export const shownAt = computed(() => address.value.at ?? now.value);
+/** For values that need no exact time. */
+export const minute = computed(() => Math.floor(shownAt.value / 10_000) * 10_000);
+
+export const cells = computed(() => shown.value?.cells);
+export const running = computed(() => (cells.value ? countRunning(cells.value) : []));
+
+/** The present name of a node; its ID if it was removed. */
+export const nodeName = (id: string): string => {
+  const nodes = present.value?.nodes ?? [];
+  return nodes[numberOf(nodes, id)]?.name ?? id;
+};
+
+const MUTED = 'natswarm.muted';
+
+/** Keys of muted troubles. A trouble that changes gets another key. */
+export const muted = signal<ReadonlySet<string>>(readMuted());
+
+function readMuted(): ReadonlySet<string> {
+  try {
+    const keys: unknown = JSON.parse(localStorage.getItem(MUTED) ?? '[]');
+    return new Set(Array.isArray(keys) ? keys.filter((key) => typeof key === 'string') : []);
+  } catch {
+    return new Set();
+  }
+}
+
+export function toggleMuted({ key }: TroubleRow): void {
+  const present_ = new Set(present.value?.troubles.map((trouble) => trouble.key));
+  // forget troubles that no longer exist
+  const next = new Set([...muted.value].filter((each) => present_.has(each)));
+  if (!next.delete(key)) next.add(key);
+  muted.value = next;
+  try {
+    localStorage.setItem(MUTED, JSON.stringify([...next]));
+  } catch {
+    // without storage it is muted until the page is closed
+  }
+}
+
+export const troubles = computed(() => shown.value?.troubles ?? []);
+
+export const verdict = computed(() => {
+  const { at } = address.value;
+  const count = troubles.value.filter(({ key }) => !muted.value.has(key)).length;
+  const seen = { state: shown.value, connection: connection.value, count };
+  return verdictOf(at === undefined ? seen : { ...seen, past: at });
+});
+
+/** Links keep the map's grouping and the shown time. */
+export const hrefOf = (view: View): string => formatAddress({ ...address.value, view });
+
+/** Updates the signal at once: the browser reports the change later, after a possible second key. */
+function open(next: Address): void {
+  location.hash = formatAddress(next);
+  address.value = parseAddress(location.hash);
+}
+export const go = (next: Partial<Address>): void => open({ ...address.value, ...next });
+export const goNow = (): void => {
+  const { view, by } = address.value;
+  open({ view, by });
+};
+
+/** Numbers of the services that are open or under the pointer. */
+export const focus = computed((): ReadonlySet<number> | undefined => {
+  if (hovered.value !== undefined) return new Set([hovered.value]);
+  const { view } = address.value;
+  const state = shown.value;
+  if (!state) return undefined;
+  if (view.kind === 'service' || view.kind === 'logs')
+    return new Set([numberOf(state.services, view.id)]);
+  if (view.kind !== 'network') return undefined;
+  const id = state.networks[numberOf(state.networks, view.id)]?.id ?? '';
+  return new Set(
+    state.services.flatMap((service, number) => (service?.networks?.includes(id) ? [number] : [])),
+  );
+});
+
+export const mutedNodes = computed(
+  (): ReadonlySet<number> =>
+    new Set(
+      troubles.value.flatMap(({ key, nodes = [] }) => (muted.value.has(key) ? [...nodes] : [])),
+    ),
+);
+
+const SAMPLES_MAX = 360;
+
+/** Keeps load samples of the last hour, for small swarms. */
+export function keepLoad(state: State): void {
+  if (state.load.size === 0 || state.load.size > 12) return;
+  const next = new Map(history.value);
+  for (const [node, load] of state.load) {
+    const samples = next.get(node) ?? [];
+    if (samples.at(-1) !== load) next.set(node, [...samples, load].slice(-SAMPLES_MAX));
+  }
+  history.value = next;
+}
+
+/** Follows the address bar. */
+export function followAddress(): () => void {
+  const read = (): void => {
+    address.value = parseAddress(location.hash);
+  };
+  addEventListener('hashchange', read);
+  read();
+  const stop = effect(() => {
+    document.documentElement.classList.toggle('is-open', address.value.view.kind !== 'overview');
+  });
+  return () => {
+    removeEventListener('hashchange', read);
+    stop();
+  };
+}

@@ -1,0 +1,156 @@
+import { useSignal } from '@preact/signals';
+import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
+import { NodeActions } from './act/buttons.tsx';
+import { useAnswer } from './answer.ts';
+import { roleOf } from './map/scene.ts';
+import { hrefOf, isPast, shown, troubles } from './model.ts';
+import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
+import { Sign } from './sign.tsx';
+import { numberOf, type State } from '../model/state.ts';
+import { cellName, doesRun } from '../model/tally.ts';
+import { signOf } from '../model/verdict.ts';
+import { bytes, labelText, many, percent } from '../model/words.ts';
+
+export function Node({ id }: { readonly id: string }) {
+  const state = shown.value;
+  const number = state ? numberOf(state.nodes, id) : -1;
+  const node = state?.nodes[number];
+  const path = node && !isPast.value ? `nodes/${encodeURIComponent(node.id)}` : undefined;
+  const revision = `${node?.state} ${node?.availability} ${node?.manager}`;
+  const { answer: details, error } = useAnswer<NodeDetails>(path, revision);
+  if (!state) return null;
+  if (!node) return <Gone what="node" />;
+  const wrong = troubles.value.filter(({ nodes }) => nodes?.includes(number));
+  const words = [
+    roleOf(state, number, node) || 'worker',
+    node.state,
+    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    node.addr,
+  ];
+  return (
+    <>
+      <Back />
+      <Title name={node.name}>{words.filter(Boolean).join(', ')}</Title>
+      {wrong.map((trouble) => (
+        <Wrong key={trouble.key} trouble={trouble} />
+      ))}
+      {!isPast.value && <NodeActions node={node} />}
+      {error !== undefined && <p class="error">{error}</p>}
+      {details && details.reasons.length > 0 && wrong.length === 0 && (
+        <Reasons reasons={details.reasons} />
+      )}
+      <Tasks number={number} node={node} state={state} />
+      <Machine number={number} node={node} state={state} details={details} />
+      {details?.failing && details.failing.length > 0 && <Failing failing={details.failing} />}
+    </>
+  );
+}
+
+const SHOWN = 60;
+
+/** The node's tasks, or its former ones with their present nodes. */
+function Tasks(props: { readonly number: number; readonly node: PageNode; readonly state: State }) {
+  const { number, node, state } = props;
+  const isOpen = useSignal(false);
+  const { cells, services } = state;
+  const own = cells.node.flatMap((at, cell) =>
+    at === number && (cells.service[cell] ?? -1) >= 0 ? [cell] : [],
+  );
+  if (own.length === 0)
+    return (
+      <section>
+        <h3>Tasks</h3>
+        <p class="quiet">No tasks.</p>
+      </section>
+    );
+  const isBad = (cell: number): number => Number(!doesRun(cells.state[cell] ?? 0));
+  const rows = own.toSorted((a, b) => isBad(b) - isBad(a));
+  return (
+    <section>
+      <h3 id="own">{node.state === 'ready' ? many(own.length, 'task') : 'Former tasks'}</h3>
+      <table class="slots" aria-labelledby="own">
+        <tbody>
+          {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((cell) => {
+            const service = services[cells.service[cell] ?? -1];
+            const of = cells.state[cell] ?? 0;
+            const name = cellName(state, cell).replace(` on ${node.name}`, '');
+            return (
+              <tr key={cell}>
+                <td>
+                  {service ? (
+                    <a href={hrefOf({ kind: 'service', id: service.id })}>{name}</a>
+                  ) : (
+                    name
+                  )}
+                </td>
+                <td class="state">
+                  <Sign kind={signOf[of] ?? 'runs'} />
+                  {of === cellState.lost ? placeNow(state, cell) : stateWords[of]}
+                </td>
+                <td class="when">
+                  <Age at={(cells.since[cell] ?? 0) * 1000} />
+                </td>
+              </tr>
+            );
+          })}
+        </tbody>
+      </table>
+      <ShowMore hidden={rows.length - SHOWN} isOpen={isOpen} />
+    </section>
+  );
+}
+
+const stateWords = ['running', 'running', 'running', 'starting', 'pending', 'failed'];
+
+/** The present place of a lost task's slot. */
+function placeNow({ cells, services, nodes }: State, cell: number): string {
+  const service = cells.service[cell] ?? -1;
+  if (services[service]?.mode === 'global') return 'restarts when the node is back';
+  const other = cells.slot.findIndex(
+    (slot, each) =>
+      slot === cells.slot[cell] &&
+      cells.service[each] === service &&
+      cells.state[each] !== cellState.lost,
+  );
+  const node = nodes[cells.node[other] ?? -1];
+  const isRunning = doesRun(cells.state[other] ?? cellState.waits);
+  if (other < 0) return 'not replaced yet';
+  return node ? `${isRunning ? 'runs' : 'starting'} on ${node.name}` : 'pending';
+}
+
+function Machine(props: {
+  readonly number: number;
+  readonly node: PageNode;
+  readonly state: State;
+  readonly details: NodeDetails | undefined;
+}) {
+  const { number, node, state, details } = props;
+  const load = state.load.get(number);
+  return (
+    <section>
+      <h3>Machine</h3>
+      <Facts
+        facts={[
+          ['Size', `${many(node.cpus, 'CPU')}, ${bytes(node.memory)} of memory`],
+          [
+            'Load',
+            load &&
+              `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}, disk ${percent(load.disk)}`,
+          ],
+          ['Zone', node.zone],
+          ['System', details && `${details.os}, ${details.architecture}`],
+          ['Engine', details?.engine],
+          ['Labels', details && labelText(details.labels)],
+          ['Message', details?.message],
+        ]}
+      />
+    </section>
+  );
+}
+
+const Failing = ({ failing }: { readonly failing: NonNullable<NodeDetails['failing']> }) => (
+  <section>
+    <h3>Failing parts of natswarm</h3>
+    <Facts facts={failing.map(({ address, error }) => [address, error] as const)} />
+  </section>
+);

@@ -1,0 +1,215 @@
+import type { PageService, TroubleRow } from '../model/protocol.ts';
+import { cellState } from '../model/protocol.ts';
+import { hovered, hrefOf, isPast, muted, running, shown, shownAt, troubles } from './model.ts';
+import { Age, Columns, signOfTrouble } from './parts.tsx';
+import { Recent } from './past/recent.tsx';
+import { Sign } from './sign.tsx';
+import type { State } from '../model/state.ts';
+import { cellName, cellsOf, inOrder, isJob, isUpdating, shortName } from '../model/tally.ts';
+import type { Sign as Kind } from '../model/verdict.ts';
+import { clock, DAY, figure, many, moment, tagOf } from '../model/words.ts';
+
+/** Troubles, then updates, then all services. */
+export function Overview() {
+  const state = shown.value;
+  if (!state) return null;
+  const services = inOrder(state.services);
+  if (services.length === 0) return <FirstSteps />;
+  const updates = services.filter(([, service]) => isUpdating(service));
+  return (
+    <>
+      {troubles.value.length > 0 && (
+        <ol class="list" aria-label="What is wrong">
+          {troubles.value.map((trouble) => (
+            <Trouble key={trouble.key} trouble={trouble} state={state} />
+          ))}
+        </ol>
+      )}
+      {updates.length > 0 && (
+        <ol class="list" aria-label="Updates">
+          {updates.map(([number, service]) => (
+            <Update key={service.id} number={number} service={service} state={state} />
+          ))}
+        </ol>
+      )}
+      <Services services={services} />
+      <Recent />
+    </>
+  );
+}
+
+function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly state: State }) {
+  const service = state.services[trouble.services?.[0] ?? -1];
+  const node = state.nodes[trouble.nodes?.[0] ?? -1];
+  const isMuted = muted.value.has(trouble.key);
+  const row = (
+    <>
+      <Sign kind={signOfTrouble(trouble)} />
+      <h2>
+        <b>{trouble.title}</b> {trouble.what}
+      </h2>
+      <Age at={trouble.since} />
+      <p>
+        {trouble.why}
+        {isMuted && ' Muted until it changes.'}
+      </p>
+    </>
+  );
+  const view = service
+    ? ({ kind: 'service', id: service.id } as const)
+    : node && ({ kind: 'node', id: node.id } as const);
+  return (
+    <li class={isMuted ? 'known' : undefined}>
+      {view ? (
+        <a class="row" href={hrefOf(view)}>
+          {row}
+        </a>
+      ) : (
+        <div class="row">{row}</div>
+      )}
+    </li>
+  );
+}
+
+/** Progress of an update. Starting tasks do not count yet. */
+export function Progress(props: { readonly number: number; readonly state: State }) {
+  const { cells } = props.state;
+  const own = cellsOf(cells, props.number).filter((cell) => cells.state[cell] !== cellState.lost);
+  const done = own.filter((cell) => cells.state[cell] === cellState.next).length;
+  const starting = own.filter((cell) => cells.state[cell] === cellState.starts);
+  const first = starting[0];
+  const words =
+    starting.length > 1
+      ? ` ${starting.length} are starting.`
+      : first === undefined
+        ? ''
+        : ` ${cellName(props.state, first)} is starting.`;
+  return (
+    <>
+      <progress value={done} max={Math.max(1, own.length)} aria-label="Updated tasks" />
+      <p>
+        {figure(done)} of {many(own.length, 'task')} updated.{words}
+      </p>
+    </>
+  );
+}
+
+export function versions({ image, update }: PageService): string {
+  const isBack = update?.state.startsWith('rollback') === true;
+  if (update?.from === undefined) return isBack ? 'is being rolled back' : 'is being updated';
+  return `${isBack ? 'back ' : ''}${tagOf(update.from)} → ${tagOf(image)}`;
+}
+
+function Update(props: {
+  readonly number: number;
+  readonly service: PageService;
+  readonly state: State;
+}) {
+  const { service } = props;
+  return (
+    <li>
+      <a class="row" href={hrefOf({ kind: 'service', id: service.id })}>
+        <Sign kind="next" />
+        <h2>
+          <b>{shortName(service)}</b> {versions(service)}
+        </h2>
+        <Age at={service.update?.startedAt ?? service.changedAt} />
+        <Progress {...props} />
+      </a>
+    </li>
+  );
+}
+
+function Services({
+  services,
+}: {
+  readonly services: readonly (readonly [number, PageService])[];
+}) {
+  const wrong = new Map(
+    troubles.value.flatMap((each) =>
+      (each.services ?? []).map((service) => [service, each] as const),
+    ),
+  );
+  return (
+    <table class="services" aria-label="Services">
+      <Columns names={['Stack', 'Service', 'Tasks', 'Version', 'Changed']} />
+      <tbody>
+        {services.map(([number, service], i) => {
+          const isFirst = i === 0 || services[i - 1]?.[1].stack !== service.stack;
+          const trouble = wrong.get(number);
+          return (
+            <Service
+              key={service.id}
+              {...{ number, service, isFirst }}
+              {...(trouble && { sign: signOfTrouble(trouble) })}
+            />
+          );
+        })}
+      </tbody>
+    </table>
+  );
+}
+
+/** The date is only shown if it is more than a day ahead. */
+const next = (at: number, now: number): string => (at - now < DAY ? clock(at) : moment(at, now));
+
+function Service(props: {
+  readonly number: number;
+  readonly service: PageService;
+  readonly isFirst: boolean;
+  readonly sign?: Kind;
+}) {
+  const { number, service, isFirst } = props;
+  const count = running.value[number] ?? 0;
+  const isShort = !isJob(service) && count < service.wanted;
+  const sign =
+    props.sign ?? (isUpdating(service) ? 'next' : isShort && !isPast.value ? 'starts' : undefined);
+  const href = hrefOf({ kind: 'service', id: service.id });
+  const point = (at?: number) => () => {
+    hovered.value = at;
+  };
+  return (
+    <tr class={isFirst ? 'first' : undefined} onMouseEnter={point(number)} onMouseLeave={point()}>
+      <td class="stack">{isFirst ? service.stack : ''}</td>
+      <td>
+        <a href={href}>{shortName(service)}</a>
+      </td>
+      <td class={isShort ? 'count short' : 'count'}>
+        {sign && <Sign kind={sign} />}
+        {isJob(service)
+          ? jobWords(service, count)
+          : isShort
+            ? `${figure(count)} of ${figure(service.wanted)}`
+            : figure(count)}
+      </td>
+      <td class="tag">{tagOf(service.image)}</td>
+      <td class="when">
+        {service.nextRunAt === undefined || isPast.value ? (
+          <Age at={service.changedAt} />
+        ) : (
+          `next ${next(service.nextRunAt, shownAt.value)}`
+        )}
+      </td>
+    </tr>
+  );
+}
+
+/** A job is done when it has the desired number of completions. */
+export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: number): string {
+  if (count > 0) return `${figure(count)} running`;
+  if (lastRunAt === undefined && done === 0) return 'scheduled';
+  return done >= wanted ? 'done' : `${figure(done)} of ${figure(wanted)} done`;
+}
+
+const FirstSteps = () => (
+  <section class="first">
+    <p>The swarm is running and has no services yet. On a machine with the docker CLI:</p>
+    <pre>{'docker service create --name web --replicas 3 \\\n  --publish 8080:80 nginx'}</pre>
+    <p>or a whole stack:</p>
+    <pre>{'natswarm plan -c stack.yml shop\ndocker stack deploy -c stack.yml shop'}</pre>
+    <p class="quiet">
+      To add machines, run the command that <code>docker swarm join-token worker</code> prints on
+      them.
+    </p>
+  </section>
+);

@@ -1,0 +1,120 @@
+/** Components of several views. */
+
+import type { Signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import type { TroubleRow } from '../model/protocol.ts';
+import { hrefOf, isPast, muted, shownAt, toggleMuted } from './model.ts';
+import { Sign } from './sign.tsx';
+import type { Sign as Kind } from '../model/verdict.ts';
+import { duration, figure, moment } from '../model/words.ts';
+
+export function Age({ at = NaN }: { readonly at?: number | undefined }) {
+  const time = new Date(at);
+  if (Number.isNaN(time.getTime())) return null;
+  return (
+    <time dateTime={time.toISOString()} title={moment(at, shownAt.value)}>
+      {duration(shownAt.value - at)}
+    </time>
+  );
+}
+
+export const Back = ({ children = 'Overview' }: { readonly children?: ComponentChildren }) => (
+  <a class="back" href={hrefOf({ kind: 'overview' })}>
+    ‹ {children}
+  </a>
+);
+
+export const Title = (props: { readonly name: string; readonly children: ComponentChildren }) => (
+  <header class="title">
+    <h2 tabIndex={-1}>{props.name}</h2>
+    <p>{props.children}</p>
+  </header>
+);
+
+export function Facts({
+  facts,
+}: {
+  readonly facts: readonly (readonly [string, ComponentChildren])[];
+}) {
+  const known = facts.filter(([, value]) => value !== undefined && value !== '' && value !== false);
+  return (
+    <dl>
+      {known.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export const Reasons = ({ reasons }: { readonly reasons: readonly string[] }) => (
+  <section>
+    <h3>Reasons</h3>
+    <ul>
+      {reasons.map((reason) => (
+        <li key={reason}>{reason}</li>
+      ))}
+    </ul>
+  </section>
+);
+
+export const Columns = ({ names }: { readonly names: readonly string[] }) => (
+  <thead>
+    <tr>
+      {names.map((name) => (
+        <th key={name} scope="col">
+          {name}
+        </th>
+      ))}
+    </tr>
+  </thead>
+);
+
+/** Shows the rest of a long list. */
+export const ShowMore = (props: { readonly hidden: number; readonly isOpen: Signal<boolean> }) =>
+  props.hidden <= 0 || props.isOpen.value ? null : (
+    <button type="button" class="link" onClick={() => (props.isOpen.value = true)}>
+      Show {figure(props.hidden)} more
+    </button>
+  );
+
+/** Services that lack tasks are pending; everything else has failed. */
+export const signOfTrouble = ({ kind }: TroubleRow): Kind =>
+  kind === 'service-short' ? 'waits' : 'failed';
+
+/** A trouble in the view of its service or node, with the reason and what to do. */
+export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
+  const isMuted = muted.value.has(trouble.key);
+  return (
+    <div class={isMuted ? 'why known' : 'why'}>
+      <Sign kind={signOfTrouble(trouble)} />
+      <h3>{trouble.what.replace(/^./, (first) => first.toUpperCase())}</h3>
+      <Age at={trouble.since} />
+      <p>
+        {trouble.why}{' '}
+        <button
+          type="button"
+          class="link"
+          aria-pressed={isMuted}
+          title="In this browser, until it changes"
+          onClick={() => toggleMuted(trouble)}
+        >
+          {isMuted ? 'Unmute' : 'Mute'}
+        </button>
+      </p>
+    </div>
+  );
+}
+
+export const Gone = ({ what }: { readonly what: string }) => (
+  <>
+    <Back />
+    <p class="first">
+      {isPast.value
+        ? `This ${what} did not exist then.`
+        : `This ${what} does not exist (any longer).`}
+    </p>
+  </>
+);

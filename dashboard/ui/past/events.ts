@@ -1,0 +1,185 @@
+/** Describes past events: changes by users, and failures. */
+
+import type { PastEvent } from '../../model/protocol.ts';
+import type { View } from '../address.ts';
+import type { State } from '../../model/state.ts';
+import { numberOf } from '../../model/state.ts';
+import { shortName } from '../../model/tally.ts';
+import type { Sign } from '../../model/verdict.ts';
+import { tagOf } from '../../model/words.ts';
+
+/** Events for the list and the timeline. */
+export const ONLY = 'service,node,secret,config,task.failed';
+
+export interface Told {
+  readonly at: number;
+  readonly words: string;
+  /** `client deployer`, or `node ID` and, in `via`, the user of its API; absent for changes by natswarm itself. */
+  readonly by?: string;
+  readonly via?: string;
+  readonly isBad?: true;
+  readonly sign?: Sign;
+  readonly view?: View;
+}
+
+type Names = (event: PastEvent) => string;
+
+/** Names without their stack; removed services keep their whole names. */
+const namesIn =
+  (state: State): Names =>
+  ({ id, name }) => {
+    const service = state.services[numberOf(state.services, id)];
+    return service ? shortName(service) : name;
+  };
+
+const SAME_CHANGE_MS = 60_000;
+const SAME_FAILURE_MS = 10 * 60_000;
+
+/** Similar events, shown as one line. */
+interface Group {
+  readonly place: number;
+  readonly names: Set<string>;
+  count: number;
+  at: number;
+}
+
+/** Newest first. Services that get the same version share a line, and so do a service's failures within ten minutes. */
+export function tell(events: readonly PastEvent[], state: State): readonly Told[] {
+  const nameOf = namesIn(state);
+  const told: Told[] = [];
+  const groups = new Map<string, Group>();
+  for (const event of events) {
+    const each = tellOne(event, nameOf);
+    if (!each) continue;
+    const tag = event.kind === 'service' ? changedImage(event) : undefined;
+    const isFailure = event.kind === 'task';
+    const key =
+      tag === undefined ? `${event.kind} ${event.id}` : `→ ${tag} ${event.by} ${event.via}`;
+    const name = isFailure ? each.words : nameOf(event);
+    const group = isFailure || tag !== undefined ? groups.get(key) : undefined;
+    const within = isFailure ? SAME_FAILURE_MS : SAME_CHANGE_MS;
+    if (!group || group.at - event.at > within) {
+      groups.set(key, { place: told.length, names: new Set([name]), count: 1, at: event.at });
+      told.push(each);
+      continue;
+    }
+    group.names.add(name);
+    group.count += 1;
+    group.at = event.at;
+    const { view, ...first } = told[group.place] ?? each;
+    told[group.place] = isFailure
+      ? { ...first, words: failuresIn(group, nameOf(event)), ...(view && { view }) }
+      : { ...first, words: `${listed(group.names)} → ${tag}` };
+  }
+  return told;
+}
+
+function failuresIn({ names, count }: Group, service: string): string {
+  const [only] = names;
+  return names.size === 1 ? `${only}, ${count} times` : `${service}: ${count} tasks failed`;
+}
+
+function listed(names: ReadonlySet<string>): string {
+  const sorted = [...names].toSorted();
+  const more = sorted.length > 3 ? ` and ${sorted.length - 3} more` : '';
+  return sorted.slice(0, 3).join(', ') + more;
+}
+
+const changedImage = ({ action, image, previousImage }: PastEvent): string | undefined =>
+  action === 'updated' &&
+  image !== undefined &&
+  previousImage !== undefined &&
+  image !== previousImage
+    ? tagOf(image)
+    : undefined;
+
+function tellOne(event: PastEvent, nameOf: Names): Told | undefined {
+  const words =
+    { service: ofService, node: ofNode, task: ofTask }[event.kind as 'service'] ?? ofFile;
+  const found = words(event, nameOf(event));
+  if (found === undefined) return undefined;
+  const { at, by, via, kind, id } = event;
+  const owner = kind === 'task' ? 'service' : kind;
+  const view = owner === 'service' || owner === 'node' ? { kind: owner, id } : undefined;
+  const isBad = kind === 'task' || (kind === 'node' && isDown(event.action));
+  return {
+    at,
+    words: found,
+    ...(by !== undefined && { by }),
+    ...(via !== undefined && { via }),
+    ...(isBad && { isBad, sign: 'failed' as const }),
+    ...(view && { view: view as View }),
+  };
+}
+
+function ofService(event: PastEvent, name: string): string | undefined {
+  const { action, replicas, previousReplicas, by } = event;
+  if (action !== 'updated') return `${name} ${action}`;
+  const tag = changedImage(event);
+  if (tag !== undefined) return `${name} → ${tag}`;
+  if (replicas !== undefined && previousReplicas !== undefined && replicas !== previousReplicas)
+    return `${name}: ${previousReplicas} → ${replicas} tasks`;
+  // only changes by users, not natswarm's notes on the progress of updates
+  return by === undefined ? undefined : `${name} updated`;
+}
+
+export const isDown = (state: string | undefined): boolean =>
+  state === 'down' || state === 'unknown' || state === 'disconnected';
+
+function ofNode({ action, previousState, by }: PastEvent, name: string): string | undefined {
+  if (action === 'created') return `${name} joined`;
+  if (action === 'removed') return `${name} removed`;
+  if (isDown(action)) return isDown(previousState) ? undefined : `${name} is ${action}`;
+  if (action === 'ready') return isDown(previousState) ? `${name} is ready again` : undefined;
+  return by === undefined ? undefined : `${name} ${action}`;
+}
+
+function ofTask(
+  { action, slot, node, exitCode, error }: PastEvent,
+  name: string,
+): string | undefined {
+  if (action !== 'failed' && action !== 'rejected') return undefined;
+  const task = slot ? `${name}.${slot}` : node === undefined ? name : `a task of ${name}`;
+  if (exitCode !== undefined && exitCode !== 0) return `${task} failed with exit code ${exitCode}`;
+  return `${task} ${action}${error === undefined ? '' : `: ${error.slice(0, 120)}`}`;
+}
+
+const ofFile = ({ kind, action }: PastEvent, name: string): string => `${kind} ${name} ${action}`;
+
+export interface Failures {
+  readonly at: number;
+  readonly count: number;
+}
+
+export function failuresOf(events: readonly PastEvent[]): readonly Failures[] {
+  const minutes = new Map<number, number>();
+  for (const { kind, action, at } of events) {
+    if (kind !== 'task' || (action !== 'failed' && action !== 'rejected')) continue;
+    const minute = Math.floor(at / 60_000) * 60_000;
+    minutes.set(minute, (minutes.get(minute) ?? 0) + 1);
+  }
+  return [...minutes].map(([at, count]) => ({ at, count }));
+}
+
+export interface Outage {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** When nodes were down. An outage may have begun before the first event. */
+export function outagesOf(
+  events: readonly PastEvent[],
+  since: number,
+  now: number,
+): readonly Outage[] {
+  const ends = new Map<string, number>();
+  const outages: Outage[] = [];
+  for (const { kind, id, action, previousState, at } of events) {
+    if (kind !== 'node') continue;
+    if (isDown(action) && !isDown(previousState)) {
+      outages.push({ from: at, to: ends.get(id) ?? now });
+      ends.delete(id);
+    } else if (!isDown(action) && isDown(previousState)) ends.set(id, at);
+  }
+  return [...outages, ...[...ends.values()].map((to) => ({ from: since, to }))];
+}

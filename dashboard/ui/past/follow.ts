@@ -1,0 +1,70 @@
+/** Follows the events of the last day, and reconstructs the state at the selected time. */
+
+import { effect } from '@preact/signals';
+import { errorText } from '../../../domain/errors.ts';
+import { address, events, now, past, present, server } from '../model.ts';
+import { EVENTS_MAX, eventsSince, lastDay } from './history.ts';
+import { notice } from './notice.tsx';
+import { stateAt } from './replay.ts';
+
+const EVERY_MS = 5000;
+
+/** Requests new events when the state has changed, at most every 5 s. */
+export function followEvents(): () => void {
+  let scope: AbortController | undefined;
+  let known = -1;
+  const load = async (): Promise<void> => {
+    const from = server.value;
+    const state = present.value;
+    if (!from || !state || state.index === known || document.hidden) return;
+    known = state.index;
+    scope = new AbortController();
+    events.value = await lastDay(from, now.value, scope.signal);
+  };
+  const again = (): void => {
+    load().catch(() => {
+      // the page reports a lost connection; the timeline stays as it was
+      known = -1;
+    });
+  };
+  const timer = setInterval(again, EVERY_MS);
+  const first = effect(() => {
+    if (present.value && known < 0) again();
+  });
+  return () => {
+    clearInterval(timer);
+    first();
+    scope?.abort();
+  };
+}
+
+export function followMoment(): () => void {
+  return effect(() => {
+    const { at } = address.value;
+    const from = server.value;
+    const hasState = present.value !== undefined;
+    past.value = undefined;
+    if (at === undefined || !from || !hasState) return undefined;
+    const scope = new AbortController();
+    notice.value = 'Reconstructing the state at that time …';
+    replay(at, scope.signal).catch((error: unknown) => {
+      if (!scope.signal.aborted) notice.value = errorText(error);
+    });
+    return () => scope.abort();
+  });
+}
+
+async function replay(at: number, signal: AbortSignal): Promise<void> {
+  const from = server.peek();
+  if (!from) return;
+  const { events: all, isWhole } = await eventsSince(from, { since: at, most: EVENTS_MAX }, signal);
+  const state = present.peek();
+  if (signal.aborted || !state) return;
+  if (!isWhole) {
+    notice.value = 'There are too many changes since then. For older events, use natswarm events.';
+    return;
+  }
+  const older = events.peek().filter((event) => event.at <= at);
+  past.value = stateAt(state, [...all.filter((event) => event.at > at), ...older], at);
+  notice.value = '';
+}

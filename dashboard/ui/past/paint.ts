@@ -1,0 +1,84 @@
+/** Draws the timeline: changes by users above the line, failures below. */
+
+import type { Pen } from '../map/pen.ts';
+import { clock, DAY } from '../../model/words.ts';
+import type { Failures, Outage, Told } from './events.ts';
+import { shareOf, ticksOf } from './scale.ts';
+
+export const LEFT = 80;
+export const RIGHT = 20;
+const LINE = 40;
+
+export interface StripScene {
+  readonly width: number;
+  readonly height: number;
+  readonly now: number;
+  /** The shown time; undefined for now. */
+  readonly at: number | undefined;
+  readonly changes: readonly Told[];
+  readonly failures: readonly Failures[];
+  readonly outages: readonly Outage[];
+}
+
+export function paintStrip(pen: Pen, scene: StripScene): void {
+  const { width, height, now, at } = scene;
+  const x = (time: number): number => LEFT + (width - LEFT - RIGHT) * shareOf(now - time);
+  pen.fill('recent', x(now - DAY / 24), 0, width - x(now - DAY / 24), height);
+  pen.fill('line', 20, LINE, width - 40, 1);
+  pen.text('Changes', 20, LINE - 19, { ink: 'quiet', size: 11 });
+  pen.text('Failures', 20, LINE + 12, { ink: 'quiet', size: 11 });
+  for (const tick of ticksOf(now, width > 900)) {
+    const isFree = at === undefined || Math.abs(x(tick.at) - x(at)) > 40;
+    pen.fill('quiet', x(tick.at), LINE, 1, tick.isNamed ? 6 : 3);
+    if (tick.isNamed && isFree)
+      pen.text(clock(tick.at), x(tick.at), height - 10, {
+        ink: 'quiet',
+        size: 11,
+        align: 'center',
+      });
+  }
+  const ink = at === undefined ? 'ink' : 'quiet';
+  pen.text('now', width - RIGHT, height - 10, { ink, size: 11, align: 'right' });
+  paintChanges(pen, scene, x);
+  paintFailures(pen, scene, x);
+  if (at !== undefined) paintMoment(pen, x(at), height, clock(at));
+}
+
+type X = (time: number) => number;
+
+/** The newest changes are labelled first; the others have a label if there is space. */
+function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void {
+  let free = width;
+  for (const { at, words } of changes) {
+    if (now - at > DAY) break;
+    const mid = x(at);
+    const { on, inks } = pen;
+    on.fillStyle = inks.change;
+    on.beginPath();
+    on.moveTo(mid - 4, LINE - 8);
+    on.lineTo(mid + 4, LINE - 8);
+    on.lineTo(mid, LINE - 1);
+    on.fill();
+    const short = words.length > 34 ? `${words.slice(0, 32)}…` : words;
+    const wide = pen.widthOf(short, 11);
+    const right = Math.min(mid + wide / 2, width - RIGHT, free - 12);
+    if (right < mid - 14 || right - wide < LEFT - 4) continue;
+    pen.text(short, right, LINE - 19, { size: 11, align: 'right' });
+    free = right - wide;
+  }
+}
+
+function paintFailures(pen: Pen, { failures, outages }: StripScene, x: X): void {
+  for (const { from, to } of outages)
+    pen.fill('bad', x(from), LINE + 1, Math.max(3, x(to) - x(from)), 3);
+  const most = Math.max(10, ...failures.map(({ count }) => count));
+  for (const { at, count } of failures)
+    pen.fill('bad', x(at) - 1.5, LINE + 1, 3, 5 + 14 * Math.sqrt(count / most));
+}
+
+function paintMoment(pen: Pen, x: number, height: number, words: string): void {
+  const wide = pen.widthOf(words, 11, 600) + 10;
+  pen.fill('ink', x - 1, LINE - 10, 2, height - LINE);
+  pen.fill('ink', x - wide / 2, height - 18, wide, 16);
+  pen.text(words, x, height - 9, { ink: 'page', size: 11, weight: 600, align: 'center' });
+}

@@ -1,0 +1,42 @@
+/** The scale of the timeline: the last hour has half of its width. */
+
+import { DAY } from '../../model/words.ts';
+
+const HOUR = DAY / 24;
+
+/** 0 on the left, 1 for now. */
+export function shareOf(age: number): number {
+  if (age <= HOUR) return 1 - Math.max(0, age) / HOUR / 2;
+  return Math.max(0, 0.5 * (1 - (age - HOUR) / (DAY - HOUR)));
+}
+
+export function ageAt(share: number): number {
+  if (share >= 0.5) return (1 - Math.min(1, share)) * 2 * HOUR;
+  return HOUR + (1 - Math.max(0, share) * 2) * (DAY - HOUR);
+}
+
+export interface Tick {
+  readonly at: number;
+  readonly isNamed: boolean;
+}
+
+/** Full hours of the local time, and every ten minutes in the last hour. */
+export function ticksOf(now: number, isWide: boolean): readonly Tick[] {
+  const offset = new Date(now).getTimezoneOffset() * 60_000;
+  const ticks: Tick[] = [];
+  const every = HOUR / 6;
+  const first = Math.ceil((now - offset - DAY) / every) * every;
+  for (let local = first; local < now - offset; local += every) {
+    const at = local + offset;
+    const age = now - at;
+    const isHour = local % HOUR === 0;
+    if (age <= HOUR) ticks.push({ at, isNamed: age > 3 * 60_000 && age < HOUR - 3 * 60_000 });
+    else if (isHour) {
+      const step = isWide ? 2 : 4;
+      const isNamed =
+        Math.round(local / HOUR) % step === 0 && age > HOUR * 2.5 && age < DAY - HOUR / 2;
+      ticks.push({ at, isNamed });
+    }
+  }
+  return ticks;
+}

@@ -1,0 +1,186 @@
+import { useSignal } from '@preact/signals';
+import { cellState, type ServiceDetails, type PageService } from '../model/protocol.ts';
+import { ServiceActions } from './act/buttons.tsx';
+import { useAnswer } from './answer.ts';
+import { LastLines } from './logs.tsx';
+import { hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
+import { jobWords, Progress, versions } from './overview.tsx';
+import { Age, Back, Columns, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
+import { Sign } from './sign.tsx';
+import { lastFailed, type SlotRow, slotRows } from './slots.ts';
+import { numberOf, type State } from '../model/state.ts';
+import { cellsOf, isJob, isUpdating, shortName } from '../model/tally.ts';
+import { WhyPending } from './why.tsx';
+import { bytes, duration, figure, labelText, many, moment } from '../model/words.ts';
+
+/** A service: troubles, actions, last log lines, tasks, settings. */
+export function Service({ id }: { readonly id: string }) {
+  const state = shown.value;
+  const number = state ? numberOf(state.services, id) : -1;
+  const service = state?.services[number];
+  const revision = state && service ? revisionOf(state, number, service) : '';
+  const path = service && !isPast.value ? `services/${encodeURIComponent(service.id)}` : undefined;
+  const { answer: details, error } = useAnswer<ServiceDetails>(path, revision);
+  if (!state) return null;
+  if (!service) return <Gone what="service" />;
+  const wrong = troubles.value.filter(({ services }) => services?.includes(number));
+  const rows = slotRows(state, number, details);
+  const pending = rows.find(({ sign, task }) => sign === 'waits' && task !== undefined);
+  const failed = details && lastFailed(details.tasks);
+  return (
+    <>
+      <Back />
+      <Title name={shortName(service)}>{subtitle(service, state, number)}</Title>
+      {wrong.map((trouble) => (
+        <Wrong key={trouble.key} trouble={trouble} />
+      ))}
+      {isUpdating(service) && (
+        <div class="why">
+          <Sign kind="next" />
+          <h3>{versions(service)}</h3>
+          <Age at={service.update?.startedAt} />
+          <Progress number={number} state={state} />
+        </div>
+      )}
+      {!isPast.value && <ServiceActions service={service} details={details} />}
+      {error !== undefined && <p class="error">{error}</p>}
+      {details && details.reasons.length > 0 && wrong.length === 0 && (
+        <Reasons reasons={details.reasons} />
+      )}
+      {pending?.task !== undefined && <WhyPending task={pending.task} revision={revision} />}
+      {!isPast.value && (
+        <LastLines service={service} task={wrong.length > 0 ? failed : undefined} />
+      )}
+      <Slots rows={rows} state={state} hasDetails={details !== undefined} />
+      {details && <Settings service={service} details={details} state={state} />}
+    </>
+  );
+}
+
+/** Changes when the details may have changed. */
+function revisionOf({ cells }: State, number: number, service: PageService): string {
+  const tasks = cellsOf(cells, number).map((cell) => `${cells.state[cell]}${cells.since[cell]}`);
+  return `${service.changedAt} ${service.wanted} ${service.update?.state} ${tasks.join()}`;
+}
+
+function subtitle(service: PageService, { cells }: State, number: number): string {
+  const count = cellsOf(cells, number).filter((cell) => (cells.state[cell] ?? 0) <= cellState.last);
+  const kind = isJob(service)
+    ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
+    : service.mode === 'global'
+      ? `one task on each node, ${figure(service.wanted)} in total`
+      : many(service.wanted, 'task');
+  const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
+  return `${stack}${kind}. Changed ${moment(service.changedAt, shownAt.value)}`;
+}
+
+const SHOWN = 40;
+
+function Slots(props: {
+  readonly rows: readonly SlotRow[];
+  readonly state: State;
+  readonly hasDetails: boolean;
+}) {
+  const isOpen = useSignal(false);
+  const { rows, state, hasDetails } = props;
+  if (rows.length === 0) return null;
+  const columns = ['Task', 'State', 'Version', 'Node', 'Since', ...(hasDetails ? ['Before'] : [])];
+  return (
+    <section>
+      <h3 id="tasks">Tasks</h3>
+      <table class="slots" aria-labelledby="tasks">
+        <Columns names={columns} />
+        <tbody>
+          {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((row) => (
+            <Slot key={row.key} row={row} state={state} hasDetails={hasDetails} />
+          ))}
+        </tbody>
+      </table>
+      <ShowMore hidden={rows.length - SHOWN} isOpen={isOpen} />
+    </section>
+  );
+}
+
+function Slot(props: {
+  readonly row: SlotRow;
+  readonly state: State;
+  readonly hasDetails: boolean;
+}) {
+  const { row, state, hasDetails } = props;
+  const node = state.nodes[row.node];
+  return (
+    <tr>
+      <td>{row.name}</td>
+      <td class="state" title={row.error}>
+        <Sign kind={row.sign} />
+        {row.words}
+      </td>
+      <td class="tag">{row.tag}</td>
+      <td>{node && <a href={hrefOf({ kind: 'node', id: node.id })}>{node.name}</a>}</td>
+      <td class="when">
+        <Age at={row.since} />
+      </td>
+      {hasDetails && (
+        <td class="before">
+          {row.before.map(({ sign, words }, i) => (
+            <Sign key={i} kind={sign} title={words} />
+          ))}
+        </td>
+      )}
+    </tr>
+  );
+}
+
+function Settings(props: {
+  readonly service: PageService;
+  readonly details: ServiceDetails;
+  readonly state: State;
+}) {
+  const { service, details, state } = props;
+  const size = ({ cpus, memory }: ServiceDetails['limits']): string =>
+    [cpus !== undefined && `${cpus} CPU`, memory !== undefined && bytes(memory)]
+      .filter(Boolean)
+      .join(', ');
+  const { parallelism, delayMs, onFailure, order } = details.updates;
+  const networks = details.networks.map((id, i) => (
+    <span key={id}>
+      {i > 0 && ', '}
+      <a class="link" href={hrefOf({ kind: 'network', id })}>
+        {state.networks.find((network) => network.id === id)?.name ?? id}
+      </a>
+    </span>
+  ));
+  return (
+    <section>
+      <h3>Settings</h3>
+      <Facts
+        facts={[
+          ['Image', service.image],
+          ['Ports', service.ports],
+          ['Networks', networks.length > 0 && networks],
+          ['Secrets', details.secrets.join(', ')],
+          ['Configs', details.configs.join(', ')],
+          [
+            'Environment',
+            details.env.length > 0 && [
+              details.env.join(', '),
+              <span key="names" class="quiet">
+                {' '}
+                (names only)
+              </span>,
+            ],
+          ],
+          ['Mounts', details.mounts.join(', ')],
+          ['Limits', size(details.limits)],
+          ['Reserved', size(details.reserved)],
+          ['Placement', details.constraints.join(', ')],
+          [
+            'Updates',
+            `${parallelism === 0 ? 'all tasks at once' : `${parallelism} at a time`}${delayMs > 0 ? `, ${duration(delayMs)} apart` : ''}, ${order}; on failure: ${onFailure}`,
+          ],
+          ['Labels', labelText(details.labels)],
+        ]}
+      />
+    </section>
+  );
+}

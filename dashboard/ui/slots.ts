@@ -1,0 +1,90 @@
+/** The table of a service's tasks: a row for each slot with its earlier tasks, failing slots first. */
+
+import { cellState, type ServiceDetails, type PageTask } from '../model/protocol.ts';
+import type { State } from '../model/state.ts';
+import { cellsOf, doesRun, shortName } from '../model/tally.ts';
+import { type Sign, signOf } from '../model/verdict.ts';
+import { tagOf } from '../model/words.ts';
+
+export interface SlotRow {
+  readonly key: string;
+  readonly name: string;
+  readonly sign: Sign;
+  readonly words: string;
+  readonly tag: string;
+  readonly since: number;
+  readonly node: number;
+  /** ID of the newest task in the slot. */
+  readonly task?: string;
+  readonly error?: string;
+  /** Earlier tasks of the slot, newest first. */
+  readonly before: readonly Previous[];
+}
+
+export interface Previous {
+  readonly sign: Sign;
+  readonly words: string;
+}
+
+const words = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'node is down'];
+const BEFORE_MAX = 5;
+
+export function slotRows(
+  state: State,
+  number: number,
+  details: ServiceDetails | undefined,
+): readonly SlotRow[] {
+  const service = state.services[number];
+  if (!service) return [];
+  const { cells, nodes } = state;
+  const tasks = tasksBySlot(details?.tasks ?? []);
+  const rows = cellsOf(cells, number).map((cell): SlotRow & { readonly isBad: boolean } => {
+    const slot = cells.slot[cell] ?? 0;
+    const node = cells.node[cell] ?? -1;
+    const of = cells.state[cell] ?? cellState.runs;
+    const [newest, ...older] = tasks.get(slot > 0 ? String(slot) : (nodes[node]?.id ?? '')) ?? [];
+    const old = of === cellState.last ? service.update?.from : undefined;
+    return {
+      key: `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
+      name: slot > 0 ? `${shortName(service)}.${slot}` : (nodes[node]?.name ?? shortName(service)),
+      sign: signOf[of] ?? 'runs',
+      words: words[of] ?? '',
+      node,
+      tag: tagOf(newest?.image ?? old ?? service.image),
+      since: (cells.since[cell] ?? 0) * 1000,
+      ...(newest && { task: newest.id }),
+      ...(newest?.error !== undefined && { error: newest.error }),
+      before: older.slice(0, BEFORE_MAX).map(previous),
+      isBad: !doesRun(of) && of !== cellState.lost,
+    };
+  });
+  return rows.toSorted((a, b) => Number(b.isBad) - Number(a.isBad));
+}
+
+/** By slot, or by node for global services; newest first. */
+function tasksBySlot(tasks: readonly PageTask[]): ReadonlyMap<string, readonly PageTask[]> {
+  const slots = new Map<string, PageTask[]>();
+  for (const task of tasks) {
+    const key = task.slot > 0 ? String(task.slot) : (task.node ?? '');
+    const known = slots.get(key);
+    if (known) known.push(task);
+    else slots.set(key, [task]);
+  }
+  for (const slot of slots.values()) slot.sort((a, b) => b.createdAt - a.createdAt);
+  return slots;
+}
+
+function previous({ state, exitCode, error }: PageTask): Previous {
+  const isBad = state === 'failed' || state === 'rejected';
+  const code = isBad && exitCode !== undefined ? ` with exit code ${exitCode}` : '';
+  const why = isBad && code === '' && error !== undefined ? `: ${error}` : '';
+  return {
+    sign: isBad ? 'failed' : state === 'orphaned' ? 'lost' : 'runs',
+    words: `${state}${code}${why}`,
+  };
+}
+
+/** The newest failed task, whose log is shown first. */
+export function lastFailed(tasks: readonly PageTask[]): PageTask | undefined {
+  return tasks.filter(({ state }) => state === 'failed').toSorted((a, b) => b.since - a.since)[0];
+}

@@ -1,0 +1,41 @@
+/** Instructions for a node without a visible state. */
+
+import type { Status } from '../model/protocol.ts';
+
+const Locked = () => (
+  <>
+    <p>It was restarted and needs the unlock key. On this machine:</p>
+    <pre>docker swarm unlock</pre>
+    <p>An unlocked manager shows the key:</p>
+    <pre>docker swarm unlock-key</pre>
+    <p class="quiet">Containers keep running meanwhile, here too.</p>
+  </>
+);
+
+const Worker = () => (
+  <>
+    <p>Only managers know the state of the swarm. On one of them:</p>
+    <pre>natswarm dashboard</pre>
+  </>
+);
+
+const Outside = () => (
+  <>
+    <p>Create a swarm on this machine:</p>
+    <pre>docker swarm init</pre>
+    <p>or join one, with the command that a manager prints:</p>
+    <pre>docker swarm join-token worker</pre>
+  </>
+);
+
+export function WhatToDo({ status }: { readonly status: Status }) {
+  const views = {
+    locked: Locked,
+    worker: Worker,
+    outside: Outside,
+    away: undefined,
+    leaderless: undefined,
+  };
+  const View = views[status.state];
+  return <section class="first">{View ? <View /> : <p>{status.message}</p>}</section>;
+}

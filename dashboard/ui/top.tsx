@@ -1,0 +1,43 @@
+import { access, connection, goNow, hrefOf, isPast, now, present, verdict } from './model.ts';
+import { Sign } from './sign.tsx';
+import { clock } from '../model/words.ts';
+
+/** The header with the verdict; red if something is wrong. */
+export function Top({ onFind }: { readonly onFind: () => void }) {
+  const { tone, sign, title, more } = verdict.value;
+  return (
+    <header id="top" class={tone}>
+      <div class="said" role="status">
+        <h1>
+          <a href={hrefOf({ kind: 'overview' })}>
+            <Sign kind={sign} />
+            {title}
+          </a>
+        </h1>
+        <p class="counts">{more}</p>
+      </div>
+      {present.value && (
+        <button type="button" class="find" aria-keyshortcuts="/" onClick={onFind}>
+          Find <kbd>/</kbd>
+        </button>
+      )}
+      <p class="live">
+        <b>{present.value?.swarm.hostname}</b>{' '}
+        {isPast.value ? (
+          <button type="button" onClick={goNow}>
+            Back to now
+          </button>
+        ) : (
+          connection.value.kind === 'live' && <Clock />
+        )}
+        {access.value.mayWrite && <span> can write</span>}
+      </p>
+    </header>
+  );
+}
+
+const Clock = () => (
+  <span>
+    live <time>{clock(now.value, true)}</time>
+  </span>
+);

@@ -1,0 +1,133 @@
+import type Docker from 'dockerode';
+import type { ContainerInfo } from 'dockerode';
+import type { Task } from '../domain/model/objects.ts';
+import { shortIdOf } from '../domain/model/container-id.ts';
+import { attachmentLabel } from '../domain/network/stand-in.ts';
+import { localNetworks } from '../domain/spec/networks.ts';
+import { type Clock, pause } from '../lib/clock.ts';
+import {
+  abortedError,
+  type ContainerExit,
+  type ContainerRun,
+  type Controller,
+  type ControllerHooks,
+  EngineError,
+  type FoundContainer,
+  type LocalNetworks,
+} from '../actors/agent/ports.ts';
+
+interface Place {
+  readonly id: string;
+  /** The engine's name of it. */
+  readonly network: string;
+}
+
+interface Engine {
+  readonly docker: Docker;
+  readonly localNetworks: Pick<LocalNetworks, 'named'>;
+  readonly clock: Clock;
+}
+
+/** Interval at which the engine is checked for the container, and how long a new one may take to appear, ms. */
+const lookMs = 2_000;
+const firstLookMs = 100;
+const comesMs = 60_000;
+
+/**
+ * The network place of a user's own container, not a task's (`domain/assign/attachment.ts`). It is kept as long as the engine
+ * has a container there, running or not, because such a container may be started again at any time without a request to natswarm.
+ * Its address identifies the container. Where the engine gives the address, a label does that, or its short ID among the names if
+ * it was connected later.
+ */
+export class AttachmentController implements Controller {
+  readonly #task: Task;
+  readonly #addresses: ReadonlySet<string>;
+  readonly #names: ReadonlySet<string>;
+  readonly #locals: readonly string[];
+  readonly #engine: Engine;
+  readonly #hooks: ControllerHooks;
+
+  constructor(task: Task, engine: Engine, hooks: ControllerHooks) {
+    const { addresses = [], pluginAddresses = [], spec } = task;
+    this.#task = task;
+    this.#addresses = new Set([...addresses, ...pluginAddresses].map(({ address }) => address));
+    this.#names = new Set(spec.Networks?.flatMap(({ Aliases = [] }) => Aliases));
+    this.#locals = localNetworks(task);
+    this.#engine = engine;
+    this.#hooks = hooks;
+  }
+
+  async find(scope: AbortSignal): Promise<FoundContainer> {
+    const [place] = await this.#places(scope);
+    return place === undefined ? { kind: 'absent' } : { kind: 'running', run: runOf(place) };
+  }
+
+  /** The client that requested the place creates the container now. */
+  async prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
+    const end = this.#engine.clock.now() + comesMs;
+    // short at first, or a container that comes and goes quickly would be missed
+    for (let pauseMs = firstLookMs; this.#engine.clock.now() < end; pauseMs *= 2) {
+      const [place] = await this.#places(scope);
+      if (place !== undefined) return runOf(place).container;
+      await this.#pause(scope, Math.min(pauseMs, lookMs));
+    }
+    throw new EngineError('no container uses the address', false);
+  }
+
+  async start(scope: AbortSignal): Promise<ContainerRun> {
+    const [place] = await this.#places(scope);
+    if (place === undefined) throw new EngineError('the container was removed', false);
+    await this.#hooks.started(this.#task, scope);
+    return runOf(place);
+  }
+
+  async wait(scope: AbortSignal): Promise<ContainerExit> {
+    for (let last: Place = { id: '', network: '' }; ; await this.#pause(scope)) {
+      const [place] = await this.#places(scope);
+      if (place === undefined) return { container: runOf(last).container };
+      last = place;
+    }
+  }
+
+  /** The container stays, without the network. */
+  async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
+    const places = await this.#places(scope);
+    await this.#hooks.stopping(this.#task, scope);
+    for (const { id: Container, network } of places)
+      await this.#engine.docker
+        .getNetwork(encodeURIComponent(network))
+        .disconnect({ Container, Force: true, abortSignal: scope });
+    return places[0] && { container: runOf(places[0]).container };
+  }
+
+  async remove(scope: AbortSignal): Promise<void> {
+    await this.shutdown(scope);
+  }
+
+  async #pause(scope: AbortSignal, ms = lookMs): Promise<void> {
+    await pause(this.#engine.clock, ms, scope);
+    if (scope.aborted) throw abortedError();
+  }
+
+  async #places(scope: AbortSignal): Promise<readonly Place[]> {
+    const { docker, localNetworks: local } = this.#engine;
+    const [containers, names]: readonly [ContainerInfo[], readonly string[]] = await Promise.all([
+      docker.listContainers({ all: true, abortSignal: scope }),
+      this.#locals.length === 0 ? [] : local.named(this.#locals),
+    ]);
+    return containers.flatMap(({ Id, Labels, NetworkSettings }) => {
+      const isOwn =
+        Labels[attachmentLabel] === this.#task.id || this.#names.has(shortIdOf(Id) ?? '');
+      return Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([network, { IPAMConfig }]) =>
+        this.#addresses.has(IPAMConfig?.IPv4Address ?? '') || (isOwn && names.includes(network))
+          ? { id: Id, network }
+          : [],
+      );
+    });
+  }
+}
+
+const runOf = ({ id }: Place): ContainerRun => ({
+  container: { id, pid: 0, exitCode: 0 },
+  ports: [],
+});

@@ -1,0 +1,301 @@
+import { Fault } from '../domain/errors.ts';
+import { containerName, type Task } from '../domain/model/objects.ts';
+import { hostPorts } from '../domain/model/ports.ts';
+import type { ContainerSpec, Labels, Mount, PortConfig } from '../domain/model/spec.ts';
+import {
+  accessDenied,
+  accessNeeded,
+  devicesOf,
+  isPrivileged,
+} from '../domain/spec/access-labels.ts';
+import { usableDns } from '../domain/spec/dns.ts';
+import { expandContainer } from '../domain/spec/expand.ts';
+import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
+import { isTemplate } from '../domain/spec/template/template.ts';
+import {
+  type ContainerEndpoint,
+  type ContainerFile,
+  type ContainerParts,
+  EngineError,
+} from '../actors/agent/ports.ts';
+
+/*
+ * Task → body of the engine's `POST /containers/create` (swarm-compat §3.5). Pure. Fields that are undefined vanish
+ * in JSON, and an absent one means the image's or the engine's default.
+ */
+
+const labelPrefix = 'com.docker.swarm';
+export const swarmLabels = {
+  task: `${labelPrefix}.task`,
+  taskId: `${labelPrefix}.task.id`,
+  nodeId: `${labelPrefix}.node.id`,
+} as const;
+
+const stopGraceSecondsDefault = 10;
+
+function hasTemplates({ spec }: Task): boolean {
+  const { Env = [], Hostname = '', Mounts = [] } = spec.ContainerSpec;
+  return isTemplate(JSON.stringify([Env, Hostname, Mounts]));
+}
+
+/**
+ * Throws an `EngineError` for a spec that no engine accepts.
+ * @param node for templates
+ * @param allowed devices and privileges that containers may have
+ */
+export function containerBody(task: Task, node?: TemplateNode, allowed: readonly string[] = []) {
+  const spec = expanded(task, node);
+  const denied = accessDenied(accessNeeded(spec.Labels), allowed);
+  if (denied !== undefined)
+    throw new EngineError(`${denied} is not allowed on this node (natswarm daemon --allow)`, false);
+  spec.Mounts?.forEach(checkMount);
+  return {
+    Image: withTag(spec.Image),
+    Labels: containerLabels(task),
+    Env: filled([...(spec.Env ?? []), ...resourceEnv(task)]),
+    Entrypoint: filled(spec.Command),
+    Cmd: filled(spec.Args),
+    Hostname: spec.Hostname,
+    User: spec.User,
+    WorkingDir: spec.Dir,
+    Tty: spec.TTY,
+    OpenStdin: spec.OpenStdin,
+    StopSignal: spec.StopSignal,
+    StopTimeout: spec.StopGracePeriod === undefined ? undefined : stopGraceSeconds(spec),
+    Healthcheck: spec.Healthcheck,
+    ExposedPorts: Object.fromEntries(
+      hostPorts(task.endpoint).map((port) => [enginePort(port), {}]),
+    ),
+    HostConfig: hostConfig(task, spec),
+  };
+}
+
+/** Shows the container's runtime, or its program, the generic resources of the task: `DOCKER_RESOURCE_GPU=id1,id2`. */
+function resourceEnv({ generic = [] }: Task): readonly string[] {
+  const byKind = new Map<string, string[]>();
+  for (const { NamedResourceSpec, DiscreteResourceSpec } of generic) {
+    const { Kind = '', Value = '' } = NamedResourceSpec ?? DiscreteResourceSpec ?? {};
+    byKind.set(Kind, [...(byKind.get(Kind) ?? []), String(Value)]);
+  }
+  return [...byKind].map(
+    ([kind, values]) => `DOCKER_RESOURCE_${kind.toUpperCase()}=${values.join(',')}`,
+  );
+}
+
+/**
+ * Adds files, read-only, and networks that hooks have prepared.
+ * @param confines whether SELinux confines containers, so that each file needs the label of its container
+ */
+export function withParts(
+  body: ReturnType<typeof containerBody>,
+  { files = [], endpoints = {} }: ContainerParts,
+  confines = false,
+) {
+  const { HostConfig } = body;
+  const own = (HostConfig.Mounts ?? []).map(({ Target }) => Target);
+  const taken = new Set([...own, ...files.flatMap((f) => (f.isDefault ? [] : f.target))]);
+  const shown = files.filter(({ isDefault, target }) => !isDefault || !taken.has(target));
+  // the engine labels only files in `Binds`, where a colon ends the path
+  const isLabelled = ({ target }: ContainerFile): boolean => confines && !target.includes(':');
+  const mounts = shown
+    .filter((file) => !isLabelled(file))
+    .map(({ source, target, isWritable }) => ({
+      Type: 'bind' as const,
+      Source: source,
+      Target: target,
+      ReadOnly: isWritable !== true,
+    }));
+  const binds = shown
+    .filter(isLabelled)
+    .map(
+      ({ source, target, isWritable }) =>
+        `${source}:${target}:${isWritable === true ? 'rw,z' : 'ro,Z'}`,
+    );
+  const networks = Object.entries(endpoints).map(([name, one]) => [name, endpointBody(one)]);
+  return {
+    ...body,
+    HostConfig: {
+      ...HostConfig,
+      Mounts: filled([...(HostConfig.Mounts ?? []), ...mounts]),
+      Binds: filled(binds),
+      NetworkMode: Object.keys(endpoints)[0] ?? HostConfig.NetworkMode,
+    },
+    ...(networks.length > 0 && {
+      NetworkingConfig: { EndpointsConfig: Object.fromEntries(networks) as object },
+    }),
+  };
+}
+
+const ipamBody = ({ address, ipv6 }: Partial<ContainerEndpoint>): object | false =>
+  address !== undefined && {
+    IPAMConfig: { IPv4Address: address, ...(ipv6 !== undefined && { IPv6Address: ipv6 }) },
+  };
+
+const endpointBody = (endpoint: NonNullable<ContainerParts['endpoints']>[string]): object =>
+  'aliases' in endpoint
+    ? { Aliases: endpoint.aliases, ...ipamBody(endpoint) }
+    : {
+        ...ipamBody(endpoint),
+        MacAddress: endpoint.mac,
+        GwPriority: endpoint.isGateway ? 1 : 0,
+      };
+
+function hostConfig(task: Task, spec: ContainerSpec) {
+  const bounds = task.spec.Resources?.Limits;
+  const log = task.spec.LogDriver;
+  const dns = usableDns(spec.DNSConfig);
+  return {
+    RestartPolicy: { Name: 'no' },
+    NetworkMode: networkMode(task),
+    PortBindings: portBindings(task),
+    // volumes of the cluster come from a hook
+    Mounts: spec.Mounts?.filter(({ Type }) => Type !== 'cluster'),
+    ReadonlyRootfs: spec.ReadOnly,
+    GroupAdd: spec.Groups,
+    Init: spec.Init ?? undefined,
+    Sysctls: spec.Sysctls,
+    CapAdd: spec.CapabilityAdd,
+    CapDrop: spec.CapabilityDrop,
+    Ulimits: spec.Ulimits,
+    OomScoreAdj: spec.OomScoreAdj,
+    Isolation: spec.Isolation,
+    SecurityOpt: securityOptions(spec),
+    ExtraHosts: extraHosts(spec),
+    Dns: dns.Nameservers,
+    DnsSearch: dns.Search,
+    DnsOptions: dns.Options,
+    // reservations are the scheduler's: they never reach the container
+    NanoCpus: bounds?.NanoCPUs,
+    Memory: bounds?.MemoryBytes,
+    PidsLimit: bounds?.Pids,
+    Devices: filled(devicesOf(spec.Labels))?.map(({ path, inContainer, permissions }) => ({
+      PathOnHost: path,
+      PathInContainer: inContainer,
+      CgroupPermissions: permissions,
+    })),
+    Privileged: isPrivileged(spec.Labels) || undefined,
+    LogConfig: log === undefined ? undefined : { Type: log.Name, Config: log.Options ?? {} },
+  };
+}
+
+/** The spec's labels under Swarm's own, so that no user can pass a container off as another task's. */
+const containerLabels = (task: Task): Labels => ({
+  ...task.spec.ContainerSpec.Labels,
+  [swarmLabels.task]: '',
+  [swarmLabels.taskId]: task.id,
+  [`${labelPrefix}.task.name`]: containerName(task),
+  [swarmLabels.nodeId]: task.nodeId,
+  [`${labelPrefix}.service.id`]: task.serviceId,
+  [`${labelPrefix}.service.name`]: task.serviceName,
+});
+
+/** Adds `:latest` to a name; a tag, a digest or an image ID stays. */
+export function withTag(image: string): string {
+  if (isImageId(image)) return image;
+  return /[:@]/.test(image.slice(image.lastIndexOf('/') + 1)) ? image : `${image}:latest`;
+}
+
+/** Always names the same content, so that no registry has a newer one. */
+export const isPinned = (image: string): boolean => image.includes('@') || isImageId(image);
+export const isImageId = (image: string): boolean => /^(sha256:)?[0-9a-f]{64}$/.test(image);
+
+/** Seconds between stop signal and kill, whole ones as Swarm's. */
+export const stopGraceSeconds = ({ StopGracePeriod }: ContainerSpec): number =>
+  StopGracePeriod === undefined ? stopGraceSecondsDefault : Math.trunc(StopGracePeriod / 1e9);
+
+/** An empty list means "the image's" to Swarm. */
+const filled = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
+  list === undefined || list.length === 0 ? undefined : list;
+
+const enginePort = (port: PortConfig): string => `${port.TargetPort}/${port.Protocol}`;
+
+/** One target port may be published several times. No published port: the engine chooses one. */
+function portBindings(task: Task): Record<string, { readonly HostPort: string }[]> {
+  const bindings: Record<string, { readonly HostPort: string }[]> = {};
+  for (const port of hostPorts(task.endpoint))
+    (bindings[enginePort(port)] ??= []).push({
+      HostPort: (port.PublishedPort ?? 0) === 0 ? '' : String(port.PublishedPort),
+    });
+  return bindings;
+}
+
+/** Networks that every engine has; only the first of a task's networks can be one at creation. */
+function networkMode(task: Task): string | undefined {
+  const first = task.spec.Networks?.[0]?.Target;
+  return first !== undefined && ['bridge', 'host', 'none'].includes(first) ? first : undefined;
+}
+
+/** `IP name alias…` → `name:IP`; Swarm uses the first name only. */
+const extraHosts = (spec: ContainerSpec): readonly string[] | undefined =>
+  spec.Hosts?.map((entry) => entry.trim().split(/\s+/)).flatMap(([ip, name]) =>
+    name === undefined ? [] : [`${name}:${ip}`],
+  );
+
+interface Privileges {
+  readonly SELinuxContext?: {
+    readonly Disable?: boolean;
+    readonly User?: string;
+    readonly Role?: string;
+    readonly Type?: string;
+    readonly Level?: string;
+  } | null;
+  /** `Profile` is base64. */
+  readonly Seccomp?: { readonly Mode?: string; readonly Profile?: string } | null;
+  readonly AppArmor?: { readonly Mode?: string } | null;
+  readonly NoNewPrivileges?: boolean;
+}
+
+/** Credential specs are Windows' own and not handed on. */
+function securityOptions(spec: ContainerSpec): readonly string[] {
+  const { SELinuxContext, Seccomp, AppArmor, NoNewPrivileges } = (spec.Privileges ??
+    {}) as Privileges;
+  const context = SELinuxContext ?? {};
+  const options = (['User', 'Role', 'Type', 'Level'] as const).flatMap((part) =>
+    context[part] ? [`label=${part.toLowerCase()}:${context[part]}`] : [],
+  );
+  if (context.Disable === true) options.unshift('label=disable');
+  if (Seccomp?.Mode === 'unconfined') options.push('seccomp=unconfined');
+  if (Seccomp?.Mode === 'custom')
+    options.push(`seccomp=${Buffer.from(Seccomp.Profile ?? '', 'base64').toString()}`);
+  if (AppArmor?.Mode === 'disabled') options.push('apparmor=unconfined');
+  if (NoNewPrivileges === true) options.push('no-new-privileges=true');
+  return options;
+}
+
+/** Swarm's checks on the node, made after templates are filled in. */
+function checkMount({ Type, Source = '', Target = '' }: Mount): void {
+  const isAbsolute = (path: string): boolean => path.startsWith('/');
+  const refuse = (text: string): never => {
+    throw new EngineError(text, false);
+  };
+  if (!isAbsolute(Target) && Type !== 'npipe')
+    refuse(`invalid mount target, must be an absolute path: ${Target}`);
+  switch (Type) {
+    case 'bind':
+      if (!isAbsolute(Source))
+        refuse(`invalid bind mount source, must be an absolute path: ${Source}`);
+      return;
+    case 'volume':
+      if (isAbsolute(Source))
+        refuse(`invalid volume mount source, must not be an absolute path: ${Source}`);
+      return;
+    case 'tmpfs':
+      if (Source !== '') refuse('invalid tmpfs source, source must be empty');
+      return;
+    case 'npipe':
+      if (Source === '') refuse('invalid npipe source, source must not be empty');
+      return;
+    case 'cluster':
+      return;
+  }
+}
+
+function expanded(task: Task, node: TemplateNode | undefined): ContainerSpec {
+  const spec = task.spec.ContainerSpec;
+  if (node === undefined || !hasTemplates(task)) return spec;
+  try {
+    return expandContainer(spec, templateDataOf(task, node));
+  } catch (error) {
+    throw error instanceof Fault ? new EngineError(error.message, false) : error;
+  }
+}

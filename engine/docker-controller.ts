@@ -1,0 +1,313 @@
+import type Docker from 'dockerode';
+import type {
+  Container,
+  ContainerCreateOptions,
+  ContainerInfo,
+  ContainerInspectInfo,
+} from 'dockerode';
+import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
+import { taskStateRank } from '../domain/task-state.ts';
+import type { Queue } from '../lib/async.ts';
+import { tracer } from '../lib/tracer.ts';
+import {
+  type ContainerExit,
+  type ContainerHost,
+  type ContainerRun,
+  type Controller,
+  type ControllerHooks,
+  EngineError,
+  type FoundContainer,
+  NoContainer,
+} from '../actors/agent/ports.ts';
+import { exitError } from '../actors/agent/task-status.ts';
+import { containerBody, stopGraceSeconds, swarmLabels, withParts } from './docker-config.ts';
+import { EngineReply, hasStatus, isMissingImage } from './docker-errors.ts';
+import type { EngineEvents } from './docker-events.ts';
+import {
+  containerRunOf,
+  createdOf,
+  type EngineTraits,
+  exitOf,
+  type Facts,
+  factsOf,
+  foundOf,
+  hasEnded,
+} from './docker-facts.ts';
+import type { Images } from './docker-images.ts';
+import { asBody } from './engine-client.ts';
+
+export interface Shared {
+  readonly docker: Docker;
+  readonly events: Pick<EngineEvents, 'now' | 'isUnchanged' | 'changed' | 'open'>;
+  readonly images: Pick<Images, 'refresh' | 'fetch'>;
+  /** Devices and privileges that containers may have here. */
+  readonly allowed: readonly string[];
+  /** Bounds creates and starts: the engine's expensive calls. */
+  readonly operations: Queue;
+  readonly host: (scope: AbortSignal) => Promise<ContainerHost & EngineTraits>;
+}
+
+/** Exit code after SIGKILL, for a container that was removed by force. */
+const killedExitCode = 137;
+
+/** One container, with few calls: it is inspected again only when the event stream reports a change. */
+export class DockerController implements Controller {
+  readonly #task: Task;
+  readonly #shared: Shared;
+  readonly #hooks: ControllerHooks;
+  /** The span that the calls belong to. */
+  readonly #traceparent: string | undefined;
+  /** The container's ID. Once it is known, the container may be renamed. */
+  #id: string | undefined;
+  /** Whether it exists and was never started: then a start needs no inspection. */
+  #isNew = false;
+  /** The last inspection, and the event count at that time. */
+  #seen: { readonly facts: Facts; readonly at: number } | undefined;
+  /** A create or start that may still be running in the engine although its caller has left. */
+  #pending: Promise<unknown> = Promise.resolve();
+  /** Whether it was unhealthy while it ran. After the end the engine reports that of every container with a health check. */
+  #isSick = false;
+
+  constructor(task: Task, shared: Shared, hooks: ControllerHooks, traceparent?: string) {
+    this.#task = task;
+    this.#shared = shared;
+    this.#hooks = hooks;
+    this.#traceparent = traceparent;
+  }
+
+  async find(scope: AbortSignal): Promise<FoundContainer> {
+    const found = foundOf(await this.#look(scope));
+    return found.kind === 'exited' ? { ...found, exit: this.#explained(found.exit) } : found;
+  }
+
+  async prepare(scope: AbortSignal): Promise<ContainerStatus> {
+    const task = this.#task;
+    const { events, images, allowed } = this.#shared;
+    events.open();
+    const host = await this.#shared.host(scope);
+    const bare = containerBody(task, host.node, allowed);
+    const auth = task.spec.ContainerSpec.PullOptions?.RegistryAuth;
+    const [parts, isPulled] = await Promise.all([
+      this.#hooks.prepare(task, host, scope),
+      this.#traced('pull', () => images.refresh(bare.Image, auth, scope)),
+    ]);
+    if (!isPulled) await this.#hooks.imageMeant(task, scope);
+    const body = withParts(bare, parts, host.confines);
+    try {
+      return createdOf(await this.#create(body, scope));
+    } catch (error) {
+      if (!isMissingImage(error)) throw error;
+      const refusal = await this.#traced('pull', () => images.fetch(body.Image, auth, scope));
+      const failure = refusal && (await this.#hooks.image(task, scope));
+      // Swarm shows only the first half, and its users look for an image that exists (moby#31063)
+      if (failure !== undefined) {
+        const reasons = [refusal, failure].filter(Boolean);
+        throw reasons.length === 0
+          ? error
+          : new EngineError([error.message, ...reasons].join(': '), false);
+      }
+      return createdOf(await this.#create(body, scope));
+    }
+  }
+
+  start(scope: AbortSignal): Promise<ContainerRun> {
+    return this.#traced('start', async () => {
+      if (!this.#isNew && (await this.#look(scope)) === undefined) throw this.#absent();
+      if (this.#isNew) {
+        await this.#hooks.starting(this.#task, scope);
+        this.#isNew = false;
+        this.#seen = undefined;
+        await this.#exclusive(() => this.#container().start(), scope).catch(describeStart);
+      }
+      const run = await this.#watch(scope, (facts) => this.#started(facts));
+      await this.#hooks.started(this.#task, scope);
+      return run;
+    });
+  }
+
+  wait(scope: AbortSignal): Promise<ContainerExit> {
+    return this.#watch(scope, (facts) => {
+      if (facts !== undefined) return hasEnded(facts) ? this.#explained(exitOf(facts)) : undefined;
+      const container = { id: this.#seen?.facts.id ?? '', pid: 0, exitCode: killedExitCode };
+      return { container, reason: 'container destroyed' };
+    });
+  }
+
+  async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
+    await this.#pending;
+    if ((await this.#find(scope)) === undefined) return undefined;
+    await this.#stop(scope);
+    const facts = await this.#look(scope);
+    if (facts === undefined || !facts.isStarted) return undefined;
+    return hasEnded(facts) ? this.#explained(exitOf(facts)) : this.wait(scope);
+  }
+
+  async remove(scope: AbortSignal): Promise<void> {
+    await this.#pending;
+    if ((await this.#find(scope)) !== undefined) {
+      await removeContainer(this.#container(), scope);
+      this.#isNew = false;
+    }
+  }
+
+  #traced<T>(step: 'pull' | 'create' | 'start', work: () => Promise<T>): Promise<T> {
+    return tracer.run(
+      step,
+      this.#traceparent,
+      { image: this.#task.spec.ContainerSpec.Image },
+      work,
+    );
+  }
+
+  /** Resolves with the container's ID. */
+  #create(body: object, scope: AbortSignal): Promise<string> {
+    const options = asBody<ContainerCreateOptions>(body, { name: containerName(this.#task) });
+    return this.#traced('create', async () => {
+      try {
+        const { id } = await this.#exclusive(async () => {
+          const made = await this.#shared.docker.createContainer(options);
+          this.#id = made.id;
+          return made;
+        }, scope);
+        this.#isNew = true;
+        return id;
+      } catch (error) {
+        // created by an earlier attempt whose response was lost
+        const facts = hasStatus(error, 409) ? await this.#look(scope) : undefined;
+        if (facts === undefined) throw error;
+        return facts.id;
+      }
+    });
+  }
+
+  /** The result of a start; undefined while it has to wait. */
+  #started(facts: Facts | undefined): ContainerRun | undefined {
+    if (facts === undefined) throw this.#absent();
+    if (facts.isRunning)
+      return facts.health === undefined || facts.health === 'healthy'
+        ? containerRunOf(facts)
+        : undefined;
+    if (!facts.isStarted) throw new EngineError('the container did not start', false);
+    // a container with a health check must not count as running; otherwise, and with code 0, `wait` reports the end
+    const failure =
+      facts.health === undefined ? undefined : exitError(this.#explained(exitOf(facts)));
+    if (failure !== undefined) throw new EngineError(failure, false);
+    return containerRunOf(facts);
+  }
+
+  /** Inspects the container unless the last inspection is still valid, then after each change, until `decide` returns a result. */
+  async #watch<T>(
+    scope: AbortSignal,
+    decide: (facts: Facts | undefined) => T | undefined,
+  ): Promise<T> {
+    const { events } = this.#shared;
+    for (;;) {
+      const seen = this.#seen;
+      const isValid = seen !== undefined && events.isUnchanged(seen.facts.id, seen.at);
+      const facts = isValid ? seen.facts : await this.#look(scope);
+      const answer = decide(facts);
+      if (answer !== undefined) return answer;
+      if (facts?.isRunning === true && facts.health === 'unhealthy') {
+        this.#isSick = true;
+        await this.#stop(scope);
+      }
+      const { facts: last, at } = this.#seen ?? { facts: { id: '' }, at: 0 };
+      await events.changed(last.id, at, scope);
+    }
+  }
+
+  /** Inspects the container. Resolves with undefined if this task has none. */
+  async #look(scope: AbortSignal): Promise<Facts | undefined> {
+    const at = this.#shared.events.now();
+    const info = await this.#inspectOwn(scope);
+    this.#id = info?.Id;
+    if (info === undefined) return undefined;
+    const facts = factsOf(info, this.#task);
+    this.#seen = { facts, at };
+    this.#isNew = !facts.isStarted;
+    return facts;
+  }
+
+  /** Finds it by its ID, by its name or, if it was renamed, by its label, which users cannot change. */
+  async #inspectOwn(scope: AbortSignal): Promise<ContainerInspectInfo | undefined> {
+    if (this.#id !== undefined) return this.#inspect(this.#id, scope);
+    const named = await this.#inspect(containerName(this.#task), scope);
+    if (named?.Config.Labels[swarmLabels.taskId] === this.#task.id) return named;
+    if (taskStateRank[this.#task.status.state] <= taskStateRank.assigned) return undefined;
+    const { docker } = this.#shared;
+    const [own] = await containersWith(docker, `${swarmLabels.taskId}=${this.#task.id}`, scope);
+    return own && this.#inspect(own.Id, scope);
+  }
+
+  async #inspect(name: string, scope: AbortSignal): Promise<ContainerInspectInfo | undefined> {
+    try {
+      return await this.#container(name).inspect({ abortSignal: scope });
+    } catch (error) {
+      if (hasStatus(error, 404)) return undefined;
+      throw error;
+    }
+  }
+
+  /** The container's ID. Inspects it only if the ID is unknown. */
+  async #find(scope: AbortSignal): Promise<string | undefined> {
+    return this.#id ?? (await this.#look(scope))?.id;
+  }
+
+  #container(name = this.#id ?? containerName(this.#task)): Container {
+    return this.#shared.docker.getContainer(encodeURIComponent(name));
+  }
+
+  /** Stops it with the task's signal and grace period, after clients were sent elsewhere. A missing container is not an error. */
+  async #stop(scope: AbortSignal): Promise<void> {
+    await this.#hooks.stopping(this.#task, scope);
+    const t = stopGraceSeconds(this.#task.spec.ContainerSpec);
+    try {
+      await this.#container().stop({ t, abortSignal: scope });
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+    }
+  }
+
+  /** An unhealthy container's end is a failure, however well it took the stop. */
+  #explained(exit: ContainerExit): ContainerExit {
+    return this.#isSick && exit.reason === undefined
+      ? { ...exit, reason: 'unhealthy container' }
+      : exit;
+  }
+
+  /** An abort ends the caller's wait but not the call: an interrupted create could leave a container forever. */
+  #exclusive<T>(call: () => Promise<T>, scope: AbortSignal): Promise<T> {
+    const work = this.#shared.operations.run(call, scope);
+    // the caller receives the error; later calls only wait for the end
+    this.#pending = work.catch(() => undefined);
+    return work;
+  }
+
+  #absent(): EngineError {
+    return new NoContainer(containerName(this.#task));
+  }
+}
+
+/** The containers with a label (`name=value`), running or not. */
+export const containersWith = (
+  docker: Docker,
+  label: string,
+  scope: AbortSignal,
+): Promise<readonly ContainerInfo[]> =>
+  docker.listContainers({ all: true, filters: { label: [label] }, abortSignal: scope });
+
+/** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
+export async function removeContainer(container: Container, scope: AbortSignal): Promise<void> {
+  try {
+    await container.remove({ force: true, v: true, abortSignal: scope });
+  } catch (error) {
+    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
+  }
+}
+
+/** Swarm's text for a start that the engine refuses. */
+function describeStart(error: unknown): never {
+  if (error instanceof EngineReply && !error.retryable)
+    throw new EngineError(`starting container failed: ${error.message}`, false);
+  throw error;
+}

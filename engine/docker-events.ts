@@ -1,0 +1,144 @@
+import type Docker from 'dockerode';
+import { limits } from '../domain/limits.ts';
+import { entryIn } from '../domain/maps.ts';
+import { type Clock, pause } from '../lib/clock.ts';
+import { background, type Report } from '../lib/report.ts';
+import { abortedError, type EngineError } from '../actors/agent/ports.ts';
+import { swarmLabels } from './docker-config.ts';
+import { linesOf } from './engine-client.ts';
+
+const reconnectMinMs = 50;
+const reconnectMaxMs = 2_000;
+
+const filters = JSON.stringify({
+  type: ['container'],
+  label: [swarmLabels.task],
+  event: ['die', 'oom', 'health_status', 'destroy'],
+});
+
+interface Waiter {
+  readonly wake: () => void;
+  readonly fail: (error: EngineError) => void;
+}
+
+/**
+ * Reports when a container should be inspected again, from one event stream for all containers. An event is only a hint, so
+ * nothing is lost when the stream breaks: afterwards every container counts as changed.
+ */
+export class EngineEvents {
+  readonly #docker: Docker;
+  readonly #clock: Clock;
+  readonly #scope: AbortSignal;
+  readonly #report: Report;
+  /** Counts events and connections. Callers note it before they look (`now`). */
+  #count = 0;
+  /** Older inspections are invalid: the stream was interrupted, or the event memory does not reach back. */
+  #floor = 0;
+  /** Container → count of its last event, oldest first; at most `engineEventsKept`. */
+  readonly #last = new Map<string, number>();
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  #isOpen = false;
+
+  constructor(docker: Docker, clock: Clock, scope: AbortSignal, report: Report = () => undefined) {
+    this.#report = report;
+    this.#docker = docker;
+    this.#clock = clock;
+    this.#scope = scope;
+  }
+
+  now(): number {
+    return this.#count;
+  }
+
+  /** Whether no change is known since the inspection at `seen`. */
+  isUnchanged(id: string, seen: number): boolean {
+    return seen >= this.#floor && (this.#last.get(id) ?? 0) <= seen;
+  }
+
+  /** Resolves once the container may have changed after `seen`. */
+  changed(id: string, seen: number, scope: AbortSignal): Promise<void> {
+    this.open();
+    return new Promise((resolve, reject) => {
+      if (scope.aborted || this.#scope.aborted) return reject(abortedError());
+      if (!this.isUnchanged(id, seen)) return resolve();
+      const waiters = entryIn(this.#waiters, id, () => new Set());
+      const leave = (): void => {
+        scope.removeEventListener('abort', abort);
+        waiters.delete(waiter);
+        if (waiters.size === 0 && this.#waiters.get(id) === waiters) this.#waiters.delete(id);
+      };
+      const abort = (): void => waiter.fail(abortedError());
+      const waiter: Waiter = {
+        wake: () => {
+          leave();
+          resolve();
+        },
+        fail: (error) => {
+          leave();
+          reject(error);
+        },
+      };
+      waiters.add(waiter);
+      scope.addEventListener('abort', abort, { once: true });
+    });
+  }
+
+  /** Starts the stream unless it runs. Called early, it saves the first containers a second look. */
+  open(): void {
+    if (this.#isOpen || this.#scope.aborted) return;
+    this.#isOpen = true;
+    background(this.#run(), this.#report, 'engine_events_lost');
+  }
+
+  /** Never rejects. Ends with the executor's scope, or when the stream breaks without waiters. */
+  async #run(): Promise<void> {
+    let delayMs = reconnectMinMs;
+    do {
+      try {
+        await this.#follow(() => {
+          delayMs = reconnectMinMs;
+        });
+      } catch {
+        // the engine is away; waiters continue
+      }
+      await pause(this.#clock, delayMs, this.#scope);
+      delayMs = Math.min(delayMs * 2, reconnectMaxMs);
+    } while (this.#waiters.size > 0 && !this.#scope.aborted);
+    this.#isOpen = false;
+    if (this.#scope.aborted) for (const waiter of this.#all()) waiter.fail(abortedError());
+  }
+
+  async #follow(onConnected: () => void): Promise<void> {
+    // the engine responds shortly before it subscribes; `since` covers the gap
+    const since = Date.now() / 1000;
+    const stream = await this.#docker.getEvents({ filters, since, abortSignal: this.#scope });
+    onConnected();
+    this.#count += 1;
+    this.#floor = this.#count;
+    this.#last.clear();
+    for (const waiter of this.#all()) waiter.wake();
+    for await (const line of linesOf(stream)) this.#take(line);
+  }
+
+  #take(line: string): void {
+    const { Actor } = JSON.parse(line) as { readonly Actor?: { readonly ID?: string } };
+    const id = Actor?.ID;
+    if (id === undefined) return;
+    this.#count += 1;
+    this.#last.delete(id);
+    this.#last.set(id, this.#count);
+    if (this.#last.size > limits.engineEventsKept) this.#forgetOldest();
+    for (const waiter of this.#waiters.get(id) ?? []) waiter.wake();
+  }
+
+  #forgetOldest(): void {
+    const oldest = this.#last.entries().next().value;
+    if (oldest === undefined) return;
+    this.#last.delete(oldest[0]);
+    this.#floor = Math.max(this.#floor, oldest[1]);
+  }
+
+  #all(): Waiter[] {
+    return [...this.#waiters.values()].flatMap((waiters) => [...waiters]);
+  }
+}

@@ -1,0 +1,188 @@
+import type { ContainerStats } from 'dockerode';
+import { isAttachment } from '../domain/assign/attachment.ts';
+import { limits } from '../domain/limits.ts';
+import type { NodeDescription, Task } from '../domain/model/objects.ts';
+import { runsPlugin } from '../domain/model/plugin.ts';
+import { Queue } from '../lib/async.ts';
+import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
+import type { Report } from '../lib/report.ts';
+import { firstToEnd } from '../lib/scopes.ts';
+import {
+  abortedError,
+  type ContainerHost,
+  type ContainerUsage,
+  type Controller,
+  type ControllerHooks,
+  type Executor,
+  type LogChunk,
+  type LogOptions,
+  type LogSubject,
+  NoContainer,
+  noHooks,
+  type PluginUses,
+} from '../actors/agent/ports.ts';
+import { AttachmentController } from './attachment-controller.ts';
+import { swarmLabels } from './docker-config.ts';
+import {
+  containersWith,
+  DockerController,
+  removeContainer,
+  type Shared,
+} from './docker-controller.ts';
+import { EngineEvents } from './docker-events.ts';
+import {
+  descriptionOf,
+  type EngineInfo,
+  type EngineSettings,
+  type EngineTraits,
+  traitsOf,
+  usageOf,
+} from './docker-facts.ts';
+import { Images } from './docker-images.ts';
+import { containerLog } from './docker-logs.ts';
+import { EngineClient } from './engine-client.ts';
+import { DockerLocalNetworks } from './local-networks.ts';
+import { InstalledPlugins, PluginController } from './plugin-controller.ts';
+
+const readyMinMs = 50;
+const readyMaxMs = 1_000;
+const pingMs = 2_000;
+
+export interface DockerExecutorOptions {
+  readonly socketPath: string;
+  /** Ends the event stream and all connections. */
+  readonly scope: AbortSignal;
+  /** Never pull: DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 of Docker's daemon. */
+  readonly isOffline?: boolean;
+  /** Time for which a silent registry is not contacted about images that the engine has; 0 by default. */
+  readonly registryRetryMs?: number;
+  /** Devices and privileges that containers may have; none by default. */
+  readonly allowed?: readonly string[];
+  /** Creates and starts at the same time; `limits.engineOperationsMax` when absent. */
+  readonly operationsMax?: number;
+  /** Without it the plugins of services are forgotten with this executor. */
+  readonly pluginUses?: PluginUses;
+  /** For the log. Never receives credentials. */
+  readonly report?: Report;
+}
+
+/** The Docker Engine behind a socket. It is not contacted before the first call. */
+export const createDockerExecutor = (options: DockerExecutorOptions): Executor =>
+  new DockerExecutor(options);
+
+class DockerExecutor implements Executor {
+  readonly localNetworks: DockerLocalNetworks;
+  readonly #client: EngineClient;
+  readonly #shared: Shared;
+  readonly #plugins: InstalledPlugins;
+  /** As the engine last described itself. */
+  #host: (ContainerHost & EngineTraits) | undefined;
+
+  constructor(options: DockerExecutorOptions) {
+    this.#client = new EngineClient(options.socketPath, undefined, limits.engineConnectionsMax);
+    options.scope.addEventListener('abort', () => this.#client.close(), { once: true });
+    const { docker } = this.#client;
+    const uses = options.pluginUses ?? { read: () => [], write: () => undefined };
+    this.#plugins = new InstalledPlugins(this.#client, systemClock, uses);
+    this.localNetworks = new DockerLocalNetworks(docker);
+    this.#shared = {
+      docker,
+      events: new EngineEvents(docker, systemClock, options.scope, options.report),
+      images: new Images(docker, {
+        isOffline: options.isOffline ?? false,
+        registryRetryMs: options.registryRetryMs ?? 0,
+        report: options.report ?? (() => undefined),
+        clock: systemClock,
+      }),
+      operations: new Queue(options.operationsMax ?? limits.engineOperationsMax, abortedError),
+      allowed: options.allowed ?? [],
+      host: (scope) => this.#known(scope),
+    };
+  }
+
+  async describe(scope: AbortSignal): Promise<NodeDescription> {
+    // dockerode's types give no signal to `info` and `ping`
+    const info = (await this.#client.send({ path: '/info', signal: scope })) as EngineInfo &
+      EngineSettings;
+    const description = descriptionOf(info);
+    const { architecture, os } = description.platform;
+    const Platform = { Architecture: architecture, OS: os };
+    this.#host = { node: { Hostname: description.hostname, Platform }, ...traitsOf(info) };
+    const { allowed: allows } = this.#shared;
+    return allows.length === 0 ? description : { ...description, allows };
+  }
+
+  controller(task: Task, hooks: ControllerHooks = noHooks, traceparent?: string): Controller {
+    const { docker } = this.#client;
+    const { localNetworks } = this;
+    if (runsPlugin(task.spec)) return new PluginController(task, this.#plugins);
+    return isAttachment(task)
+      ? new AttachmentController(task, { docker, localNetworks, clock: systemClock }, hooks)
+      : new DockerController(task, this.#shared, hooks, traceparent);
+  }
+
+  async taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]> {
+    const containers = await containersWith(
+      this.#client.docker,
+      `${swarmLabels.nodeId}=${nodeId}`,
+      scope,
+    );
+    const withPlugins = this.#plugins.uses().filter((use) => use.nodeId === nodeId);
+    return [
+      ...new Set([
+        ...containers.flatMap(({ Labels }) => Labels[swarmLabels.taskId] ?? []),
+        ...withPlugins.map(({ taskId }) => taskId),
+      ]),
+    ];
+  }
+
+  async removeOrphan(taskId: string, scope: AbortSignal): Promise<void> {
+    await this.#plugins.release(taskId, scope);
+    const { docker } = this.#client;
+    for (const { Id } of await containersWith(docker, `${swarmLabels.taskId}=${taskId}`, scope))
+      await removeContainer(docker.getContainer(Id), scope);
+  }
+
+  async *logs(
+    { id, nodeId }: LogSubject,
+    options: LogOptions,
+    scope: AbortSignal,
+  ): AsyncIterable<LogChunk> {
+    const { docker } = this.#client;
+    const found = await containersWith(docker, `${swarmLabels.taskId}=${id}`, scope).catch(
+      (error: unknown) => {
+        if (!scope.aborted) throw error;
+      },
+    );
+    if (found === undefined) return;
+    const own = found.find(({ Labels }) => Labels[swarmLabels.nodeId] === nodeId);
+    if (own === undefined) throw new NoContainer(`of task ${id}`);
+    yield* containerLog(this.#client, own.Id, options, scope);
+  }
+
+  async usage({ status }: Task, scope: AbortSignal): Promise<ContainerUsage> {
+    const path = `/containers/${status.container?.id}/stats?stream=false&one-shot=true`;
+    return usageOf((await this.#client.send({ path, signal: scope })) as ContainerStats);
+  }
+
+  async check(scope: AbortSignal): Promise<void> {
+    await this.#client.send({ path: '/_ping', signal: scope });
+  }
+
+  async ready(scope: AbortSignal): Promise<void> {
+    for (let delayMs = readyMinMs; ; delayMs = Math.min(delayMs * 2, readyMaxMs)) {
+      if (scope.aborted) throw abortedError();
+      try {
+        return await this.check(firstToEnd([scope, timeoutSignal(pingMs)]));
+      } catch {
+        // not ready yet
+        await pause(systemClock, delayMs, scope);
+      }
+    }
+  }
+
+  async #known(scope: AbortSignal): Promise<ContainerHost & EngineTraits> {
+    if (this.#host === undefined) await this.describe(scope);
+    return this.#host as ContainerHost & EngineTraits;
+  }
+}

@@ -1,0 +1,189 @@
+import type { ContainerInspectInfo, ContainerStats } from 'dockerode';
+import { compareText } from '../domain/ids.ts';
+import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
+import { hostPorts } from '../domain/model/ports.ts';
+import type { DiscreteOrNamedResource, PortConfig } from '../domain/model/spec.ts';
+import { builtVersion, versionShown } from '../domain/version.ts';
+import type {
+  ContainerExit,
+  ContainerRun,
+  ContainerUsage,
+  FileOwner,
+  FoundContainer,
+} from '../actors/agent/ports.ts';
+
+/** The parts of the engine's responses that natswarm uses. */
+export interface Facts {
+  readonly id: string;
+  readonly pid: number;
+  readonly exitCode: number;
+  readonly isStarted: boolean;
+  readonly isRunning: boolean;
+  /** Absent without a health check. */
+  readonly health?: 'starting' | 'healthy' | 'unhealthy';
+  readonly isOutOfMemory: boolean;
+  readonly ports: readonly PortConfig[];
+}
+
+const never = '0001-01-01T00:00:00Z';
+
+export function factsOf(info: ContainerInspectInfo, task: Task): Facts {
+  const { State: state } = info;
+  const health = state.Health?.Status;
+  return {
+    id: info.Id,
+    pid: state.Pid,
+    exitCode: state.ExitCode,
+    isStarted: state.StartedAt !== never && state.StartedAt !== '',
+    isRunning: state.Running,
+    ...(health === 'starting' || health === 'healthy' || health === 'unhealthy' ? { health } : {}),
+    isOutOfMemory: state.OOMKilled,
+    ports: boundPorts(info.NetworkSettings.Ports, hostPorts(task.endpoint)),
+  };
+}
+
+type EnginePorts = Readonly<Record<string, readonly { readonly HostPort: string }[] | null>>;
+
+/** The engine lists a port once for IPv4 and once for IPv6; the result has it once. */
+function boundPorts(
+  engine: EnginePorts | null,
+  wanted: readonly PortConfig[],
+): readonly PortConfig[] {
+  const ports = new Map<string, PortConfig>();
+  for (const [key, bindings] of Object.entries(engine ?? {})) {
+    const [target = '', protocol = 'tcp'] = key.split('/');
+    for (const { HostPort } of bindings ?? []) {
+      const port = {
+        Protocol: protocol as PortConfig['Protocol'],
+        TargetPort: Number(target),
+        PublishedPort: Number(HostPort),
+        PublishMode: 'host' as const,
+      };
+      const name = wanted.find(
+        (w) =>
+          w.TargetPort === port.TargetPort &&
+          w.Protocol === port.Protocol &&
+          [0, port.PublishedPort].includes(w.PublishedPort ?? 0),
+      )?.Name;
+      ports.set(`${key} ${HostPort}`, name === undefined ? port : { Name: name, ...port });
+    }
+  }
+  return [...ports.values()].toSorted(
+    (a, b) =>
+      a.TargetPort - b.TargetPort ||
+      compareText(a.Protocol, b.Protocol) ||
+      (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0),
+  );
+}
+
+export const hasEnded = (facts: Facts): boolean => facts.isStarted && !facts.isRunning;
+
+export const containerRunOf = ({ id, pid, exitCode, ports }: Facts): ContainerRun => ({
+  container: { id, pid, exitCode },
+  ports,
+});
+
+/** Out of memory explains failures only: a container may end well although a child of it was killed for that. */
+export function exitOf({ id, exitCode, isOutOfMemory }: Facts): ContainerExit {
+  const container = { id, pid: 0, exitCode };
+  return exitCode !== 0 && isOutOfMemory ? { container, reason: 'out of memory' } : { container };
+}
+
+export function foundOf(facts: Facts | undefined): FoundContainer {
+  if (facts === undefined) return { kind: 'absent' };
+  if (facts.isRunning) return { kind: 'running', run: containerRunOf(facts) };
+  return facts.isStarted
+    ? { kind: 'exited', exit: exitOf(facts) }
+    : { kind: 'created', container: createdOf(facts.id) };
+}
+
+export const createdOf = (id: string): ContainerStatus => ({ id, pid: 0, exitCode: 0 });
+
+/** Memory without the caches that the kernel can drop, as `docker stats` shows it. */
+export function usageOf({
+  read,
+  cpu_stats: cpu,
+  memory_stats: memory,
+}: ContainerStats): ContainerUsage {
+  // the first name is that of cgroup v2
+  const { inactive_file, total_inactive_file } = memory.stats as Partial<
+    Record<'inactive_file' | 'total_inactive_file', number>
+  >;
+  return {
+    at: Date.parse(read),
+    cpuMs: cpu.cpu_usage.total_usage / 1e6,
+    memoryBytes: memory.usage - (inactive_file ?? total_inactive_file ?? 0),
+  };
+}
+
+/** The parts of `GET /info` that describe a node. */
+export interface EngineInfo {
+  readonly Name: string;
+  readonly Architecture: string;
+  readonly OSType: string;
+  readonly NCPU: number;
+  readonly MemTotal: number;
+  readonly GenericResources?: readonly DiscreteOrNamedResource[] | null;
+  readonly ServerVersion: string;
+  readonly Labels: readonly string[] | null;
+  readonly Plugins: {
+    readonly Volume?: readonly string[] | null;
+    readonly Network?: readonly string[] | null;
+    readonly Authorization?: readonly string[] | null;
+    readonly Log?: readonly string[] | null;
+  };
+}
+
+/** As Swarm describes a node: labels as a map, plugins sorted by type and name. */
+export function descriptionOf(info: EngineInfo): NodeDescription {
+  const types = ['Authorization', 'Log', 'Network', 'Volume'] as const;
+  return {
+    hostname: info.Name,
+    platform: { architecture: info.Architecture, os: info.OSType },
+    resources: {
+      nanoCpus: info.NCPU * 1e9,
+      memoryBytes: info.MemTotal,
+      ...(info.GenericResources && { generic: info.GenericResources }),
+    },
+    engine: {
+      version: versionShown(info.ServerVersion, builtVersion),
+      labels: Object.fromEntries((info.Labels ?? []).map(keyAndValue)),
+      plugins: types.flatMap((type) =>
+        [...new Set(info.Plugins[type] ?? [])]
+          .toSorted(compareText)
+          .map((name) => ({ type, name })),
+      ),
+    },
+  };
+}
+
+function keyAndValue(label: string): readonly [string, string] {
+  const at = label.indexOf('=');
+  return at < 0 ? [label, ''] : [label.slice(0, at), label.slice(at + 1)];
+}
+
+/** How the engine runs containers, as far as files of theirs depend on it. */
+export interface EngineTraits {
+  /** Whether SELinux keeps containers from files without their label. */
+  readonly confines: boolean;
+  /** The owner, on this machine, of files of a container's root. */
+  readonly root: FileOwner;
+}
+
+/** The parts of `GET /info` that are used here. */
+export interface EngineSettings {
+  readonly SecurityOptions?: readonly string[] | null;
+  readonly DockerRootDir?: string;
+}
+
+/** With `userns-remap` the engine's folder is called after the IDs that root of its containers has. */
+export function traitsOf({ SecurityOptions, DockerRootDir = '' }: EngineSettings): EngineTraits {
+  const names = (SecurityOptions ?? []).map((option) => /^name=([^,]+)/.exec(option)?.[1]);
+  const [, uid, gid] = /\/([0-9]+)\.([0-9]+)\/?$/.exec(DockerRootDir) ?? [];
+  return {
+    confines: names.includes('selinux'),
+    root: names.includes('userns') ? { uid: Number(uid ?? 0), gid: Number(gid ?? 0) } : hostRoot,
+  };
+}
+
+const hostRoot: FileOwner = { uid: 0, gid: 0 };

@@ -1,0 +1,220 @@
+import type Docker from 'dockerode';
+import { limits } from '../domain/limits.ts';
+import { registryOf } from '../domain/spec/image.ts';
+import { within } from '../lib/async.ts';
+import type { Clock } from '../lib/clock.ts';
+import { background, type Report } from '../lib/report.ts';
+import { abortedError, EngineError } from '../actors/agent/ports.ts';
+import { isImageId, isPinned } from './docker-config.ts';
+import { engineError, EngineReply } from './docker-errors.ts';
+import { linesOf } from './engine-client.ts';
+
+export interface ImageOptions {
+  /** Pull only missing images (DOCKER_SERVICE_PREFER_OFFLINE_IMAGE of Docker's daemon). */
+  readonly isOffline: boolean;
+  /** Time for which a silent registry is not contacted about images that the engine has, ms. */
+  readonly registryRetryMs: number;
+  readonly report: Report;
+  readonly clock: Clock;
+}
+
+/** How a pull ended; undefined is well. */
+interface Outcome {
+  readonly at: number;
+  readonly failure: EngineError | undefined;
+}
+
+interface Flight {
+  readonly registry: string;
+  readonly outcome: Promise<Outcome>;
+  readonly abort: AbortController;
+  /** Cancels the attempt unless the registry has responded or the image is missing here. */
+  readonly hurry: () => void;
+  passengers: number;
+}
+
+interface Attempt {
+  readonly failure?: EngineError;
+  /** The registry did not respond in time: other tasks should not wait for it now. */
+  readonly isSilent?: boolean;
+}
+
+/**
+ * Pulls, shared by all tasks: one attempt at a time for one reference and one set of credentials, remembered for
+ * `pullRememberedMs`, so that neither thirty replicas nor a crash loop make thirty attempts.
+ */
+export class Images {
+  readonly #docker: Docker;
+  readonly #options: ImageOptions;
+  readonly #flights = new Map<string, Flight>();
+  /** Oldest first; at most `pullsRememberedMax`. */
+  readonly #outcomes = new Map<string, Outcome>();
+  /** Silent registries, and since when; at most `registriesRememberedMax`. */
+  readonly #silentSince = new Map<string, number>();
+
+  constructor(docker: Docker, options: ImageOptions) {
+    this.#docker = docker;
+    this.#options = options;
+  }
+
+  /**
+   * Pulls a newer image behind a tag. A failure is not an error here: create reports a missing image. A silent registry delays
+   * the first caller that has the image by `pullAnswerMs`, and no other one for `registryRetryMs`. Pinned references are never
+   * refreshed. Resolves with whether the image is the registry's.
+   */
+  async refresh(image: string, auth: string | undefined, scope: AbortSignal): Promise<boolean> {
+    if (isPinned(image)) return true;
+    const before = this.#remembered(image, auth);
+    if (before !== undefined) return before.failure === undefined;
+    if (this.#options.isOffline || this.#isSilent(registryOf(image))) return false;
+    return (await this.#pull(image, auth, scope)).failure === undefined;
+  }
+
+  /** Resolves with undefined if the image is here now, otherwise with the reason. Rejects when the engine is away. */
+  async fetch(
+    image: string,
+    auth: string | undefined,
+    scope: AbortSignal,
+  ): Promise<string | undefined> {
+    if (isImageId(image)) return '';
+    const before = this.#remembered(image, auth)?.failure;
+    const failure = before ?? (await this.#pull(image, auth, scope)).failure;
+    if (failure?.retryable === true) throw failure;
+    return failure?.message;
+  }
+
+  #remembered(image: string, auth: string | undefined): Outcome | undefined {
+    const outcome = this.#outcomes.get(keyOf(image, auth));
+    const isFresh = outcome && this.#options.clock.now() - outcome.at < limits.pullRememberedMs;
+    return isFresh === true ? outcome : undefined;
+  }
+
+  #isSilent(registry: string): boolean {
+    const since = this.#silentSince.get(registry);
+    const { clock, registryRetryMs } = this.#options;
+    return since !== undefined && clock.now() - since < registryRetryMs;
+  }
+
+  /** Joins the current attempt or begins one. The attempt is cancelled when all callers have left. */
+  async #pull(image: string, auth: string | undefined, scope: AbortSignal): Promise<Outcome> {
+    const key = keyOf(image, auth);
+    const flight = this.#flights.get(key) ?? this.#begin(key, image, auth);
+    flight.passengers += 1;
+    try {
+      return await within(scope, flight.outcome, abortedError);
+    } finally {
+      flight.passengers -= 1;
+      if (flight.passengers === 0) flight.abort.abort();
+    }
+  }
+
+  #begin(key: string, image: string, auth: string | undefined): Flight {
+    const abort = new AbortController();
+    const silence = new AbortController();
+    const registry = registryOf(image);
+    const outcome = this.#attempt(image, auth, abort.signal, silence).then((attempt) => {
+      const { failure } = attempt;
+      const ended = { at: this.#options.clock.now(), failure };
+      if (this.#flights.get(key) === flight) this.#flights.delete(key);
+      // `retryable`: the engine was away, or all callers left; neither concerns the registry
+      if (failure?.retryable === true) return ended;
+      putBounded(this.#outcomes, key, ended, limits.pullsRememberedMax);
+      if (failure !== undefined)
+        this.#options.report('image_not_pulled', { image, error: failure.message });
+      this.#judge(registry, attempt.isSilent === true);
+      return ended;
+    });
+    const hurry = (): void => {
+      this.#ifHere(image, silence.signal, () => silence.abort());
+    };
+    const flight: Flight = { registry, outcome, abort, hurry, passengers: 0 };
+    // a later caller starts a new pull
+    abort.signal.addEventListener('abort', () => {
+      if (this.#flights.get(key) === flight) this.#flights.delete(key);
+    });
+    this.#flights.set(key, flight);
+    return flight;
+  }
+
+  /** Ends other waits for a registry that turned out to be silent, if the engine has their image. */
+  #judge(registry: string, isSilent: boolean): void {
+    if (!isSilent) {
+      this.#silentSince.delete(registry);
+      return;
+    }
+    const { clock, registryRetryMs, report } = this.#options;
+    if (!this.#isSilent(registry))
+      report('registry_silent', { registry, retryMs: registryRetryMs });
+    putBounded(this.#silentSince, registry, clock.now(), limits.registriesRememberedMax);
+    for (const flight of this.#flights.values()) if (flight.registry === registry) flight.hurry();
+  }
+
+  /** Never rejects. */
+  async #attempt(
+    image: string,
+    auth: string | undefined,
+    left: AbortSignal,
+    silence: AbortController,
+  ): Promise<Attempt> {
+    const { clock } = this.#options;
+    const giveUp = (): void => silence.abort();
+    left.addEventListener('abort', giveUp);
+    const begunAt = clock.now();
+    const timer = clock.setTimeout(
+      () => this.#ifHere(image, silence.signal, giveUp),
+      limits.pullAnswerMs,
+    );
+    try {
+      const credentials = auth === undefined ? undefined : { base64: auth };
+      const pull = { fromImage: image, abortSignal: silence.signal };
+      const stream = await this.#docker.createImage(credentials, pull);
+      for await (const line of linesOf(stream)) {
+        clock.clearTimeout(timer); // the registry has responded: the pull may take any time now
+        const { error } = JSON.parse(line) as { readonly error?: string };
+        if (error !== undefined) return { failure: new EngineError(error, false) };
+      }
+      return {};
+    } catch (error) {
+      if (silence.signal.aborted && !left.aborted)
+        return {
+          failure: new EngineError('the registry did not answer in time', false),
+          isSilent: true,
+        };
+      const failure = engineError(error, left);
+      const tookMs = clock.now() - begunAt;
+      // the engine itself timed out; errors of the registry (denied, not found) are not 5xx
+      const isSilent =
+        failure instanceof EngineReply && failure.status >= 500 && tookMs >= limits.pullQuickMs;
+      return { failure, isSilent };
+    } finally {
+      clock.clearTimeout(timer);
+      left.removeEventListener('abort', giveUp);
+    }
+  }
+
+  #ifHere(image: string, scope: AbortSignal, then: () => void): void {
+    const looked = this.#isHere(image, scope).then((isHere) => isHere && then());
+    background(looked, this.#options.report, 'image_not_looked_for');
+  }
+
+  async #isHere(image: string, scope: AbortSignal): Promise<boolean> {
+    try {
+      const options: object = { abortSignal: scope }; // which the types do not have here
+      await this.#docker.getImage(encodeURIComponent(image)).inspect(options);
+      return true;
+    } catch {
+      // the pull reports the error, if there is one
+      return false;
+    }
+  }
+}
+
+/** The last one put is the last one forgotten. */
+function putBounded<V>(map: Map<string, V>, key: string, value: V, max: number): void {
+  map.delete(key);
+  map.set(key, value);
+  const oldest = map.keys().next().value;
+  if (map.size > max && oldest !== undefined) map.delete(oldest);
+}
+
+const keyOf = (image: string, auth: string | undefined): string => `${image} ${auth ?? ''}`;

@@ -1,0 +1,118 @@
+import type Docker from 'dockerode';
+import type { NetworkInspectInfo } from 'dockerode';
+import { localLabel, standInLabel } from '../domain/network/stand-in.ts';
+import { EngineError, type StandInNetwork, type StandInNetworks } from '../actors/agent/ports.ts';
+import { asBody, EngineClient } from './engine-client.ts';
+
+const option = {
+  bridge: 'com.docker.network.bridge.name',
+  mtu: 'com.docker.network.driver.mtu',
+  /** The bridge gets its address from natswarm, which makes no route of it that hides other machines. */
+  isBare: 'com.docker.network.bridge.inhibit_ipv4',
+  /** Otherwise the engine drops packets to machines that share an address with a container here. */
+  gateway: 'com.docker.network.bridge.gateway_mode_ipv4',
+  gatewayIpv6: 'com.docker.network.bridge.gateway_mode_ipv6',
+  /** Containers of one node reach each other, and the outside: an engine may be set to make networks without. */
+  icc: 'com.docker.network.bridge.enable_icc',
+  masquerade: 'com.docker.network.bridge.enable_ip_masquerade',
+} as const;
+
+export function dockerNetworks(socketPath: string, scope: AbortSignal): StandInNetworks {
+  const client = new EngineClient(socketPath);
+  scope.addEventListener('abort', () => client.close(), { once: true });
+  return new DockerNetworks(client.docker);
+}
+
+class DockerNetworks implements StandInNetworks {
+  readonly #docker: Docker;
+
+  constructor(docker: Docker) {
+    this.#docker = docker;
+  }
+
+  async list(): Promise<readonly StandInNetwork[]> {
+    return (await this.#found())
+      .filter(({ Labels }) => Labels?.[localLabel] === undefined)
+      .map(networkOf);
+  }
+
+  async create(network: StandInNetwork): Promise<void> {
+    try {
+      await this.#create(network, network.name);
+    } catch (error) {
+      const isTaken = error instanceof EngineError && /already exists/.test(error.message);
+      if (!isTaken) throw error;
+      await this.#create(network, network.id);
+    }
+  }
+
+  async remove(id: string, isForced: boolean): Promise<boolean> {
+    for (const { Id } of await this.#found(id)) {
+      const network = this.#docker.getNetwork(Id);
+      const containers = Object.keys((await network.inspect()).Containers ?? {});
+      if (containers.length > 0 && !isForced) return false;
+      for (const Container of containers) await network.disconnect({ Container, Force: true });
+      await network.remove();
+    }
+    return true;
+  }
+
+  #found(id?: string): Promise<readonly NetworkInspectInfo[]> {
+    const label = id === undefined ? standInLabel : `${standInLabel}=${id}`;
+    return this.#docker.listNetworks({ filters: { label: [label] } });
+  }
+
+  async #create(
+    { id, subnet, gateway, ipv6, bridge, mtu, isInternal, isAttachable }: StandInNetwork,
+    name: string,
+  ): Promise<void> {
+    const body = {
+      Name: name,
+      Driver: 'bridge',
+      Internal: isInternal,
+      Attachable: isAttachable,
+      Labels: { [standInLabel]: id },
+      Options: {
+        [option.bridge]: bridge,
+        [option.mtu]: String(mtu),
+        [option.isBare]: 'true',
+        [option.gateway]: 'nat-unprotected',
+        ...(ipv6 && { [option.gatewayIpv6]: 'nat-unprotected' }),
+        [option.icc]: 'true',
+        [option.masquerade]: 'true',
+      },
+      ...(ipv6 && { EnableIPv6: true }),
+      IPAM: {
+        Config: [
+          { Subnet: subnet, Gateway: gateway },
+          ...(ipv6 ? [{ Subnet: ipv6.subnet, Gateway: ipv6.gateway }] : []),
+        ],
+      },
+    };
+    await this.#docker.createNetwork(asBody(body));
+  }
+}
+
+function networkOf({
+  Name,
+  Internal,
+  Attachable,
+  Labels,
+  Options,
+  IPAM,
+}: NetworkInspectInfo): StandInNetwork {
+  const isIpv6 = ({ Subnet = '' }): boolean => Subnet.includes(':');
+  const { Subnet = '', Gateway = '' } = IPAM?.Config?.find((one) => !isIpv6(one)) ?? {};
+  const other = IPAM?.Config?.find(isIpv6);
+  return {
+    id: Labels?.[standInLabel] ?? '',
+    name: Name,
+    subnet: Subnet,
+    gateway: Gateway,
+    ...(other && { ipv6: { subnet: other.Subnet ?? '', gateway: other.Gateway ?? '' } }),
+    bridge: Options?.[option.bridge] ?? '',
+    mtu: Number(Options?.[option.mtu]),
+    isInternal: Internal,
+    isAttachable: Attachable,
+  };
+}

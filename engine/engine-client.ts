@@ -1,0 +1,244 @@
+import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
+import { callbackify } from 'node:util';
+import Docker from 'dockerode';
+import { limits } from '../domain/limits.ts';
+import { readAtMost } from '../domain/read-at-most.ts';
+import { EngineError } from '../actors/agent/ports.ts';
+import { engineError, replyError } from './docker-errors.ts';
+
+/** The engine's API version that natswarm uses for its own calls: Docker 28.0's. */
+const apiVersion = 'v1.48';
+
+export interface EngineRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string | string[]>>;
+  readonly signal?: AbortSignal | undefined;
+  /** An idle connection may be used. Only for requests that may be repeated, because the engine may close it. */
+  readonly reuse?: boolean;
+}
+
+/** A call of the API, as dockerode makes it. */
+export interface EngineCall {
+  readonly method?: string;
+  /** Without the version. The caller escapes parts that come from outside. */
+  readonly path: string;
+  readonly query?: object;
+  readonly body?: object;
+  readonly registryAuth?: string | undefined;
+  /** The response is not read, but returned as a stream. Leaving a loop over it early closes the connection. */
+  readonly isStream?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Whether a request has no body and the same result when it is repeated. */
+export const isRepeatable = (method: string): boolean => method === 'GET' || method === 'HEAD';
+
+/** Node passes these options on to the socket's stream; the types do not have them. */
+interface Buffered {
+  readonly highWaterMark: number;
+}
+type AgentOptions = ConstructorParameters<typeof Agent>[0] & Buffered;
+type ConnectOptions = NetConnectOpts & Buffered;
+
+/** The Docker Engine behind a Unix socket. Every rejection is an `EngineError`. */
+export class EngineClient {
+  readonly socketPath: string;
+  readonly docker = dockerOver((call) => this.send(call));
+  readonly #idle: Agent;
+  readonly #awayText: string | undefined;
+
+  /** @param awayText error message if the engine cannot be reached; by default it contains the cause */
+  constructor(socketPath: string, awayText?: string, connectionsMax = Number.POSITIVE_INFINITY) {
+    this.socketPath = socketPath;
+    this.#awayText = awayText;
+    this.#idle = new Agent({
+      keepAlive: true,
+      maxSockets: connectionsMax,
+      maxFreeSockets: limits.engineConnectionsMax,
+      socketPath,
+      highWaterMark: limits.streamBufferBytes,
+    } as AgentOptions);
+  }
+
+  /**
+   * Begins a request. Unless it may reuse a connection, it has its own: it does not depend on when the engine closes idle
+   * ones, and can be hijacked. Half-open: the end of one direction leaves the other open.
+   */
+  open({ method, path, headers = {}, signal, reuse = false }: EngineRequest): ClientRequest {
+    const connection = reuse
+      ? { agent: this.#idle, socketPath: this.socketPath }
+      : { createConnection: () => this.#connect() };
+    return request({
+      method,
+      path,
+      // With `close` the engine would close the connection as soon as it has responded, perhaps while the end of the body is
+      // being written, and that error would hide the response. The connection ends with its response in any case.
+      headers: { host: 'docker', connection: 'keep-alive', ...headers },
+      ...connection,
+      maxHeaderSize: limits.requestHeaderBytesMax,
+      ...(signal && { signal }),
+    });
+  }
+
+  #connect(): Socket {
+    const path = this.socketPath;
+    const socket = connect({
+      path,
+      allowHalfOpen: true,
+      highWaterMark: limits.streamBufferBytes,
+    } as ConnectOptions);
+    // after the response, unless the connection was hijacked
+    return socket.on('free', () => socket.destroy());
+  }
+
+  /** Sends a request and resolves with the head of the response. */
+  fetch(options: EngineRequest, body?: string): Promise<IncomingMessage> {
+    const { method, signal, reuse = isRepeatable(method) } = options;
+    return new Promise((resolve, reject) => {
+      let isAnswered = false;
+      const send = (mayReuse: boolean): void => {
+        const toEngine = this.open({ ...options, reuse: mayReuse });
+        toEngine.on('error', (error) => {
+          const isStale = toEngine.reusedSocket && !isAnswered && signal?.aborted !== true;
+          if (isStale) send(false);
+          else reject(this.#failure(error, signal));
+        });
+        toEngine.on('response', (answer) => {
+          isAnswered = true;
+          resolve(answer);
+        });
+        toEngine.end(body);
+      };
+      send(reuse);
+    });
+  }
+
+  /** Makes a call of the API in the version that natswarm uses. Resolves with JSON, text or a stream. */
+  async send(call: EngineCall): Promise<unknown> {
+    const { method = 'GET', path, query = {}, body, registryAuth, isStream, signal } = call;
+    const headers = {
+      ...(body && { 'content-type': 'application/json' }),
+      ...(registryAuth !== undefined && { 'x-registry-auth': registryAuth }),
+    };
+    const answer = await this.fetch(
+      {
+        method,
+        path: `/${apiVersion}${path}?${queryText(query)}`,
+        headers,
+        signal,
+        reuse: isRepeatable(method) && isStream !== true,
+      },
+      body && JSON.stringify(body),
+    );
+    return isStream === true && isGood(answer) ? answer : this.#parse(answer, signal);
+  }
+
+  async json(path: string, signal?: AbortSignal, method = 'GET'): Promise<unknown> {
+    return this.#parse(await this.fetch({ method, path, signal }), signal);
+  }
+
+  async post(path: string, body: unknown): Promise<unknown> {
+    const headers = { 'content-type': 'application/json' };
+    return this.#parse(await this.fetch({ method: 'POST', path, headers }, JSON.stringify(body)));
+  }
+
+  async #parse(answer: IncomingMessage, signal?: AbortSignal): Promise<unknown> {
+    const body = (await this.read(answer, signal)).toString();
+    if (!isGood(answer)) throw replyError(answer.statusCode ?? 500, body);
+    if (body === '') return undefined;
+    try {
+      return JSON.parse(body);
+    } catch {
+      return body; // `_ping` returns OK
+    }
+  }
+
+  /** The whole body of a response, at most `limits.engineAnswerBytesMax`. */
+  async read(answer: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
+    const tooLarge = new EngineError("the engine's answer is too large", false);
+    try {
+      return await readAtMost(answer, limits.engineAnswerBytesMax, tooLarge);
+    } catch (error) {
+      throw error === tooLarge ? error : this.#failure(error, signal);
+    }
+  }
+
+  close(): void {
+    this.#idle.destroy();
+  }
+
+  away(): EngineError {
+    return new EngineError(this.#awayText ?? 'the engine is away', true);
+  }
+
+  #failure(cause: unknown, signal?: AbortSignal): EngineError {
+    const isOwn = this.#awayText === undefined || signal?.aborted === true;
+    return isOwn ? engineError(cause, signal) : this.away();
+  }
+}
+
+const isGood = ({ statusCode = 500 }: IncomingMessage): boolean =>
+  statusCode < 300 || statusCode === 304; // of a container that is started or stopped already
+
+const queryText = (query: object): string =>
+  new URLSearchParams(
+    Object.entries(query).map(([name, value]: [string, unknown]): [string, string] => [
+      name,
+      typeof value === 'string' ? value : JSON.stringify(value),
+    ]),
+  ).toString();
+
+/** A call as dockerode passes it to its connection layer. */
+interface Dialled extends Pick<EngineCall, 'path' | 'method' | 'isStream'> {
+  readonly options?: {
+    readonly abortSignal?: AbortSignal;
+    readonly _query?: object;
+    readonly _body?: object;
+  };
+  readonly authconfig?: { readonly base64: string };
+  readonly abortSignal?: AbortSignal;
+}
+
+/**
+ * dockerode with `send` as its connection layer. Its own one, docker-modem, never settles if the engine dies while it sends a
+ * response, and formats all options of each request for a debug log that is off (25 ms with a keep-alive agent).
+ */
+export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker => {
+  const sendThen = callbackify(send);
+  const dial = (call: Dialled, callback: Parameters<typeof sendThen>[1]): void => {
+    const { path, method = 'GET', options = {}, isStream = false, authconfig, abortSignal } = call;
+    const { abortSignal: signal = abortSignal, _query, _body, ...rest } = options;
+    const [bare = '', hasQuery] = path.split('?');
+    const body = _body ?? (hasQuery === undefined && method === 'POST' ? rest : {});
+    const request = {
+      method,
+      path: bare,
+      query: _query ?? (hasQuery === undefined ? {} : rest),
+      ...(Object.keys(body).length > 0 && { body }),
+      registryAuth: authconfig?.base64,
+      isStream,
+      signal,
+    };
+    sendThen(request, callback);
+  };
+  // the types do not have `modem`
+  return new Docker({ modem: { dial } } as Docker.DockerOptions);
+};
+
+/** Options of dockerode's calls that have a body and a query. */
+export const asBody = <Options>(body: object, query: object = {}): Options =>
+  ({ _query: query, _body: body }) as Options;
+
+/** The lines of a stream of JSON objects. Errors are the stream's own. */
+export async function* linesOf(stream: AsyncIterable<Buffer | string>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const chunk of stream) {
+    const text = typeof chunk === 'string' ? chunk : decoder.decode(chunk, { stream: true });
+    const lines = (rest + text).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) if (line.trim() !== '') yield line;
+  }
+}

@@ -1,0 +1,211 @@
+import { entryIn } from '../domain/maps.ts';
+import type { Task } from '../domain/model/objects.ts';
+import type { PluginSpec } from '../domain/model/plugin.ts';
+import { Queue } from '../lib/async.ts';
+import { type Clock, pause } from '../lib/clock.ts';
+import {
+  abortedError,
+  type ContainerExit,
+  type ContainerRun,
+  type Controller,
+  EngineError,
+  type FoundContainer,
+  type PluginUse,
+  type PluginUses,
+} from '../actors/agent/ports.ts';
+import { hasStatus } from './docker-errors.ts';
+import { type EngineClient, linesOf } from './engine-client.ts';
+
+interface Plugin {
+  readonly Id: string;
+  readonly Enabled: boolean;
+}
+
+/** Interval at which the engine is asked for the plugin, ms, and how long it may take to start, s. */
+const lookMs = 2_000;
+const enableS = 30;
+
+/** The plugins that services have installed in this engine. Work on one plugin is done in order. */
+export class InstalledPlugins {
+  readonly engine: Pick<EngineClient, 'send'>;
+  readonly clock: Clock;
+  readonly #file: PluginUses;
+  readonly #queues = new Map<string, Queue>();
+  #uses: readonly PluginUse[] | undefined;
+
+  constructor(engine: Pick<EngineClient, 'send'>, clock: Clock, file: PluginUses) {
+    this.engine = engine;
+    this.clock = clock;
+    this.#file = file;
+  }
+
+  uses(): readonly PluginUse[] {
+    return (this.#uses ??= this.#file.read());
+  }
+
+  add(use: PluginUse): void {
+    if (!this.uses().some(({ taskId }) => taskId === use.taskId))
+      this.#write([...this.uses(), use]);
+  }
+
+  /** A task does not need its plugin any longer. The last one removes it from the engine. */
+  async release(taskId: string, signal: AbortSignal): Promise<void> {
+    const use = this.uses().find((one) => one.taskId === taskId);
+    if (use === undefined) return;
+    await this.inOrder(use.name, signal, async () => {
+      const others = this.uses().filter((one) => one.taskId !== taskId);
+      if (!others.some(({ name }) => name === use.name)) {
+        const path = pathOf(use.name);
+        await this.engine
+          .send({ method: 'DELETE', path, query: { force: '1' }, signal })
+          .catch((error: unknown) => {
+            if (!hasStatus(error, 404)) throw error;
+          });
+      }
+      this.#write(others);
+    });
+  }
+
+  async inspect(name: string, signal: AbortSignal): Promise<Plugin | undefined> {
+    try {
+      return (await this.engine.send({ path: `${pathOf(name)}/json`, signal })) as Plugin;
+    } catch (error) {
+      if (hasStatus(error, 404)) return undefined;
+      throw error;
+    }
+  }
+
+  inOrder<T>(name: string, scope: AbortSignal, work: () => Promise<T>): Promise<T> {
+    return entryIn(this.#queues, name, () => new Queue(1, abortedError)).run(work, scope);
+  }
+
+  #write(uses: readonly PluginUse[]): void {
+    this.#file.write(uses);
+    this.#uses = uses;
+  }
+}
+
+const pathOf = (name: string): string => `/plugins/${encodeURIComponent(name)}`;
+
+/**
+ * A task that installs a Docker plugin and keeps it enabled, or disabled. As in Swarm the plugin stays when the task stops, and is
+ * removed with the last task of its service.
+ */
+export class PluginController implements Controller {
+  readonly #task: Task;
+  readonly #plugins: InstalledPlugins;
+  readonly #spec: PluginSpec;
+  readonly #name: string;
+
+  constructor(task: Task, plugins: InstalledPlugins) {
+    this.#task = task;
+    this.#plugins = plugins;
+    this.#spec = task.spec.PluginSpec ?? {};
+    this.#name = this.#spec.name ?? this.#spec.remote ?? '';
+  }
+
+  async find(scope: AbortSignal): Promise<FoundContainer> {
+    const isUsed = this.#plugins.uses().some(({ taskId }) => taskId === this.#task.id);
+    const plugin = isUsed ? await this.#plugins.inspect(this.#name, scope) : undefined;
+    if (plugin === undefined) return { kind: 'absent' };
+    const run = runOf(plugin);
+    return plugin.Enabled === this.#isWanted()
+      ? { kind: 'running', run }
+      : { kind: 'created', container: run.container };
+  }
+
+  prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
+    return this.#plugins.inOrder(this.#name, scope, async () => {
+      const { id: taskId, nodeId, serviceId } = this.#task;
+      const found = await this.#plugins.inspect(this.#name, scope);
+      const isOwn = this.#plugins
+        .uses()
+        .some((use) => use.name === this.#name && use.serviceId === serviceId);
+      if (found !== undefined && !isOwn)
+        throw new EngineError(`plugin already exists: ${this.#name}`, false);
+      // first, or a crash would leave a plugin that counts as a user's
+      this.#plugins.add({ taskId, nodeId, serviceId, name: this.#name });
+      if (found?.Enabled === true) await this.#post('disable', { force: '1' }, scope);
+      await this.#install(found !== undefined, scope);
+      const { env = [] } = this.#spec;
+      if (env.length > 0) await this.#post('set', {}, scope, env);
+      return runOf(await this.#mustInspect(scope)).container;
+    });
+  }
+
+  start(scope: AbortSignal): Promise<ContainerRun> {
+    return this.#plugins.inOrder(this.#name, scope, async () => {
+      const plugin = await this.#mustInspect(scope);
+      if (plugin.Enabled !== this.#isWanted())
+        await (plugin.Enabled
+          ? this.#post('disable', {}, scope)
+          : this.#post('enable', { timeout: String(enableS) }, scope));
+      return runOf(plugin);
+    });
+  }
+
+  async wait(scope: AbortSignal): Promise<ContainerExit> {
+    for (;;) {
+      const { Enabled } = await this.#mustInspect(scope);
+      if (Enabled !== this.#isWanted())
+        throw new EngineError(`plugin ${Enabled ? 'enabled' : 'disabled'}`, false);
+      await pause(this.#plugins.clock, lookMs, scope);
+      if (scope.aborted) throw abortedError();
+    }
+  }
+
+  shutdown(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  remove(scope: AbortSignal): Promise<void> {
+    return this.#plugins.release(this.#task.id, scope);
+  }
+
+  #isWanted(): boolean {
+    return this.#spec.disabled !== true;
+  }
+
+  async #mustInspect(scope: AbortSignal): Promise<Plugin> {
+    const plugin = await this.#plugins.inspect(this.#name, scope);
+    if (plugin === undefined) throw new EngineError('plugin removed', false);
+    return plugin;
+  }
+
+  /** Pulls the plugin, or replaces it by the present content of its reference. */
+  async #install(isUpgrade: boolean, signal: AbortSignal): Promise<void> {
+    const { remote = '', privileges = [] } = this.#spec;
+    const stream = (await this.#plugins.engine.send({
+      method: 'POST',
+      path: isUpgrade ? `${pathOf(this.#name)}/upgrade` : '/plugins/pull',
+      query: { remote, ...(!isUpgrade && { name: this.#name }) },
+      body: privileges.map(({ name, description, value }) => ({
+        Name: name ?? '',
+        Description: description ?? '',
+        Value: value ?? [],
+      })),
+      isStream: true,
+      signal,
+    })) as AsyncIterable<Buffer>;
+    for await (const line of linesOf(stream)) {
+      const { error } = JSON.parse(line) as { readonly error?: string };
+      if (error !== undefined) throw new EngineError(error, false);
+    }
+  }
+
+  async #post(verb: string, query: object, signal: AbortSignal, body?: object): Promise<void> {
+    const path = `${pathOf(this.#name)}/${verb}`;
+    await this.#plugins.engine.send({
+      method: 'POST',
+      path,
+      query,
+      signal,
+      ...(body && { body }),
+    });
+  }
+}
+
+const runOf = ({ Id }: Plugin): ContainerRun => ({
+  container: { id: Id, pid: 0, exitCode: 0 },
+  ports: [],
+});

@@ -1,0 +1,174 @@
+import { join, relative } from 'node:path';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import {
+  abortedError,
+  EngineError,
+  type MountedVolume,
+  type NodeVolumes,
+  type StoredList,
+} from '../../actors/agent/ports.ts';
+import type { NodeVolume } from '../../domain/assign/node-volume.ts';
+import { errorText } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { within } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+import {
+  type ManagedPlugin,
+  managedPlugin,
+  type PluginDirs,
+  pluginDirs,
+} from '../../engine/plugins/engine-plugins.ts';
+import { capabilityOf, isCapable, withCsi } from './csi.ts';
+import type { CsiPlugin } from './csi-client.ts';
+import { stagesVolumes } from './csi-protocol.ts';
+import { pluginInfos, pluginSocketOf } from './plugin-infos.ts';
+
+/** Docker's places for volumes in the root of a plugin. */
+const places = { staged: '/data/staged', published: '/data/published' } as const;
+
+/** Where the calls of a node's plugins go, and which volumes they have mounted. */
+interface Mounting {
+  readonly engine: Pick<EngineClient, 'json'>;
+  readonly mounted: StoredList<MountedVolume>;
+  readonly dirs: PluginDirs;
+}
+
+/** Mounts and unmounts volumes, without regard to other calls. */
+function mounts({ engine, mounted, dirs }: Mounting) {
+  const call = async <T>(
+    driver: string,
+    scope: AbortSignal,
+    work: (csi: CsiPlugin, plugin: ManagedPlugin) => Promise<T>,
+  ): Promise<T> => {
+    try {
+      const plugin = await managedPlugin(engine, driver, scope);
+      if (plugin?.Enabled !== true) throw new Error('it is not installed and enabled');
+      return await withCsi(pluginSocketOf(plugin, dirs), scope, (csi) => work(csi, plugin));
+    } catch (error) {
+      throw new EngineError(`volume plugin ${driver}: ${errorText(error)}`, false);
+    }
+  };
+  const stages = (csi: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
+    isCapable(csi, ['Node', 'NodeGetCapabilities'], stagesVolumes, scope);
+  const mount = (volume: NodeVolume, scope: AbortSignal): Promise<string> =>
+    call(volume.driver, scope, async (csi, plugin) => {
+      const { id, volumeId, driver, secrets, volumeContext = {}, publishContext = {} } = volume;
+      // first, because the call may take effect without its answer
+      const others = mounted.read().filter((one) => one.id !== id);
+      mounted.write([...others, { id, volumeId, driver }]);
+      const volumeCapability = capabilityOf(volume.accessMode);
+      const shared = { volumeId, volumeCapability, volumeContext, publishContext, secrets };
+      const stagingTargetPath = (await stages(csi, scope)) ? join(places.staged, id) : '';
+      if (stagingTargetPath !== '')
+        await csi.call('Node', 'NodeStageVolume', { ...shared, stagingTargetPath }, scope);
+      const targetPath = join(places.published, id);
+      const request = { ...shared, stagingTargetPath, targetPath };
+      await csi.call('Node', 'NodePublishVolume', request, scope);
+      return onMachine(plugin, targetPath, await rootDir(engine, scope));
+    });
+  const unmount = ({ id, volumeId, driver }: MountedVolume, scope: AbortSignal): Promise<void> =>
+    call(driver, scope, async (csi, plugin) => {
+      const targetPath = join(places.published, id);
+      const path = onMachine(plugin, targetPath, await rootDir(engine, scope));
+      // after an outage of the node, a task that was given up may still run
+      if (await isMounted(engine, path, scope)) throw new Error('a container still uses it');
+      await csi.call('Node', 'NodeUnpublishVolume', { volumeId, targetPath }, scope);
+      if (await stages(csi, scope)) {
+        const stagingTargetPath = join(places.staged, id);
+        await csi.call('Node', 'NodeUnstageVolume', { volumeId, stagingTargetPath }, scope);
+      }
+      mounted.write(mounted.read().filter((one) => one.id !== id));
+    });
+  return { mount, unmount };
+}
+
+/** The engine's CSI plugins for this node (`docker.csinode/1.0`). */
+export function nodeVolumes(
+  engine: Pick<EngineClient, 'json'>,
+  report: Report,
+  mounted: StoredList<MountedVolume>,
+  dirs: PluginDirs = pluginDirs,
+): NodeVolumes {
+  const { mount, unmount } = mounts({ engine, mounted, dirs });
+  const turns = new Turns();
+  const unmounts = new Map<string, Promise<void>>();
+  return {
+    plugins: pluginInfos(engine, report, dirs),
+    mount(volume, task) {
+      // a call continues without its task, so that none overtakes it
+      const place = turns.take(volume.id, async () => {
+        if (task.aborted) throw abortedError();
+        return mount(volume, timeoutSignal(limits.volumeMountMs));
+      });
+      return within(task, place, abortedError);
+    },
+    async unmountAll(scope) {
+      const failed: Record<string, string> = {};
+      const one = (volume: MountedVolume): Promise<void> =>
+        within(
+          scope,
+          turns.take(volume.id, () => unmount(volume, scope)),
+        ).catch((error: unknown) => {
+          failed[volume.id] = errorText(error);
+        });
+      await Promise.all(mounted.read().map(one));
+      return failed;
+    },
+    unmount(volume, scope) {
+      // the leader asks again while a slow plugin is at work
+      const begun = unmounts.get(volume.id);
+      if (begun !== undefined) return begun;
+      const limit = firstToEnd([scope, timeoutSignal(limits.volumeMountMs)]);
+      const ended = turns
+        .take(volume.id, () => unmount(volume, limit))
+        .finally(() => unmounts.delete(volume.id));
+      unmounts.set(volume.id, ended);
+      return ended;
+    },
+  };
+}
+
+/** As CSI demands, a volume has one call at a time on a node. */
+class Turns {
+  readonly #last = new Map<string, Promise<unknown>>();
+
+  async take<T>(id: string, work: () => Promise<T>): Promise<T> {
+    const before = this.#last.get(id);
+    const mine = (async () => {
+      await before;
+      return work();
+    })();
+    const ended = mine.catch(() => undefined);
+    this.#last.set(id, ended);
+    try {
+      return await mine;
+    } finally {
+      if (this.#last.get(id) === ended) this.#last.delete(id);
+    }
+  }
+}
+
+const rootDir = async (engine: Pick<EngineClient, 'json'>, scope: AbortSignal): Promise<string> =>
+  ((await engine.json('/info', scope)) as { readonly DockerRootDir: string }).DockerRootDir;
+
+async function isMounted(
+  engine: Pick<EngineClient, 'json'>,
+  path: string,
+  scope: AbortSignal,
+): Promise<boolean> {
+  const running = (await engine.json('/containers/json', scope)) as readonly {
+    readonly Mounts?: readonly { readonly Source?: string }[];
+  }[];
+  return running.some(({ Mounts = [] }) => Mounts.some(({ Source }) => Source === path));
+}
+
+/** Where this machine sees a path of the plugin's root, if the plugin shares its mounts. */
+function onMachine({ Id, Config }: ManagedPlugin, path: string, root: string): string {
+  const { PropagatedMount: shared = '' } = Config;
+  const own = join(root, 'plugins', Id);
+  return shared !== '' && path.startsWith(shared)
+    ? join(own, 'propagated-mount', relative(shared, path))
+    : join(own, 'rootfs', path);
+}

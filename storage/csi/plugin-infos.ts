@@ -1,0 +1,76 @@
+import { join } from 'node:path';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import type { NodeVolumes } from '../../actors/agent/ports.ts';
+import { errorText } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import type { NodeCsiInfo } from '../../domain/model/csi.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { within } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import type { ManagedPlugin, PluginDirs } from '../../engine/plugins/engine-plugins.ts';
+import { withCsi } from './csi.ts';
+
+interface NodeInfo {
+  readonly nodeId?: string;
+  readonly maxVolumesPerNode?: number;
+  readonly accessibleTopology?: { readonly segments?: Labels };
+}
+
+/** Describes the node as its CSI plugins see it. */
+export function pluginInfos(
+  engine: Pick<EngineClient, 'json'>,
+  report: Report,
+  dirs: PluginDirs,
+): NodeVolumes['plugins'] {
+  /** What plugins last said of this node, by their IDs. */
+  const known = new Map<string, NodeCsiInfo>();
+  /** Never rejects, and waits for a moment only: the node's session needs its description. */
+  const learn = async (plugin: ManagedPlugin): Promise<void> => {
+    const asked = infoOf(plugin, dirs, timeoutSignal(limits.volumeStepMs)).then(
+      (info) => {
+        known.set(plugin.Id, info);
+      },
+      (error: unknown) =>
+        report('csi_plugins_not_known', { plugin: plugin.Name, error: errorText(error) }),
+    );
+    await within(timeoutSignal(limits.csiInfoMs), asked).catch(() => undefined);
+  };
+  return async (scope) => {
+    try {
+      const all = (await engine.json('/plugins', scope)) as readonly ManagedPlugin[];
+      // the engine's filter leaves out plugins that are controllers, too
+      const found = all.filter(
+        ({ Enabled, Config }) =>
+          Enabled && Config.Interface.Types?.includes('docker.csinode/1.0') === true,
+      );
+      await Promise.all(found.map((plugin) => learn(plugin)));
+      return found.flatMap(({ Id }) => known.get(Id) ?? []);
+    } catch (error) {
+      report('csi_plugins_not_known', { error: errorText(error) });
+      return [];
+    }
+  };
+}
+
+export const pluginSocketOf = ({ Id, Config }: ManagedPlugin, dirs: PluginDirs): string =>
+  join(dirs.sockets, Id, Config.Interface.Socket);
+
+async function infoOf(
+  plugin: ManagedPlugin,
+  dirs: PluginDirs,
+  scope: AbortSignal,
+): Promise<NodeCsiInfo> {
+  const info = await withCsi(pluginSocketOf(plugin, dirs), scope, (csi) =>
+    csi.call<NodeInfo>('Node', 'NodeGetInfo', {}, scope),
+  );
+  const { nodeId = '', maxVolumesPerNode = 0, accessibleTopology } = info;
+  return {
+    PluginName: plugin.Name,
+    NodeID: nodeId,
+    ...(maxVolumesPerNode > 0 && { MaxVolumesPerNode: maxVolumesPerNode }),
+    ...(accessibleTopology && {
+      AccessibleTopology: { Segments: accessibleTopology.segments ?? {} },
+    }),
+  };
+}

@@ -1,0 +1,124 @@
+import type { EngineClient } from '../../engine/engine-client.ts';
+import type { VolumeAsk, VolumeControllers } from '../../actors/manager/ports.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import type { Topology } from '../../domain/model/csi.ts';
+import type { VolumeSpec } from '../../domain/model/volume.ts';
+import type { StepResult } from '../../domain/orchestrate/volume-steps.ts';
+import { findPlugin, type PluginDirs } from '../../engine/plugins/engine-plugins.ts';
+import { capabilityOf, isCapable, withCsi } from './csi.ts';
+import type { CsiPlugin } from './csi-client.ts';
+import { hasController, publishesVolumes } from './csi-protocol.ts';
+
+/** The controllers of the engine's CSI plugins (`docker.csicontroller/1.0`). */
+export const volumeControllers = (
+  engine: () => Pick<EngineClient, 'json'>,
+  dirs?: PluginDirs,
+): VolumeControllers => ({
+  async run(step, ask, scope) {
+    const driver = ask.volume.spec.Driver.Name;
+    const { socketPath } = await findPlugin(engine(), driver, 'csicontroller', scope, dirs);
+    if (typeof socketPath !== 'string') throw new Error(`plugin ${driver} has no socket`);
+    return withCsi(socketPath, scope, (plugin) => steps[step](plugin, ask, scope));
+  },
+});
+
+type Step = (plugin: CsiPlugin, ask: VolumeAsk, scope: AbortSignal) => Promise<StepResult>;
+
+interface CsiVolume {
+  readonly volumeId?: string;
+  readonly capacityBytes?: number;
+  readonly volumeContext?: Labels;
+  readonly accessibleTopology?: readonly { readonly segments?: Labels }[];
+}
+
+const create: Step = async (plugin, { volume: { spec }, secrets }, scope) => {
+  // its volumes exist already
+  if (!(await isController(plugin, scope))) return { info: { VolumeID: spec.Name } };
+  const request = { ...createRequest(spec), secrets };
+  const { volume = {} } = await plugin.call<{ readonly volume?: CsiVolume }>(
+    'Controller',
+    'CreateVolume',
+    request,
+    scope,
+  );
+  const { volumeId = '', capacityBytes, volumeContext, accessibleTopology = [] } = volume;
+  if (volumeId === '') throw new Error('the plugin gave the volume no ID');
+  return {
+    info: {
+      VolumeID: volumeId,
+      ...(capacityBytes !== undefined && { CapacityBytes: capacityBytes }),
+      ...(volumeContext && { VolumeContext: volumeContext }),
+      ...(accessibleTopology.length > 0 && {
+        AccessibleTopology: accessibleTopology.map(({ segments = {} }) => ({ Segments: segments })),
+      }),
+    },
+  };
+};
+
+const placesOf = (places: readonly Topology[] = []) =>
+  places.map(({ Segments = {} }) => ({ segments: Segments }));
+
+function createRequest(spec: VolumeSpec): object {
+  const { Name, Driver, AccessMode, CapacityRange: range, AccessibilityRequirements: needs } = spec;
+  return {
+    name: Name,
+    parameters: Driver.Options ?? {},
+    volumeCapabilities: [capabilityOf(AccessMode)],
+    ...(range && {
+      capacityRange: { requiredBytes: range.RequiredBytes, limitBytes: range.LimitBytes },
+    }),
+    ...(needs && {
+      accessibilityRequirements: {
+        requisite: placesOf(needs.Requisite),
+        preferred: placesOf(needs.Preferred),
+      },
+    }),
+  };
+}
+
+const isController = (plugin: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
+  isCapable(plugin, ['Identity', 'GetPluginCapabilities'], hasController, scope);
+
+/** An error says nothing about it: a volume that is still attached must not count as detached. */
+const isPublisher = async (plugin: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
+  (await isController(plugin, scope)) &&
+  isCapable(plugin, ['Controller', 'ControllerGetCapabilities'], publishesVolumes, scope);
+
+const idOf = ({ volume }: VolumeAsk): string => volume.info?.VolumeID ?? '';
+
+const steps: Readonly<Record<Parameters<VolumeControllers['run']>[0], Step>> = {
+  create,
+  async remove(plugin, ask, scope) {
+    if (ask.volume.info === undefined || !(await isController(plugin, scope))) return {};
+    const request = { volumeId: idOf(ask), secrets: ask.secrets };
+    await plugin.call('Controller', 'DeleteVolume', request, scope);
+    return {};
+  },
+  async publish(plugin, ask, scope) {
+    if (!(await isPublisher(plugin, scope))) return {};
+    const { volume, secrets, node } = ask;
+    if (node === '') throw new Error('the node has no plugin of this driver');
+    const { publishContext } = await plugin.call<{ readonly publishContext?: Labels }>(
+      'Controller',
+      'ControllerPublishVolume',
+      {
+        volumeId: idOf(ask),
+        nodeId: node,
+        volumeCapability: capabilityOf(volume.spec.AccessMode),
+        volumeContext: volume.info?.VolumeContext ?? {},
+        secrets,
+      },
+      scope,
+    );
+    return publishContext === undefined ? {} : { context: publishContext };
+  },
+  async unpublish(plugin, ask, scope) {
+    if (!(await isPublisher(plugin, scope))) return {};
+    // without a node, CSI means all nodes
+    if (ask.node === '' && ask.volume.publications.length > 1)
+      throw new Error('the node had no plugin of this driver');
+    const request = { volumeId: idOf(ask), nodeId: ask.node, secrets: ask.secrets };
+    await plugin.call('Controller', 'ControllerUnpublishVolume', request, scope);
+    return {};
+  },
+};

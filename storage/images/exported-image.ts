@@ -1,0 +1,64 @@
+import { limits } from '../../domain/limits.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { background, type Report } from '../../lib/report.ts';
+import type { BlobStore } from './blob-store.ts';
+import type { Blob } from './blob.ts';
+import type { SharedImage } from './image-listener.ts';
+import type { PackedImage } from './pack-image.ts';
+
+interface ExportPorts {
+  readonly store: Pick<BlobStore, 'get'>;
+  /** Exports the image from the engine into the store. */
+  readonly pack: () => Promise<PackedImage>;
+  readonly report: Report;
+}
+
+/** An image of this node's engine. It is exported when another node wants it, and again when its parts are no longer on the disk. */
+export class ExportedImage implements SharedImage {
+  readonly #ports: ExportPorts;
+  #packing: Promise<PackedImage> | undefined;
+  #packed: PackedImage | undefined;
+  /** An export is expensive, and others ask again and again. */
+  #failure: { readonly at: number; readonly error: unknown } = {
+    at: Number.NEGATIVE_INFINITY,
+    error: undefined,
+  };
+
+  /** @param packed its parts, if they are on the disk already */
+  constructor(ports: ExportPorts, packed?: PackedImage) {
+    this.#ports = ports;
+    this.#packed = packed;
+  }
+
+  async root(): Promise<Blob | undefined> {
+    const { root } = await this.#pack();
+    return this.#ports.store.get(root);
+  }
+
+  /** The other node may know the digest from an earlier daemon here, or from another node. */
+  part(digest: string): Blob | undefined {
+    const { store, report } = this.#ports;
+    background(this.#pack(), report, 'image_not_sent');
+    return this.#packed?.digests.has(digest) === true ? store.get(digest) : undefined;
+  }
+
+  async #pack(): Promise<PackedImage> {
+    const { store, pack } = this.#ports;
+    if (this.#packed !== undefined) {
+      const isHere = [...this.#packed.digests].every((digest) => store.get(digest)?.isVerified);
+      if (isHere) return this.#packed;
+    }
+    const { at, error } = this.#failure;
+    if (systemClock.now() - at < limits.pullRememberedMs) throw error;
+    this.#packing ??= pack().finally(() => {
+      this.#packing = undefined;
+    });
+    try {
+      this.#packed = await this.#packing;
+      return this.#packed;
+    } catch (reason) {
+      this.#failure = { at: systemClock.now(), error: reason };
+      throw reason;
+    }
+  }
+}

@@ -1,0 +1,174 @@
+import type { IncomingMessage } from 'node:http';
+import { type EngineClient, linesOf } from '../../engine/engine-client.ts';
+import { EngineError, type ImageProgress } from '../../actors/agent/ports.ts';
+import { limits } from '../../domain/limits.ts';
+import { background, type Report } from '../../lib/report.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+import type { BlobStore } from './blob-store.ts';
+import type { Blob } from './blob.ts';
+import { serveEngine } from './engine-registry.ts';
+import type { SharedImage } from './image-listener.ts';
+import { digestOf, type Manifest, manifestFrom } from './manifest.ts';
+import type { PackedImage } from './pack-image.ts';
+import type { ImagePeer } from './peer.ts';
+import type { ImagePeers } from './peers.ts';
+
+export interface FetchPorts {
+  readonly engine: Pick<EngineClient, 'send'>;
+  readonly store: BlobStore;
+  readonly report: Report;
+}
+
+const progressEveryMs = 500;
+
+/** One image on its way from other nodes into this node's engine. Meanwhile other nodes get from here what has arrived. */
+export class ImageFetch implements SharedImage {
+  readonly #ports: FetchPorts;
+  readonly #peers: ImagePeers;
+  readonly #onProgress: (progress: ImageProgress) => void;
+  readonly #scope: AbortSignal;
+  readonly #manifests = new Map<string, Manifest>();
+  /** Sizes of the parts that the manifests name. */
+  readonly #sizes = new Map<string, number>();
+  readonly #held = new Set<Blob>();
+  #root: Manifest | undefined;
+  #failure = '';
+
+  constructor(
+    ports: FetchPorts,
+    peers: ImagePeers,
+    onProgress: (progress: ImageProgress) => void,
+    scope: AbortSignal,
+  ) {
+    this.#ports = ports;
+    this.#peers = peers;
+    this.#onProgress = onProgress;
+    this.#scope = scope;
+  }
+
+  /** Other nodes can get its parts from here. */
+  get isStarted(): boolean {
+    return this.#root !== undefined;
+  }
+
+  async root(): Promise<Blob | undefined> {
+    return this.#root && this.#ports.store.get(this.#root.digest);
+  }
+
+  part(digest: string): Blob | undefined {
+    return this.#sizes.has(digest) ? this.#ports.store.get(digest) : undefined;
+  }
+
+  /** Resolves with the engine's name of the image, by its digest. Rejects with an `EngineError`. */
+  async run(): Promise<{ readonly pulled: string; readonly packed: PackedImage | undefined }> {
+    const following = new AbortController();
+    const scope = firstToEnd([this.#scope, following.signal]);
+    const watching = setInterval(() => this.#progress(), progressEveryMs);
+    try {
+      await this.#peers.search();
+      background(this.#peers.follow(scope), this.#ports.report, 'image_not_sought');
+      const root = await this.#peers.first((peer) => this.#rootOf(peer), this.#scope);
+      await this.#keep(root);
+      this.#root = root;
+      const pulled = await this.#pull(root.digest);
+      return { pulled, packed: this.#packed(root) };
+    } finally {
+      clearInterval(watching);
+      following.abort();
+      this.#peers.close();
+      for (const blob of this.#held) this.#ports.store.release(blob);
+    }
+  }
+
+  /** Undefined without the layers that the engine had already: to give the image to others, it has to be exported. */
+  #packed(root: Manifest): PackedImage | undefined {
+    const { store } = this.#ports;
+    const isHere = ({ digest }: { readonly digest: string }): boolean =>
+      store.get(digest)?.isVerified === true;
+    const digests = [...this.#sizes.keys()].filter((digest) => isHere({ digest }));
+    const layers = [...this.#manifests.values()].flatMap((manifest) => manifest.layers);
+    return layers.every(isHere) ? { root: root.digest, digests: new Set(digests) } : undefined;
+  }
+
+  /** The manifest must be of the very image that the node has offered. */
+  async #rootOf(peer: ImagePeer): Promise<Manifest> {
+    const manifest = manifestFrom(await peer.manifest(this.#scope));
+    const { id } = peer.source;
+    if (manifest === undefined || ![manifest.digest, manifest.config?.digest].includes(id))
+      throw new Error('it sent the manifest of another image');
+    return manifest;
+  }
+
+  async #keep(manifest: Manifest): Promise<void> {
+    const { digest, bytes, config, layers, manifests } = manifest;
+    await this.#ports.store.put(digest, bytes);
+    this.#sizes.set(digest, bytes.length);
+    this.#manifests.set(digest, manifest);
+    for (const part of [...(config === undefined ? [] : [config]), ...layers, ...manifests])
+      this.#sizes.set(part.digest, part.size);
+  }
+
+  /** A manifest of the index is fetched when the engine asks for it: those of other platforms never are. */
+  async #manifest(digest: string): Promise<Manifest | undefined> {
+    const known = this.#manifests.get(digest);
+    const isListed = [...this.#manifests.values()].some(({ manifests }) =>
+      manifests.some((one) => one.digest === digest),
+    );
+    if (known !== undefined || !isListed) return known;
+    const manifest = await this.#peers.first(async (peer) => {
+      const bytes = await peer.small(digest, limits.imageManifestBytesMax, this.#scope);
+      const read = digestOf(bytes) === digest ? manifestFrom(bytes) : undefined;
+      if (read === undefined) throw new Error('it sent another manifest');
+      return read;
+    }, this.#scope);
+    await this.#keep(manifest);
+    return manifest;
+  }
+
+  async #layer(digest: string): Promise<Blob | undefined> {
+    const size = this.#sizes.get(digest);
+    if (size === undefined) return undefined;
+    const blob = await this.#ports.store.hold(digest, size);
+    if (this.#held.has(blob)) this.#ports.store.release(blob);
+    this.#held.add(blob);
+    return blob;
+  }
+
+  async #fill(blob: Blob): Promise<void> {
+    if (!blob.isVerified) await this.#peers.fetch(blob, this.#scope);
+  }
+
+  #progress(): void {
+    const layers = [...this.#manifests.values()].flatMap((manifest) => manifest.layers);
+    const total = layers.reduce((sum, { size }) => sum + size, 0);
+    const percent = total === 0 ? 0 : Math.min(99, (100 * this.#peers.received) / total);
+    this.#onProgress({ from: this.#peers.names, percent: Math.floor(percent) });
+  }
+
+  /** The engine asks a registry that exists for this pull only. */
+  async #pull(digest: string): Promise<string> {
+    const { engine, report } = this.#ports;
+    const registry = await serveEngine({
+      manifest: (one) => this.#manifest(one),
+      layer: (one) => this.#layer(one),
+      fill: (blob) => this.#fill(blob),
+      onFailure: (reason) => {
+        this.#failure ||= reason;
+      },
+    });
+    const fromImage = `${registry.repository}@${digest}`;
+    const call = { method: 'POST', path: '/images/create', query: { fromImage }, isStream: true };
+    try {
+      const answer = await engine.send({ ...call, signal: this.#scope });
+      for await (const line of linesOf(answer as IncomingMessage)) {
+        const { error } = JSON.parse(line) as { readonly error?: string };
+        if (error === undefined) continue;
+        report('image_not_fetched', { error, reason: this.#failure });
+        throw new EngineError(this.#failure || error, false);
+      }
+      return fromImage;
+    } finally {
+      registry.close();
+    }
+  }
+}

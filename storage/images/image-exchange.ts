@@ -1,0 +1,268 @@
+import { createHash, randomBytes } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import {
+  abortedError,
+  EngineError,
+  type ImageExchange,
+  type ImageProgress,
+} from '../../actors/agent/ports.ts';
+import type { ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
+import type { BusTls } from '../../bus/nats/dialer.ts';
+import {
+  type ImageOffer,
+  type ImageSource,
+  type InspectedImage,
+  likeness,
+  mayBeGiven,
+} from '../../domain/images/offer.ts';
+import { limits } from '../../domain/limits.ts';
+import { entryIn } from '../../domain/maps.ts';
+import { shortImageName } from '../../domain/spec/image.ts';
+import { within } from '../../lib/async.ts';
+import { systemClock } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+import type { BlobStore } from './blob-store.ts';
+import type { FetchedImages } from './fetched-images.ts';
+import { inspectImage, renameImage } from './engine-image.ts';
+import { ExportedImage } from './exported-image.ts';
+import { ImageFetch } from './fetch-image.ts';
+import type { SharedImage } from './image-listener.ts';
+import type { MemberOf } from './member.ts';
+import { type PackedImage, packImage } from './pack-image.ts';
+import { ImagePeers } from './peers.ts';
+
+export interface ImageExchangeOptions {
+  readonly engine: Pick<EngineClient, 'send'>;
+  readonly store: BlobStore;
+  readonly fetched: FetchedImages;
+  /** Where this node serves images; undefined while it does not. */
+  readonly port: () => number | undefined;
+  readonly nodeId: string;
+  readonly tls: () => BusTls;
+  readonly memberOf: MemberOf;
+  readonly report: Report;
+  readonly scope: AbortSignal;
+}
+
+/** The parts of the engine's `GET /images/json` that are used here. */
+interface ListedImage {
+  readonly Id: string;
+  readonly RepoTags?: readonly string[] | null;
+  readonly RepoDigests?: readonly string[] | null;
+  readonly Size: number;
+  readonly Created: number;
+  /** With `shared-size`; -1 if it is unknown. */
+  readonly SharedSize?: number;
+}
+
+const keyOf = (image: InspectedImage): string =>
+  createHash('sha256').update(likeness(image)).digest('hex');
+
+interface Shared {
+  readonly ticket: string;
+  readonly image: SharedImage;
+  usedAt: number;
+}
+
+/** An image that is being fetched, for all tasks that wait for it. */
+interface Transfer {
+  readonly fetch: ImageFetch;
+  /** As the first node has offered it. */
+  readonly offer: ImageOffer;
+  readonly done: Promise<void>;
+  readonly end: AbortController;
+  readonly waiting: Set<(progress: ImageProgress) => void>;
+}
+
+/** What this node gives to others of the images in its engine, and gets from them. */
+export class EngineImages implements ImageExchange {
+  readonly #options: ImageExchangeOptions;
+  /** By the ID of the image, the last offered one last. */
+  readonly #shared = new Map<string, Shared>();
+  /** By the ID of the image. */
+  readonly #exports = new Map<string, ExportedImage>();
+  /** By the name of the image. */
+  readonly #transfers = new Map<string, Transfer>();
+  /** Inspections that have begun, by the name of the image. */
+  readonly #looks = new Map<string, ReturnType<typeof inspectImage>>();
+
+  constructor(options: ImageExchangeOptions) {
+    this.#options = options;
+  }
+
+  async offer(image: string): Promise<ImageOffer | undefined> {
+    const { engine, port: portNow } = this.#options;
+    const port = portNow();
+    if (port === undefined) return undefined;
+    const transfer = this.#transfers.get(image);
+    if (transfer?.fetch.isStarted === true) {
+      const { offer, fetch } = transfer;
+      return { ...offer, isPart: true, port, ticket: this.#share(offer.id, fetch) };
+    }
+    const found = await inspectImage(engine, image);
+    if (found === undefined || !mayBeGiven(found)) return undefined;
+    const { Id: id, Created = '', Architecture: architecture, Os: os } = found;
+    return {
+      id,
+      key: keyOf(found),
+      platform: { architecture, os },
+      createdAt: Math.max(0, Date.parse(Created) || 0),
+      port,
+      ticket: this.#share(id, this.#exported(id)),
+    };
+  }
+
+  async list(): Promise<ImageList['images']> {
+    const found = await this.#options.engine.send({ path: '/images/json' });
+    return (found as readonly ListedImage[]).flatMap(({ Id: id, RepoTags, Size, Created }) =>
+      (RepoTags ?? []).map((name) => ({ name, id, bytes: Size, createdAt: Created * 1_000 })),
+    );
+  }
+
+  async names(): Promise<ImageNamesReply['names']> {
+    if (this.#options.port() === undefined) return [];
+    const found = await this.#options.engine.send({ path: '/images/json' });
+    return (found as readonly ListedImage[])
+      .filter(mayBeGiven)
+      .flatMap(({ Id: id, RepoTags }) => (RepoTags ?? []).map((name) => ({ name, id })));
+  }
+
+  async fetched(): Promise<ImageList['images']> {
+    const { engine, fetched } = this.#options;
+    const known = new Map(fetched.list().map(({ name, id }) => [name, id]));
+    if (known.size === 0) return [];
+    const query = { 'shared-size': 'true' };
+    const found = (await engine.send({ path: '/images/json', query })) as readonly ListedImage[];
+    return found.flatMap(({ Id: id, RepoTags, Size, SharedSize = 0, Created }) =>
+      (RepoTags ?? [])
+        // somebody may have built another one under that name
+        .filter((name) => known.get(name) === id)
+        .map((name) => ({
+          name,
+          id,
+          bytes: Size - Math.max(0, SharedSize),
+          createdAt: Created * 1_000,
+        })),
+    );
+  }
+
+  async remove(image: string): Promise<void> {
+    const { engine, fetched } = this.#options;
+    if (!(await this.fetched()).some(({ name }) => name === image))
+      throw new EngineError(`${image} did not come from another node`, false);
+    await engine.send({ method: 'DELETE', path: `/images/${encodeURIComponent(image)}` });
+    fetched.forget(image);
+  }
+
+  async has(image: string, key: string): Promise<boolean> {
+    // tasks that start together need one inspection
+    const found = await entryIn(this.#looks, image, () =>
+      inspectImage(this.#options.engine, image).finally(() => this.#looks.delete(image)),
+    );
+    return found !== undefined && keyOf(found) === key;
+  }
+
+  /** The image of this ID, if the node that requests it has the ticket. */
+  find(id: string, ticket: string): SharedImage | undefined {
+    const known = this.#shared.get(id);
+    const now = systemClock.now();
+    if (known?.ticket !== ticket || now - known.usedAt > limits.imageKeptMs) return undefined;
+    known.usedAt = now;
+    return known.image;
+  }
+
+  async fetch(
+    image: string,
+    sources: () => Promise<readonly ImageSource[]>,
+    onProgress: (progress: ImageProgress) => void,
+    scope: AbortSignal,
+    isNewer = false,
+  ): Promise<void> {
+    const transfer = this.#transfers.get(image) ?? (await this.#begin(image, sources, isNewer));
+    transfer.waiting.add(onProgress);
+    try {
+      await within(scope, transfer.done, abortedError);
+    } finally {
+      transfer.waiting.delete(onProgress);
+      if (transfer.waiting.size === 0) transfer.end.abort();
+    }
+  }
+
+  async #begin(
+    image: string,
+    sources: () => Promise<readonly ImageSource[]>,
+    isNewer: boolean,
+  ): Promise<Transfer> {
+    const [offer] = await sources();
+    const running = this.#transfers.get(image);
+    if (running !== undefined) return running;
+    if (offer === undefined) throw new EngineError('no node of the cluster has it now', false);
+    const { nodeId, tls, memberOf, report } = this.#options;
+    const end = new AbortController();
+    const scope = firstToEnd([this.#options.scope, end.signal]);
+    // each chunk waits for its end, too
+    setMaxListeners(0, scope);
+    const waiting = new Set<(progress: ImageProgress) => void>();
+    const onProgress = (progress: ImageProgress): void => {
+      for (const listener of waiting) listener(progress);
+    };
+    const isSame = ({ key }: ImageSource): boolean => key === offer.key;
+    const peers = new ImagePeers({
+      sources: async () => (await sources()).filter(isSame),
+      nodeId,
+      tls,
+      memberOf,
+      report,
+    });
+    const fetch = new ImageFetch(this.#options, peers, onProgress, scope);
+    const done = this.#bring(image, fetch, peers, isNewer).finally(() =>
+      this.#transfers.delete(image),
+    );
+    const transfer = { fetch, offer, done, end, waiting };
+    this.#transfers.set(image, transfer);
+    return transfer;
+  }
+
+  async #bring(
+    image: string,
+    fetch: ImageFetch,
+    peers: ImagePeers,
+    isNewer: boolean,
+  ): Promise<void> {
+    const { engine, fetched, report } = this.#options;
+    const beganAt = systemClock.now();
+    const { pulled, packed } = await fetch.run();
+    const id = await renameImage(engine, pulled, image, isNewer);
+    fetched.add({ name: shortImageName(image), id });
+    // others get it in the same parts
+    if (packed !== undefined) this.#exported(id, packed);
+    const tookMs = Math.round(systemClock.now() - beganAt);
+    report('image_fetched', { image, id, bytes: peers.received, tookMs });
+  }
+
+  /** Returns the password of an image, which managers tell to the nodes that need it. */
+  #share(id: string, image: SharedImage): string {
+    const usedAt = systemClock.now();
+    const { ticket = randomBytes(32).toString('hex') } = this.#shared.get(id) ?? {};
+    this.#shared.delete(id);
+    this.#shared.set(id, { ticket, image, usedAt });
+    const [oldest] = this.#shared.keys();
+    if (this.#shared.size > limits.imageTicketsMax && oldest !== undefined) {
+      this.#shared.delete(oldest);
+      this.#exports.delete(oldest);
+    }
+    return ticket;
+  }
+
+  #exported(id: string, packed?: PackedImage): ExportedImage {
+    const { engine, store, report, scope } = this.#options;
+    const known = this.#exports.get(id);
+    if (known !== undefined && packed === undefined) return known;
+    const pack = (): Promise<PackedImage> => packImage(engine, id, store, scope);
+    const image = new ExportedImage({ store, pack, report }, packed);
+    this.#exports.set(id, image);
+    return image;
+  }
+}

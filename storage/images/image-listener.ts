@@ -1,0 +1,203 @@
+import { createReadStream } from 'node:fs';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream/promises';
+import type { TLSSocket } from 'node:tls';
+import { boundConnections } from '../../api/connection-limit.ts';
+import type { BusTls } from '../../bus/nats/dialer.ts';
+import { TokenBucket } from '../../domain/assign/bucket.ts';
+import { errorText } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import type { Report } from '../../lib/report.ts';
+import type { Blob, Span } from './blob.ts';
+import type { MemberOf } from './member.ts';
+
+/** An image that other nodes may read. */
+export interface SharedImage {
+  /** Its manifest, or index of manifests; exports the image if necessary. */
+  root(): Promise<Blob | undefined>;
+  /** A part of it; undefined for anything else. */
+  part(digest: string): Blob | undefined;
+}
+
+export interface ImageListenerOptions {
+  readonly host: string;
+  readonly port: number;
+  readonly tls: () => BusTls;
+  readonly memberOf: MemberOf;
+  /** By the ID, and the ticket that a manager has given to the other node. */
+  readonly find: (id: string, ticket: string) => SharedImage | undefined;
+  /** Bytes per second for all nodes together; 0: no limit. */
+  readonly bytesPerS: number;
+  readonly report: Report;
+}
+
+export interface ImageListener {
+  readonly port: number;
+  renew(): void;
+  close(): Promise<void>;
+}
+
+/** Which pieces of a part are here, one character each (`Blob.pieces`), and the same for earlier versions. */
+export const piecesHeader = 'natswarm-pieces';
+export const chunksHeader = 'natswarm-chunks';
+
+const route = /^\/v2\/([0-9a-f]{64})\/(?:manifests\/latest|blobs\/(sha256:[0-9a-f]{64}))$/;
+/** Incomplete handshakes and requests end after this, ms. */
+const patienceMs = 10_000;
+/** How long the answer to a request for a manifest may wait for the export, ms; then the other node asks again. */
+const holdMs = 20_000;
+/** Between two looks at a rate that is used up, ms. */
+const paceEveryMs = 20;
+
+/**
+ * Gives parts of images to other nodes over mutual TLS: `GET /v2/ID/manifests/latest` and `GET /v2/ID/blobs/DIGEST`, with ranges, as in OCI's
+ * distribution API. It only reads. Only nodes of the cluster get an answer, and only for images that a manager has named to them.
+ */
+export async function listenForImages(options: ImageListenerOptions): Promise<ImageListener> {
+  const { host, port, tls, report } = options;
+  const server = createServer({
+    ...tls(),
+    minVersion: 'TLSv1.2',
+    requestCert: true,
+    rejectUnauthorized: true,
+    handshakeTimeout: patienceMs,
+    headersTimeout: patienceMs,
+    requestTimeout: patienceMs,
+    maxHeaderSize: 16 * 1024,
+  });
+  const sender = new Sender(options);
+  server.on('request', (req, res) => {
+    sender.answer(req, res).catch((error: unknown) => {
+      report('image_not_sent', { error: errorText(error) });
+      res.destroy();
+    });
+  });
+  const hangUp = boundConnections(server, limits.imageConnectionsMax);
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject);
+    server.listen({ host, port, backlog: limits.listenBacklog }, resolve);
+  });
+  return {
+    port: (server.address() as AddressInfo).port,
+    renew: () => server.setSecureContext({ ...tls(), minVersion: 'TLSv1.2' }),
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        hangUp();
+      }),
+  };
+}
+
+class Sender {
+  readonly #options: ImageListenerOptions;
+  readonly #pace: TokenBucket | undefined;
+  #sending = 0;
+
+  constructor(options: ImageListenerOptions) {
+    const { bytesPerS } = options;
+    this.#options = options;
+    if (bytesPerS > 0)
+      this.#pace = new TokenBucket(
+        { burst: Math.max(bytesPerS, limits.streamBufferBytes), perS: bytesPerS },
+        systemClock.now(),
+      );
+  }
+
+  async answer(req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const { memberOf, find } = this.#options;
+    if (memberOf(req.socket as TLSSocket) === undefined) return refuse(res, 403);
+    const [, id, digest] = route.exec(req.url ?? '') ?? [];
+    if (id === undefined || !['GET', 'HEAD'].includes(req.method ?? '')) return refuse(res, 404);
+    const [, ticket = ''] = /^Bearer ([0-9a-f]{64})$/.exec(req.headers.authorization ?? '') ?? [];
+    const image = find(`sha256:${id}`, ticket);
+    if (image === undefined) return refuse(res, 403);
+    const cost = req.method === 'GET' ? 1 : 0;
+    if (this.#sending + cost > limits.imageSendsMax) return refuse(res, 503);
+    this.#sending += cost;
+    try {
+      const blob = digest === undefined ? await soon(this.#rootOf(image)) : image.part(digest);
+      if (blob === 'none') return refuse(res, 403);
+      if (blob === undefined) return refuse(res, digest === undefined ? 503 : 404);
+      await this.#send(blob, req, res);
+    } finally {
+      this.#sending -= cost;
+    }
+  }
+
+  /** Resolves with 'none' for an image that cannot be given, whose reason is logged. */
+  #rootOf(image: SharedImage): Promise<Blob | 'none' | undefined> {
+    return image.root().catch((error: unknown) => {
+      this.#options.report('image_not_sent', { error: errorText(error) });
+      return 'none';
+    });
+  }
+
+  async #send(blob: Blob, req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const { digest, size, file } = blob;
+    const headers = { 'docker-content-digest': digest, 'content-type': 'application/octet-stream' };
+    if (req.method === 'HEAD') {
+      // for one layer of many GB both would be too long
+      const isFine = blob.pieceBytes < limits.imageChunkBytes;
+      const pieces = {
+        [chunksHeader]: blob.chunks,
+        ...(isFine && { [piecesHeader]: blob.pieces }),
+      };
+      res.writeHead(200, { ...headers, 'content-length': size, ...pieces });
+      res.end();
+      return;
+    }
+    const span = spanFrom(req.headers.range, size);
+    if (span === undefined || !blob.hasSpan(span)) return refuse(res, 416);
+    const length = span.end - span.start;
+    const range = { 'content-range': `bytes ${span.start}-${span.end - 1}/${size}` };
+    const isPart = req.headers.range !== undefined;
+    res.writeHead(isPart ? 206 : 200, {
+      ...headers,
+      'content-length': length,
+      ...(isPart && range),
+    });
+    if (length === 0) {
+      res.end();
+      return;
+    }
+    const highWaterMark = limits.streamBufferBytes;
+    const bytes = createReadStream(file, { start: span.start, end: span.end - 1, highWaterMark });
+    await (this.#pace === undefined
+      ? pipeline(bytes, res)
+      : pipeline(bytes, paced(this.#pace), res));
+  }
+}
+
+/** Lets bytes through at the rate of the bucket, which all transfers share. */
+const paced = (bucket: TokenBucket) =>
+  async function* (bytes: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    const { signal } = new AbortController();
+    for await (const chunk of bytes) {
+      while (!bucket.take(chunk.length, systemClock.now()))
+        await pause(systemClock, paceEveryMs, signal);
+      yield chunk;
+    }
+  };
+
+/** The requested bytes; undefined for a range that the blob does not have. */
+function spanFrom(range: string | undefined, size: number): Span | undefined {
+  if (range === undefined) return { start: 0, end: size };
+  const [, first, last] = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(range) ?? [];
+  const [start, end] = [Number(first), Number(last) + 1];
+  return start < end && end <= size ? { start, end } : undefined;
+}
+
+/** Resolves with undefined if it takes too long. */
+async function soon<T>(work: Promise<T>): Promise<T | undefined> {
+  const end = new AbortController();
+  const late = pause(systemClock, holdMs, end.signal).then(() => undefined);
+  return Promise.race([work, late]).finally(() => end.abort());
+}
+
+function refuse(res: ServerResponse, status: number): void {
+  res.writeHead(status, { 'content-length': 0 });
+  res.end();
+}

@@ -1,0 +1,76 @@
+import { writeFile } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { callbackify } from 'node:util';
+import { extract, type Headers } from 'tar-stream';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { EngineError } from '../../actors/agent/ports.ts';
+import { isOfRegistry } from '../../domain/images/offer.ts';
+import { limits } from '../../domain/limits.ts';
+import type { BlobStore } from './blob-store.ts';
+import { gathered } from './gathered.ts';
+import { exportedFrom } from './manifest.ts';
+
+/** An image as it travels. */
+export interface PackedImage {
+  /** Digest of the manifest, or index of manifests, that stands for the image. */
+  readonly root: string;
+  /** Everything that belongs to it. */
+  readonly digests: ReadonlySet<string>;
+}
+
+const blobName = /^blobs\/sha256\/([0-9a-f]{64})$/;
+
+/** Exports an image of the engine into the store. Since version 25 the engine writes an OCI layout. */
+export async function packImage(
+  engine: Pick<EngineClient, 'send'>,
+  id: string,
+  store: BlobStore,
+  scope: AbortSignal,
+): Promise<PackedImage> {
+  const path = `/images/${encodeURIComponent(id)}/get`;
+  const archive = (await engine.send({ path, isStream: true, signal: scope })) as IncomingMessage;
+  const digests = new Set<string>();
+  let index: Buffer | undefined;
+  const unpacked = extract();
+  const take = async ({ name, size = 0 }: Headers, entry: Readable): Promise<void> => {
+    const [, hex] = blobName.exec(name) ?? [];
+    if (hex !== undefined) {
+      digests.add(`sha256:${hex}`);
+      await putBlob(store, `sha256:${hex}`, size, entry);
+    } else if (name === 'index.json' && size <= limits.imageManifestBytesMax)
+      index = await buffer(entry);
+    else await drain(entry);
+  };
+  // tar-stream's callback takes an error, or nothing
+  unpacked.on('entry', callbackify(take));
+  await pipeline(archive, unpacked, { signal: scope });
+  const image = exportedFrom(index ?? Buffer.alloc(0));
+  if (image === undefined || !digests.has(image.digest))
+    throw new EngineError('the engine exports no OCI layout: it is older than 25.0', false);
+  if (isOfRegistry(image.annotations)) throw new EngineError('a registry has the image', false);
+  return { root: image.digest, digests };
+}
+
+async function putBlob(
+  store: BlobStore,
+  digest: string,
+  size: number,
+  entry: Readable,
+): Promise<void> {
+  const blob = await store.hold(digest, size);
+  try {
+    if (blob.isVerified) return await drain(entry);
+    await writeFile(blob.file, gathered(entry, limits.imageReadBytes), { flag: 'r+' });
+    blob.fill();
+    blob.isVerified = true;
+  } finally {
+    store.release(blob);
+  }
+}
+
+async function drain(entry: Readable): Promise<void> {
+  for await (const _ of entry);
+}

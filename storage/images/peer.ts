@@ -1,0 +1,159 @@
+import { open } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { createSecureContext, type TLSSocket } from 'node:tls';
+import type { BusTls } from '../../bus/nats/dialer.ts';
+import type { ImageSource } from '../../domain/images/offer.ts';
+import type { PieceRun } from '../../domain/images/pieces.ts';
+import { limits } from '../../domain/limits.ts';
+import { readAtMost } from '../../domain/read-at-most.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+import type { Blob } from './blob.ts';
+import { gathered, writeAt } from './gathered.ts';
+import { chunksHeader, piecesHeader } from './image-listener.ts';
+import type { MemberOf } from './member.ts';
+
+/** Limits of a request without a body, of a manifest, whose image may have to be exported first, and of some pieces, ms. */
+const patienceMs = { head: 10_000, manifest: 30_000, pieces: 120_000 } as const;
+
+/** Without a byte for so long, a request ends. */
+const silentMs = 30_000;
+/** For the states of all pieces of the largest layer. */
+const headerBytesMax = 128 * 1_024;
+
+/** The other node has something else to do now, or does not have this part yet. */
+export class Busy extends Error {
+  override readonly name = 'Busy';
+}
+
+/** The other node does not give the image. */
+export class NotGiven extends Error {
+  override readonly name = 'NotGiven';
+}
+
+/** Another node that has an image, or fetches it, too. It is trusted with nothing: callers compare digests. */
+export class ImagePeer {
+  /** As it was last offered. */
+  source: ImageSource;
+  readonly #agent: Agent;
+  readonly #memberOf: MemberOf;
+
+  constructor(source: ImageSource, tls: BusTls, memberOf: MemberOf) {
+    this.source = source;
+    this.#memberOf = memberOf;
+    this.#agent = new Agent({
+      secureContext: createSecureContext(tls),
+      keepAlive: true,
+      // a resumed session has no certificate to look at
+      maxCachedSessions: 0,
+      maxSockets: limits.imageFetchesMax * 2,
+      // `#open` compares the node's ID, whatever its address
+      checkServerIdentity: () => undefined,
+    });
+  }
+
+  manifest(scope: AbortSignal): Promise<Buffer> {
+    return this.#small('manifests/latest', limits.imageManifestBytesMax, scope);
+  }
+
+  /** A small part, such as the manifest for one platform. */
+  small(digest: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
+    return this.#small(`blobs/${digest}`, bytesMax, scope);
+  }
+
+  /** The pieces that it has, as in `Blob.pieces`; '' if it has nothing of this part. */
+  async pieces({ digest, pieceBytes }: Blob, scope: AbortSignal): Promise<string> {
+    const res = await this.#open('HEAD', `blobs/${digest}`, patienceMs.head, scope);
+    res.resume();
+    if (res.statusCode !== 200) return '';
+    const { [piecesHeader]: pieces, [chunksHeader]: chunks = '' } = res.headers;
+    if (typeof pieces === 'string') return pieces;
+    // an earlier version
+    const perChunk = limits.imageChunkBytes / pieceBytes;
+    return Array.from(String(chunks), (state) => state.repeat(perChunk)).join('');
+  }
+
+  /** Writes these pieces into the blob's file, at their place. They count as soon as they are there. */
+  async fetch(blob: Blob, run: PieceRun, scope: AbortSignal): Promise<void> {
+    const { start, end } = blob.spanOf(run);
+    const range = `bytes=${start}-${end - 1}`;
+    const path = `blobs/${blob.digest}`;
+    const res = await this.#open('GET', path, patienceMs.pieces, scope, range);
+    requireStatus(res, 206);
+    if (Number(res.headers['content-length']) !== end - start) {
+      res.destroy();
+      throw new Error('it sends something else than was asked for');
+    }
+    const file = await open(blob.file, 'r+');
+    let at = start;
+    let piece = run.first;
+    try {
+      for await (const bytes of gathered(res, limits.imagePieceBytes)) {
+        await writeAt(file, bytes, at);
+        at += bytes.length;
+        for (
+          ;
+          piece < run.first + run.count && blob.spanOf({ first: piece, count: 1 }).end <= at;
+          piece++
+        )
+          blob.add(piece);
+      }
+    } finally {
+      res.destroy();
+      await file.close();
+    }
+    if (at < end) throw new Error('the connection was cut');
+  }
+
+  close(): void {
+    this.#agent.destroy();
+  }
+
+  async #small(path: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
+    const res = await this.#open('GET', path, patienceMs.manifest, scope);
+    requireStatus(res, 200);
+    return readAtMost(res, bytesMax, new Error('its manifest is too large'));
+  }
+
+  #open(
+    method: string,
+    path: string,
+    limitMs: number,
+    scope: AbortSignal,
+    range?: string,
+  ): Promise<IncomingMessage> {
+    const { addr, port, id, ticket, nodeId } = this.source;
+    return new Promise((resolve, reject) => {
+      const req = request(
+        {
+          host: addr.replaceAll(/[[\]]/g, ''),
+          port,
+          method,
+          path: `/v2/${id.replace('sha256:', '')}/${path}`,
+          agent: this.#agent,
+          maxHeaderSize: headerBytesMax,
+          headers: { authorization: `Bearer ${ticket}`, ...(range !== undefined && { range }) },
+          signal: firstToEnd([scope, timeoutSignal(limitMs)]),
+        },
+        (res) => {
+          if (this.#memberOf(res.socket as TLSSocket) === nodeId) return resolve(res);
+          res.destroy();
+          reject(new Error('another node answers at its address'));
+        },
+      );
+      req.on('error', reject);
+      // others may have what it does not send
+      req.setTimeout(silentMs, () => req.destroy(new Error('it sends nothing')));
+      req.end();
+    });
+  }
+}
+
+function requireStatus(res: IncomingMessage, wanted: number): void {
+  const { statusCode = 0 } = res;
+  if (statusCode === wanted) return;
+  res.resume();
+  if ([404, 416, 503].includes(statusCode)) throw new Busy('it is busy');
+  throw new NotGiven(`it does not give the image (${statusCode}); see its log`);
+}

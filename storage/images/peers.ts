@@ -1,0 +1,304 @@
+import { EngineError } from '../../actors/agent/ports.ts';
+import type { BusTls } from '../../bus/nats/dialer.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { ImageSource } from '../../domain/images/offer.ts';
+import {
+  choosePieces,
+  type Holder,
+  type PieceRun,
+  type PieceShare,
+  pieceStates,
+} from '../../domain/images/pieces.ts';
+import { limits } from '../../domain/limits.ts';
+import { backoffMs } from '../../lib/async.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { background, type Report } from '../../lib/report.ts';
+import type { Blob } from './blob.ts';
+import type { MemberOf } from './member.ts';
+import { Busy, ImagePeer, NotGiven } from './peer.ts';
+
+export interface ImagePeersOptions {
+  /** Asks the leader which nodes have the image now. */
+  readonly sources: () => Promise<readonly ImageSource[]>;
+  /** Of this node. */
+  readonly nodeId: string;
+  readonly tls: () => BusTls;
+  readonly memberOf: MemberOf;
+  readonly report: Report;
+}
+
+interface Candidate {
+  readonly peer: ImagePeer;
+  running: number;
+  failures: number;
+  /** How often in a row it was busy. */
+  refusals: number;
+  /** It is not asked before, on the clock, ms. */
+  restsUntil: number;
+  /** The size of a request to it: small where it takes long, so that no piece waits for a slow node, bytes. */
+  runBytes: number;
+  /** Its pieces of each blob, as it last said, and when. */
+  readonly pieces: Map<string, { text: string; at: number }>;
+}
+
+interface Sender extends Holder {
+  readonly candidate: Candidate;
+}
+
+/** Between two requests to the leader for nodes, and to a node for its pieces, ms. */
+const searchEveryMs = 3_000;
+const lookEveryMs = 500;
+/** Without any piece for so long, the transfer fails, ms. */
+const stalledMs = 60_000;
+/** How long nodes may take to export a large image, ms. */
+const exportMs = 900_000;
+const retry = { firstMs: 250, maxMs: 5_000 } as const;
+/** Pauses of a busy node. */
+const busy = { firstMs: 250, maxMs: 4_000 } as const;
+/** Between two looks for pieces that others have got, ms. */
+const idleMs = 60;
+/** Requests to one node at the same time. */
+const runningOfOne = { least: 2, most: 4 } as const;
+/** Requests should take so long, ms. */
+const runMs = { least: 3_000, most: 8_000 } as const;
+
+/** Fetches each blob in pieces from several nodes, and from those that are fetching it themselves. */
+export class ImagePeers {
+  readonly #options: ImagePeersOptions;
+  readonly #candidates = new Map<string, Candidate>();
+  /** Nodes that sent wrong bytes. */
+  readonly #banned = new Set<string>();
+  #lastError = 'all nodes that have it are busy';
+  /** Bytes that have arrived. */
+  received = 0;
+
+  constructor(options: ImagePeersOptions) {
+    this.#options = options;
+  }
+
+  /** Keeps the list of nodes up to date until the scope ends. */
+  async follow(scope: AbortSignal): Promise<void> {
+    for (; !scope.aborted; await pause(systemClock, searchEveryMs, scope)) await this.search();
+  }
+
+  async search(): Promise<void> {
+    const { sources, tls, memberOf } = this.#options;
+    for (const source of await sources()) {
+      const known = this.#candidates.get(source.nodeId);
+      if (this.#banned.has(source.nodeId)) continue;
+      if (known !== undefined && isSame(known.peer.source, source)) {
+        known.peer.source = source;
+        continue;
+      }
+      known?.peer.close();
+      if (known === undefined && !this.#hasRoom()) continue;
+      this.#candidates.set(source.nodeId, {
+        peer: new ImagePeer(source, tls(), memberOf),
+        running: 0,
+        failures: 0,
+        refusals: 0,
+        restsUntil: 0,
+        runBytes: limits.imagePieceBytes,
+        pieces: new Map(),
+      });
+    }
+  }
+
+  /** Forgets a node that has failed if there are too many. */
+  #hasRoom(): boolean {
+    if (this.#candidates.size < limits.imagePeersMax) return true;
+    const failed = [...this.#candidates].find(([, { failures }]) => failures >= failuresMax);
+    failed?.[1].peer.close();
+    return failed !== undefined && this.#candidates.delete(failed[0]);
+  }
+
+  /** Names of the nodes that send at this moment. */
+  get names(): readonly string[] {
+    const all = [...this.#candidates.values()];
+    const busy = all.filter(({ running }) => running > 0);
+    return (busy.length > 0 ? busy : all.slice(0, 1)).map(({ peer }) => peer.source.name);
+  }
+
+  /** The result of the first node that has one; a busy node may still export the image. Rejects with an `EngineError` when no node has. */
+  async first<T>(ask: (peer: ImagePeer) => Promise<T>, scope: AbortSignal): Promise<T> {
+    const end = systemClock.now() + exportMs;
+    while (!scope.aborted && systemClock.now() < end && this.#usable().length > 0) {
+      for (const candidate of this.#usable()) {
+        try {
+          return await ask(candidate.peer);
+        } catch (error) {
+          this.#failed(candidate, error);
+        }
+      }
+      await pause(systemClock, busy.firstMs, scope);
+    }
+    throw this.#failure();
+  }
+
+  /** Fetches what is missing of a blob. Resolves when its bytes are those of its digest; rejects with an `EngineError`. */
+  async fetch(blob: Blob, scope: AbortSignal): Promise<void> {
+    const senders = new Set<string>();
+    await this.#fetchAll(blob, senders, undefined, scope);
+    while (!(await blob.verify())) {
+      // one of several has sent wrong bytes: from now on one alone sends all of it, so that it is known which
+      blob.empty();
+      const [only, ...others] = senders;
+      if (others.length === 0 && only !== undefined) this.#ban(only);
+      const next = this.#usable().find(({ peer }) => peer.source.isPart !== true);
+      if (next === undefined) throw this.#failure();
+      senders.clear();
+      await this.#fetchAll(blob, senders, next.peer.source.nodeId, scope);
+    }
+  }
+
+  close(): void {
+    for (const { peer } of this.#candidates.values()) peer.close();
+  }
+
+  async #fetchAll(
+    blob: Blob,
+    senders: Set<string>,
+    only: string | undefined,
+    scope: AbortSignal,
+  ): Promise<void> {
+    let { left } = blob;
+    let movedAt = systemClock.now();
+    const lane = async (): Promise<void> => {
+      while (!blob.isWhole && !scope.aborted) {
+        const next = this.#next(blob, only, scope);
+        if (next !== undefined) {
+          await this.#fetchRun(blob, next.holder, next.run, senders, scope);
+          continue;
+        }
+        const now = systemClock.now();
+        if (blob.left !== left) movedAt = now;
+        ({ left } = blob);
+        const isLeft = this.#usable(only).length > 0;
+        // then another one sends all of it
+        if (!isLeft && only !== undefined) return;
+        if (!isLeft || now - movedAt > stalledMs) throw this.#failure();
+        await pause(systemClock, idleMs, scope);
+      }
+    };
+    await Promise.all(Array.from({ length: limits.imageFetchesMax }, lane));
+    if (scope.aborted) throw this.#failure();
+  }
+
+  async #fetchRun(
+    blob: Blob,
+    { candidate }: Sender,
+    run: PieceRun,
+    senders: Set<string>,
+    scope: AbortSignal,
+  ): Promise<void> {
+    const beganAt = systemClock.now();
+    blob.beginRun(run);
+    candidate.running += 1;
+    try {
+      await candidate.peer.fetch(blob, run, scope);
+      candidate.failures = 0;
+      candidate.refusals = 0;
+      const tookMs = systemClock.now() - beganAt;
+      const isFull = run.count * blob.pieceBytes >= candidate.runBytes;
+      if (isFull && tookMs < runMs.least)
+        candidate.runBytes = Math.min(candidate.runBytes * 2, limits.imageChunkBytes);
+      if (tookMs > runMs.most)
+        candidate.runBytes = Math.max(candidate.runBytes / 2, limits.imagePieceBytes);
+    } catch (error) {
+      this.#failed(candidate, error);
+    } finally {
+      candidate.running -= 1;
+      const bytes = blob.endRun(run);
+      this.received += bytes;
+      if (bytes > 0) senders.add(candidate.peer.source.nodeId);
+      background(blob.hash(), this.#options.report, 'image_not_read');
+    }
+  }
+
+  #next(blob: Blob, only: string | undefined, scope: AbortSignal) {
+    const own = blob.pieces;
+    if (!own.includes(pieceStates.missing)) return undefined;
+    const now = systemClock.now();
+    const asked = this.#usable(only);
+    const share = Math.floor(limits.imageFetchesMax / asked.length);
+    const runningMax = Math.min(runningOfOne.most, Math.max(runningOfOne.least, share));
+    const holders = asked.map(
+      (candidate): Sender => ({
+        candidate,
+        pieces: this.#piecesOf(candidate, blob, scope),
+        isFree: candidate.restsUntil <= now && candidate.running < runningMax,
+        running: candidate.running,
+        runMax: Math.floor(candidate.runBytes / blob.pieceBytes),
+      }),
+    );
+    return choosePieces(own, holders, this.#share());
+  }
+
+  /** The place of this node among those that fetch the image. */
+  #share(): PieceShare {
+    const { nodeId } = this.#options;
+    const partial = this.#usable().filter(({ peer }) => peer.source.isPart === true);
+    const all = [nodeId, ...partial.map(({ peer }) => peer.source.nodeId)].toSorted();
+    return { index: all.indexOf(nodeId), of: all.length, random: Math.random() };
+  }
+
+  /** What the node last said; it is asked again in the background. */
+  #piecesOf({ peer, pieces }: Candidate, blob: Blob, scope: AbortSignal): string {
+    const { digest } = blob;
+    const known = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
+    const now = systemClock.now();
+    if (now - known.at < lookEveryMs || /^1+$/.test(known.text)) return known.text;
+    pieces.set(digest, { ...known, at: now });
+    const looked = peer.pieces(blob, scope).then((text) => {
+      pieces.set(digest, { text, at: now });
+    });
+    background(
+      looked.catch(() => undefined),
+      this.#options.report,
+      'image_not_sought',
+    );
+    return known.text;
+  }
+
+  #usable(only?: string): readonly Candidate[] {
+    return [...this.#candidates.values()].filter(
+      ({ failures, peer }) =>
+        failures < failuresMax && (only === undefined || peer.source.nodeId === only),
+    );
+  }
+
+  #failed(candidate: Candidate, error: unknown): void {
+    const isBusy = error instanceof Busy;
+    if (isBusy) candidate.refusals += 1;
+    else {
+      candidate.failures = error instanceof NotGiven ? failuresMax : candidate.failures + 1;
+      this.#lastError = `${candidate.peer.source.name}: ${errorText(error)}`;
+    }
+    const restMs = isBusy
+      ? backoffMs(busy, candidate.refusals, Math.random())
+      : backoffMs(retry, candidate.failures, Math.random());
+    candidate.restsUntil = systemClock.now() + restMs;
+  }
+
+  #ban(nodeId: string): void {
+    const { name } = this.#candidates.get(nodeId)?.peer.source ?? { name: nodeId };
+    this.#lastError = `${name} sent something else than the image`;
+    this.#options.report(
+      'image_source_refused',
+      { member: nodeId, error: this.#lastError },
+      'warn',
+    );
+    this.#banned.add(nodeId);
+    this.#candidates.get(nodeId)?.peer.close();
+    this.#candidates.delete(nodeId);
+  }
+
+  #failure(): EngineError {
+    return new EngineError(`no node of the cluster could send it: ${this.#lastError}`, false);
+  }
+}
+/** After so many failures in a row a node is left out until the leader names it with another offer. */
+const failuresMax = 10;
+
+const isSame = (known: ImageSource, now: ImageSource): boolean =>
+  known.ticket === now.ticket && known.port === now.port && known.addr === now.addr;
