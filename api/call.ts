@@ -3,11 +3,11 @@ import type { EngineClient } from '../engine/engine-client.ts';
 import { compareText } from '../domain/ids.ts';
 import type { Report } from '../lib/report.ts';
 import type { Recorder } from './events/recorder.ts';
-import { Filters } from './filters.ts';
+import { Filters } from './http/filters.ts';
 import type { EngineIdentity, HeaderMap } from './identity.ts';
 import type { LocalSwarm, SignClient, TraceRequest, UserOf } from './ports.ts';
-import type { Query } from './query.ts';
-import type { Readers } from './readers.ts';
+import type { Query } from './http/query.ts';
+import type { Readers } from './http/readers.ts';
 import type { Turns } from './turns.ts';
 import type { ReadTlsInfo } from './view/cluster.ts';
 

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { isBefore, newestVersion, oldestVersion } from './version.ts';
+import { isBefore, newestVersion, oldestVersion } from './http/version.ts';
 
 export type HeaderMap = Readonly<Record<string, string>>;
 

@@ -1,16 +1,16 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Caller, Deps, Handler, Routes } from './call.ts';
-import { describeError, HttpError, pageNotFound } from './errors.ts';
+import { describeError, HttpError, pageNotFound } from './http/errors.ts';
 import { replyAgain } from './idempotency.ts';
 import { firstPart, isOwnPath } from './own-paths.ts';
-import { passThrough } from './passthrough.ts';
+import { passThrough } from './proxy/passthrough.ts';
 import type { LastState } from './last-state.ts';
-import { type OkTarget, parseTarget } from './path.ts';
-import { Query } from './query.ts';
-import { remoteSenderOf } from './relay.ts';
-import { sendError, sendReply } from './reply.ts';
-import { mayBeTasks, passToTask } from './task-containers.ts';
-import { checkApiVersion, isBefore, oldestVersion, splitVersion } from './version.ts';
+import { type OkTarget, parseTarget } from './http/path.ts';
+import { Query } from './http/query.ts';
+import { remoteSenderOf } from './listeners/relay.ts';
+import { sendError, sendReply } from './http/reply.ts';
+import { mayBeTasks, passToTask } from './proxy/task-containers.ts';
+import { checkApiVersion, isBefore, oldestVersion, splitVersion } from './http/version.ts';
 import { entryIn } from '../domain/maps.ts';
 
 /** They cost less than the wait for a turn, as lookups by ID do. */

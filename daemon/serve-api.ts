@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { listenTcp, type ServerTls } from '../api/listen-tcp.ts';
+import { listenTcp, type ServerTls } from '../api/listeners/listen-tcp.ts';
 import { listenMetrics } from '../api/metrics/listen.ts';
 import type { LocalSwarm } from '../api/ports.ts';
 import { type Api, createApi } from '../api/server.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
-import { nameserversIn } from '../netplane/resolv-conf.ts';
+import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
 import { taskPlace, taskSandbox } from './engine-facts.ts';
 
 export interface HostPort {

@@ -5,11 +5,11 @@ import { ClusterNames } from '../domain/network/names.ts';
 import { DnsResponder } from '../netplane/dns/responder.ts';
 import { linuxMachine } from '../netplane/linux.ts';
 import { createNetplane } from '../netplane/netplane.ts';
-import { nameSource } from '../netplane/resolv-conf.ts';
+import { nameSource } from '../netplane/dns/resolv-conf.ts';
 import { run } from '../netplane/run.ts';
-import { TableFiles } from '../netplane/table-files.ts';
-import { TableStore } from '../netplane/tables.ts';
-import { Tunnel } from '../netplane/wireguard.ts';
+import { TableFiles } from '../netplane/tables/table-files.ts';
+import { TableStore } from '../netplane/tables/tables.ts';
+import { Tunnel } from '../netplane/links/wireguard.ts';
 import type { Config } from './config.ts';
 import { actorLog, type Logger } from './log.ts';
 

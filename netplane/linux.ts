@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { entryIn } from '../domain/maps.ts';
 import { ipv4Block, ipv4Number, isIn } from '../domain/network/ipv4.ts';
 import { addressText } from '../domain/schedule/address.ts';
-import { watchArrivals } from './arrivals.ts';
-import { Conntrack } from './conntrack.ts';
-import { EngineFirewall } from './engine-firewall.ts';
-import { hairpinIn } from './hairpin.ts';
-import { HostFirewall } from './host-firewall.ts';
+import { watchArrivals } from './connections/arrivals.ts';
+import { Conntrack } from './connections/conntrack.ts';
+import { EngineFirewall } from './firewall/engine-firewall.ts';
+import { hairpinIn } from './links/hairpin.ts';
+import { HostFirewall } from './firewall/host-firewall.ts';
 import type { Machine, NetworkDevice, Opening, Routing } from './ports.ts';
-import { routingMarks, type RoutingRule, routingTable } from './routing.ts';
+import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts';
 import { run } from './run.ts';
 
 /** The used part of `ip -details -json address show`. */

@@ -24,18 +24,18 @@ import { rowKey, type TableChange } from '../domain/network/rows.ts';
 import { standInId } from '../domain/network/stand-in.ts';
 import { within } from '../lib/async.ts';
 import { background, type Report } from '../lib/report.ts';
-import { openConnections, countedAddresses, countedMark } from './connections.ts';
-import { Devices } from './devices.ts';
-import { Encryption, type EncryptionOptions } from './encryption.ts';
-import { heldChain } from './held.ts';
-import { DeviceNames, macOf } from './names.ts';
+import { openConnections, countedAddresses, countedMark } from './connections/connections.ts';
+import { Devices } from './links/devices.ts';
+import { Encryption, type EncryptionOptions } from './links/encryption.ts';
+import { heldChain } from './connections/held.ts';
+import { DeviceNames, macOf } from './links/names.ts';
 import type { DnsListener, Machine } from './ports.ts';
 import { isNeeded, Presence } from './presence.ts';
 import { Problems } from './problems.ts';
-import { resolvConf } from './resolv-conf.ts';
-import type { Table, TableStore } from './tables.ts';
-import { gatewayOf, subnetWith } from './traces.ts';
-import { Sleepers } from './sleepers.ts';
+import { resolvConf } from './dns/resolv-conf.ts';
+import type { Table, TableStore } from './tables/tables.ts';
+import { gatewayOf, subnetWith } from './tables/traces.ts';
+import { Sleepers } from './connections/sleepers.ts';
 import { Traffic } from './traffic.ts';
 
 export interface NetplaneOptions {

@@ -1,6 +1,6 @@
-import type { ArrivalListener } from './arrivals.ts';
-import type { ConnectionList } from './connections.ts';
-import type { RoutingRule } from './routing.ts';
+import type { ArrivalListener } from './connections/arrivals.ts';
+import type { ConnectionList } from './connections/connections.ts';
+import type { RoutingRule } from './links/routing.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
 export interface DnsListener {

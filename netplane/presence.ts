@@ -1,12 +1,12 @@
 import { isIPv6 } from 'node:net';
 import type { EngineError } from '../actors/agent/ports.ts';
 import { standInId } from '../domain/network/stand-in.ts';
-import { changesFrom, type EntryChanges, Ledger } from './ledger.ts';
-import type { DeviceNames } from './names.ts';
+import { changesFrom, type EntryChanges, Ledger } from './tables/ledger.ts';
+import type { DeviceNames } from './links/names.ts';
 import type { Machine } from './ports.ts';
 import type { Problems } from './problems.ts';
-import type { Table } from './tables.ts';
-import { gatewayOf } from './traces.ts';
+import type { Table } from './tables/tables.ts';
+import { gatewayOf } from './tables/traces.ts';
 
 /** What the parts of the netplane share. */
 export interface PlaneParts {

@@ -3,17 +3,17 @@ import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import { rowKey } from '../domain/network/rows.ts';
 import { Rounds } from '../lib/async.ts';
-import { Cuts } from './cuts.ts';
-import { isHeldVerdict } from './held.ts';
-import type { Entries, EntryChanges } from './ledger.ts';
+import { Cuts } from './connections/cuts.ts';
+import { isHeldVerdict } from './connections/held.ts';
+import type { Entries, EntryChanges } from './tables/ledger.ts';
 import { Pace } from './pace.ts';
 import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
-import { Rules } from './rules.ts';
-import { type Mesh, type Shape, sourcePorts, type Underlay } from './ruleset.ts';
-import type { Sleepers } from './sleepers.ts';
-import type { Touched } from './tables.ts';
-import { tracesOf } from './traces.ts';
+import { Rules } from './firewall/rules.ts';
+import { type Mesh, type Shape, sourcePorts, type Underlay } from './firewall/ruleset.ts';
+import type { Sleepers } from './connections/sleepers.ts';
+import type { Touched } from './tables/tables.ts';
+import { tracesOf } from './tables/traces.ts';
 
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly machine: Pick<

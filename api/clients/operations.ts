@@ -6,7 +6,7 @@ import type { JsonSchema } from '../../domain/spec/json-schema.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import { type Caller, type Deps, type ObjectActions, ok, type RouteReply } from '../call.ts';
-import { Filters } from '../filters.ts';
+import { Filters } from '../http/filters.ts';
 import { getService } from '../resolve.ts';
 import { configActions, secretActions } from '../routes/dependency.ts';
 import { networkActions } from '../routes/network.ts';

@@ -15,7 +15,7 @@ import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { Queue } from '../../lib/async.ts';
 import type { Caller, RouteReply } from '../call.ts';
-import { clientFault, describeError } from '../errors.ts';
+import { clientFault, describeError } from '../http/errors.ts';
 import { replyAgain } from '../idempotency.ts';
 import { grantClient } from '../routes/client.ts';
 import { describeApi } from './description.ts';

@@ -1,4 +1,4 @@
-import type { Filters } from '../filters.ts';
+import type { Filters } from '../http/filters.ts';
 import type { SwarmEvent } from './event.ts';
 
 /** Keys that must match an event's id or name, whatever its type, as in Docker. */

@@ -4,9 +4,9 @@ import { limits } from '../../domain/limits.ts';
 import { aborted, pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { Deps } from '../call.ts';
-import type { Filters } from '../filters.ts';
-import { eventsWithClusterIds } from '../network-ids.ts';
-import type { Sink } from '../sink.ts';
+import type { Filters } from '../http/filters.ts';
+import { eventsWithClusterIds } from '../networks/network-ids.ts';
+import type { Sink } from '../http/sink.ts';
 import { eventJson, eventNanos, type SwarmEvent } from './event.ts';
 import { includesEvent, isInScope } from './filter.ts';
 

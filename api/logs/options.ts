@@ -1,8 +1,8 @@
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
-import { HttpError } from '../errors.ts';
-import { parseTimestamp, type Query } from '../query.ts';
+import { HttpError } from '../http/errors.ts';
+import { parseTimestamp, type Query } from '../http/query.ts';
 
 /** Throws if no stream is requested; Docker checks this first. */
 export function checkStreams(query: Query): void {

@@ -9,8 +9,8 @@ import type { View } from '../../domain/store/view.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
 import { background, type Report } from '../../lib/report.ts';
 import type { LocalSwarm } from '../ports.ts';
-import type { Readers } from '../readers.ts';
-import type { Sink } from '../sink.ts';
+import type { Readers } from '../http/readers.ts';
+import type { Sink } from '../http/sink.ts';
 import type { Turns } from '../turns.ts';
 import { remark, withTaskDetails } from './line.ts';
 

@@ -3,7 +3,7 @@ import { Fault } from '../../domain/errors.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import { type Deps, ok, okList, type Routes, senderIn } from '../call.ts';
 import { subjectsHeardBy } from '../clients/subjects.ts';
 import { pick, unknownObject } from '../resolve.ts';

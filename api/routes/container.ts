@@ -1,13 +1,13 @@
 import { Fault } from '../../domain/errors.ts';
-import { addressesIn, aliasesIn, createContainerBody } from '../attached-body.ts';
-import { fieldsByName, fieldsOfBody, parseJson, readRequestBody } from '../body.ts';
+import { addressesIn, aliasesIn, createContainerBody } from '../networks/attached-body.ts';
+import { fieldsByName, fieldsOfBody, parseJson, readRequestBody } from '../http/body.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';
-import { clusterNetworksAmong, requireAttachable } from '../container-networks.ts';
-import { Filters } from '../filters.ts';
-import { knownNetworks } from '../known-networks.ts';
-import { containersWithClusterIds } from '../network-ids.ts';
-import { passThrough } from '../passthrough.ts';
-import { hangUp } from '../sink.ts';
+import { clusterNetworksAmong, requireAttachable } from '../networks/container-networks.ts';
+import { Filters } from '../http/filters.ts';
+import { knownNetworks } from '../networks/known-networks.ts';
+import { containersWithClusterIds } from '../networks/network-ids.ts';
+import { passThrough } from '../proxy/passthrough.ts';
+import { hangUp } from '../http/sink.ts';
 
 /** The label that every container of a task has (swarm-compat §3.5). */
 const taskLabel = 'com.docker.swarm.task';

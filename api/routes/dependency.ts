@@ -1,10 +1,10 @@
 import type { Dependency, DependencyKind } from '../../domain/model/dependency.ts';
 import { dependencyKinds } from '../../domain/model/dependency.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
 import { listRequest, ok, okObjects, senderIn } from '../call.ts';
-import type { Filters } from '../filters.ts';
+import type { Filters } from '../http/filters.ts';
 import { pick, required, unknownObject } from '../resolve.ts';
 import { dependencyView } from '../view/dependency.ts';
 

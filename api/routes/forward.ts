@@ -2,12 +2,12 @@ import type { Socket } from 'node:net';
 import type { Task } from '../../domain/model/objects.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Deps, Routes } from '../call.ts';
-import { HttpError } from '../errors.ts';
+import { HttpError } from '../http/errors.ts';
 import { tooOld } from '../older-node.ts';
-import type { OkTarget } from '../path.ts';
+import type { OkTarget } from '../http/path.ts';
 import { findTask } from '../resolve.ts';
-import { taskInSlot } from '../task-containers.ts';
-import { joinTo } from '../tunnel-socket.ts';
+import { taskInSlot } from '../proxy/task-containers.ts';
+import { joinTo } from '../proxy/tunnel-socket.ts';
 
 /** With an upgrade: bytes to and from a port of a task, on any node. */
 export const forwardPath = /\/natswarm\/forward\/([^/]+)$/;

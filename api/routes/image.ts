@@ -1,8 +1,8 @@
 import type { ImagesOfNode } from '../../actors/manager/remote/images.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import { type Deps, okList, type RouteReply, type Routes } from '../call.ts';
-import { HttpError } from '../errors.ts';
+import { HttpError } from '../http/errors.ts';
 import { tooOld } from '../older-node.ts';
 import { getNode } from '../resolve.ts';
 

@@ -3,8 +3,8 @@ import { checkStreams, logOptionsOf } from '../logs/options.ts';
 import { LogStream } from '../logs/stream.ts';
 import { tooOld } from '../older-node.ts';
 import { getService, getTask } from '../resolve.ts';
-import { hangUp, Sink } from '../sink.ts';
-import { isBefore } from '../version.ts';
+import { hangUp, Sink } from '../http/sink.ts';
+import { isBefore } from '../http/version.ts';
 
 /** Logs of services and tasks (swarm-compat §2.9). */
 export function logRoutes(deps: Deps): Routes {

@@ -4,7 +4,12 @@ import type { TableRow } from '../../domain/network/rows.ts';
 import { tableOf } from '../../domain/network/table.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
-import { addressesIn, aliasesIn, connectBody, firstWithAddresses } from '../attached-body.ts';
+import {
+  addressesIn,
+  aliasesIn,
+  connectBody,
+  firstWithAddresses,
+} from '../networks/attached-body.ts';
 import {
   checkContentType,
   fieldsByName,
@@ -12,7 +17,7 @@ import {
   parseJson,
   readJson,
   readRequestBody,
-} from '../body.ts';
+} from '../http/body.ts';
 import type {
   Caller,
   Deps,
@@ -23,15 +28,19 @@ import type {
   RouteReply,
 } from '../call.ts';
 import { listRequest, ok, okList } from '../call.ts';
-import { clusterNetworksAmong, requireAttachable } from '../container-networks.ts';
-import { engineNetwork, engineNetworks, type NetworkResource } from '../engine-networks.ts';
-import { HttpError } from '../errors.ts';
-import { type KnownNetwork, knownNetworks } from '../known-networks.ts';
-import { networkFilter } from '../network-filter.ts';
-import { passThrough } from '../passthrough.ts';
-import { pruneNetworks } from '../prune-networks.ts';
+import { clusterNetworksAmong, requireAttachable } from '../networks/container-networks.ts';
+import {
+  engineNetwork,
+  engineNetworks,
+  type NetworkResource,
+} from '../networks/engine-networks.ts';
+import { HttpError } from '../http/errors.ts';
+import { type KnownNetwork, knownNetworks } from '../networks/known-networks.ts';
+import { networkFilter } from '../networks/network-filter.ts';
+import { passThrough } from '../proxy/passthrough.ts';
+import { pruneNetworks } from '../networks/prune-networks.ts';
 import { unknownObject } from '../resolve.ts';
-import { isBefore } from '../version.ts';
+import { isBefore } from '../http/version.ts';
 import { networkView, predefinedNetworkView, standInView } from '../view/network.ts';
 import { inspectedNetwork } from '../view/network-use.ts';
 

@@ -1,14 +1,14 @@
 import type { Node } from '../../domain/model/objects.ts';
 import { nodeReasons } from '../../domain/orchestrate/reasons.ts';
 import { nodeSpecFrom } from '../../domain/spec/node.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, Routes } from '../call.ts';
 import { listRequest, ok, okObjects } from '../call.ts';
-import { HttpError } from '../errors.ts';
-import type { Filters } from '../filters.ts';
+import { HttpError } from '../http/errors.ts';
+import type { Filters } from '../http/filters.ts';
 import { untilPromoted, untilReleased } from '../promotion.ts';
 import { findNode, getNode, unknownObject } from '../resolve.ts';
-import { hangUp } from '../sink.ts';
+import { hangUp } from '../http/sink.ts';
 import { reasonsOr } from '../view/meta.ts';
 import { explainedNode, nodeView } from '../view/node.ts';
 import { readDescription, readNodeSpec } from '../view/readable.ts';

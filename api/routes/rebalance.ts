@@ -3,9 +3,9 @@ import { limits } from '../../domain/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
 import { Balance, type Move } from '../../domain/schedule/balance.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import { type Deps, ok, type Routes, senderIn } from '../call.ts';
-import { HttpError } from '../errors.ts';
+import { HttpError } from '../http/errors.ts';
 import { getService } from '../resolve.ts';
 
 interface Asked {

@@ -1,7 +1,7 @@
 import { Fault } from '../../domain/errors.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import { type Caller, type Deps, ok, type Routes, type RouteReply } from '../call.ts';
-import { mergePatch } from '../merge-patch.ts';
+import { mergePatch } from '../http/merge-patch.ts';
 import { getService } from '../resolve.ts';
 import { serviceView } from '../view/service.ts';
 

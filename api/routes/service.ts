@@ -5,12 +5,12 @@ import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';
 import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
 import { checkServiceBody, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../body.ts';
+import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
 import { listRequest, ok, okObjects } from '../call.ts';
 import { findService, getService, unknownObject } from '../resolve.ts';
-import { withNetworks } from '../service-networks.ts';
-import { isBefore } from '../version.ts';
+import { withNetworks } from '../networks/service-networks.ts';
+import { isBefore } from '../http/version.ts';
 import { reasonsOr } from '../view/meta.ts';
 import { fieldsOrNone, readServiceSpec } from '../view/readable.ts';
 import {

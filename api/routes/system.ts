@@ -2,12 +2,12 @@ import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';
-import { describeError, HttpError } from '../errors.ts';
+import { describeError, HttpError } from '../http/errors.ts';
 import { EventStream } from '../events/stream.ts';
-import { Filters } from '../filters.ts';
-import { parseTimestamp } from '../query.ts';
-import { hangUp, Sink } from '../sink.ts';
-import { cappedVersion, type EngineVersion } from '../version.ts';
+import { Filters } from '../http/filters.ts';
+import { parseTimestamp } from '../http/query.ts';
+import { hangUp, Sink } from '../http/sink.ts';
+import { cappedVersion, type EngineVersion } from '../http/version.ts';
 import { mergeInfo, swarmHeader, swarmInfo } from '../view/info.ts';
 
 /** Routes that concern both the swarm and the engine. */

@@ -2,9 +2,9 @@ import type { IncomingMessage } from 'node:http';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { View } from '../../domain/store/view.ts';
-import { fieldsOfBody, parseJson, readJson, readRequestBody } from '../body.ts';
+import { fieldsOfBody, parseJson, readJson, readRequestBody } from '../http/body.ts';
 import { type Deps, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
-import { passThrough } from '../passthrough.ts';
+import { passThrough } from '../proxy/passthrough.ts';
 import { pick, required } from '../resolve.ts';
 import { listedForCli, volumeView } from '../view/volume.ts';
 

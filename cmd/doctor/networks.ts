@@ -3,13 +3,13 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { errorText } from '../../domain/errors.ts';
-import { HostFirewall } from '../../netplane/host-firewall.ts';
-import { DeviceNames } from '../../netplane/names.ts';
+import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
+import { DeviceNames } from '../../netplane/links/names.ts';
 import { todoFor } from '../../netplane/problems.ts';
-import { nameserversIn } from '../../netplane/resolv-conf.ts';
-import { changeText, loadText, type Shape } from '../../netplane/ruleset.ts';
+import { nameserversIn } from '../../netplane/dns/resolv-conf.ts';
+import { changeText, loadText, type Shape } from '../../netplane/firewall/ruleset.ts';
 import { run } from '../../netplane/run.ts';
-import { Tunnel } from '../../netplane/wireguard.ts';
+import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { isLocal } from '../../daemon/node/addresses.ts';
 import type { Finding } from './finding.ts';
 

@@ -5,8 +5,8 @@ import { connect, isIP, isIPv6 } from 'node:net';
 import { ClusterNames } from '../../domain/network/names.ts';
 import type { NodeRow } from '../../domain/network/rows.ts';
 import { linuxMachine } from '../../netplane/linux.ts';
-import { TableFiles } from '../../netplane/table-files.ts';
-import { TableStore } from '../../netplane/tables.ts';
+import { TableFiles } from '../../netplane/tables/table-files.ts';
+import { TableStore } from '../../netplane/tables/tables.ts';
 import type { Finding } from './finding.ts';
 import { rangeFindings } from './ranges.ts';
 

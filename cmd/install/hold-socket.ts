@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { holdSocket } from '../../api/hold-socket.ts';
-import { socketPathOf } from '../../api/listen.ts';
+import { holdSocket } from '../../api/listeners/hold-socket.ts';
+import { socketPathOf } from '../../api/listeners/listen.ts';
 import { errorText } from '../../domain/errors.ts';
 import { dockerSocket } from './engine-place.ts';
 

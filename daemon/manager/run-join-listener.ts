@@ -1,6 +1,6 @@
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import type { JoinHandler } from '../../actors/node/manager/ports.ts';
-import { listenForJoins } from '../../api/join-listener.ts';
+import { listenForJoins } from '../../api/listeners/join-listener.ts';
 import type { Report } from '../../lib/report.ts';
 import { listenHost, tlsOf } from '../wiring.ts';
 import type { NodeFiles } from '../node/node-files.ts';

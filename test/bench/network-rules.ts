@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { ipv4Text } from '../../domain/network/ipv4.ts';
 import type { TableRow } from '../../domain/network/rows.ts';
-import { DeviceNames } from '../../netplane/names.ts';
+import { DeviceNames } from '../../netplane/links/names.ts';
 import { Presence } from '../../netplane/presence.ts';
 import { Problems } from '../../netplane/problems.ts';
 import { run } from '../../netplane/run.ts';
-import { Table } from '../../netplane/tables.ts';
+import { Table } from '../../netplane/tables/tables.ts';
 import { Traffic } from '../../netplane/traffic.ts';
 import { aNetworkRow } from '../unit/network/state.ts';
 import { median } from './statistics.ts';

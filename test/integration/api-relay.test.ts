@@ -3,7 +3,7 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { listenTcp } from '../../api/listen-tcp.ts';
+import { listenTcp } from '../../api/listeners/listen-tcp.ts';
 import { ask, FakeSwarm, type Front, startFront } from '../support/api.ts';
 import { freePort } from '../support/free-port.ts';
 

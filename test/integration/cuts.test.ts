@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Conntrack } from '../../netplane/conntrack.ts';
-import { deletions } from '../../netplane/cuts.ts';
+import { Conntrack } from '../../netplane/connections/conntrack.ts';
+import { deletions } from '../../netplane/connections/cuts.ts';
 import { type OwnNamespaces, ownNamespaces } from '../support/own-namespaces.ts';
 
 let namespaces: OwnNamespaces;

@@ -1,7 +1,7 @@
 // Hairpin mode by sysfs, with real devices in a network namespace.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { hairpinIn } from '../../netplane/hairpin.ts';
+import { hairpinIn } from '../../netplane/links/hairpin.ts';
 import { type OwnNamespaces, ownNamespaces } from '../support/own-namespaces.ts';
 
 const wanted = { bridge: 'br0', vxlan: 'vx0', mtu: 1_450 };

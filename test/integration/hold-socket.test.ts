@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
-import { holdSocket } from '../../api/hold-socket.ts';
+import { holdSocket } from '../../api/listeners/hold-socket.ts';
 import { askHost, socketHost } from '../../cmd/client/ask-daemon.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-hold-'));

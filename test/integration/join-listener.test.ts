@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { expect, test } from '@jest/globals';
 import type { JoinHandler } from '../../actors/node/manager/ports.ts';
-import { type JoinListener, listenForJoins } from '../../api/join-listener.ts';
+import { type JoinListener, listenForJoins } from '../../api/listeners/join-listener.ts';
 import { packCheckpoint } from '../../bus/checkpoint-body.ts';
 import type { Checkpoint } from '../../bus/ports.ts';
 import { exchangeBytes } from '../../daemon/node/join-cluster.ts';

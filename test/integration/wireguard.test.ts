@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type RunProgram, run as runHere } from '../../netplane/run.ts';
-import { newWireguardKeys, Tunnel, tunnelAddress } from '../../netplane/wireguard.ts';
+import { newWireguardKeys, Tunnel, tunnelAddress } from '../../netplane/links/wireguard.ts';
 import { until } from '../support/engine.ts';
 
 const name = randomBytes(3).toString('hex');

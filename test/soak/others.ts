@@ -1,6 +1,6 @@
 // What an intruder may pass for: the nodes, the names and the network of a cluster.
 
-import { keysOf } from '../../netplane/wireguard.ts';
+import { keysOf } from '../../netplane/links/wireguard.ts';
 import { WEB_1 } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';

@@ -83,7 +83,7 @@ describe('routes', () => {
   );
   const own = served.filter(({ path }) => path.startsWith('/natswarm/'));
   const joinPaths = matchesOf(
-    readProjectFile('api/join-routes.ts'),
+    readProjectFile('api/listeners/join-routes.ts'),
     /'(?:GET|POST) (\/v1\/[\w/<>]+)'/g,
   );
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { answerHead } from '../../../api/answer-head.ts';
+import { answerHead } from '../../../api/proxy/answer-head.ts';
 import { limits } from '../../../domain/limits.ts';
 
 const head = (text: string) => answerHead(Buffer.from(text, 'latin1'));

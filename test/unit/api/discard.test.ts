@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import { discarder } from '../../../api/discard.ts';
+import { discarder } from '../../../api/http/discard.ts';
 import { limits } from '../../../domain/limits.ts';
 
 const { discardBurstBytes: burst, discardBytesPerS: perS } = limits;

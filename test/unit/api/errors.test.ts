@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { describeError, HttpError } from '../../../api/errors.ts';
+import { describeError, HttpError } from '../../../api/http/errors.ts';
 import { daemonFault, Fault, type FaultCode } from '../../../domain/errors.ts';
 
 test.each([

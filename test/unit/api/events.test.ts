@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { eventJson, eventOf, type SwarmEvent } from '../../../api/events/event.ts';
 import { includesEvent } from '../../../api/events/filter.ts';
 import { Recorder } from '../../../api/events/recorder.ts';
-import { Filters } from '../../../api/filters.ts';
+import { Filters } from '../../../api/http/filters.ts';
 import { limits } from '../../../domain/limits.ts';
 import type { Node, Service } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Filters } from '../../../api/filters.ts';
+import { Filters } from '../../../api/http/filters.ts';
 
 const both = (fields: Record<string, string[]>): Filters[] => [
   Filters.parse(JSON.stringify(fields)),

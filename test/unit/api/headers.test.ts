@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
-import { answerHeaders, hasOneLength, requestHeaders } from '../../../api/headers.ts';
+import { answerHeaders, hasOneLength, requestHeaders } from '../../../api/http/headers.ts';
 
 function message(method: string, ...raw: string[]): IncomingMessage {
   const out = new IncomingMessage(new Socket());

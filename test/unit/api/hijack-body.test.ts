@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type BodyReader, ChunkedBody, SizedBody } from '../../../api/hijack-body.ts';
+import { type BodyReader, ChunkedBody, SizedBody } from '../../../api/proxy/hijack-body.ts';
 
 /** Feeds `text` in pieces of `size`; answers with body and rest. */
 function feed(reader: BodyReader, text: string, size: number): [string, string] {

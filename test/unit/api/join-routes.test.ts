@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { IncomingMessage } from 'node:http';
 import type { JoinHandler } from '../../../actors/node/manager/ports.ts';
-import { answerJoin } from '../../../api/join-routes.ts';
+import { answerJoin } from '../../../api/listeners/join-routes.ts';
 
 const socket = { remoteAddress: '192.0.2.1', getPeerCertificate: () => ({}) };
 const handler = {

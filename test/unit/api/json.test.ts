@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { parseJson } from '../../../api/body.ts';
+import { parseJson } from '../../../api/http/body.ts';
 
 // the texts of dockerd 28.5.2
 test.each([

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { mergeDetails, remark, withTaskDetails } from '../../../api/logs/line.ts';
 import { checkStreams, logOptionsOf } from '../../../api/logs/options.ts';
-import { Query } from '../../../api/query.ts';
+import { Query } from '../../../api/http/query.ts';
 import { aTask, nodeId, serviceId, taskId } from '../../support/api.ts';
 
 const attrs = `com.docker.swarm.node.id=${nodeId},com.docker.swarm.service.id=${serviceId},com.docker.swarm.task.id=${taskId}`;

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { isOwnPath } from '../../../api/own-paths.ts';
-import { parseTarget } from '../../../api/path.ts';
-import { checkApiVersion, compareVersions, splitVersion } from '../../../api/version.ts';
+import { parseTarget } from '../../../api/http/path.ts';
+import { checkApiVersion, compareVersions, splitVersion } from '../../../api/http/version.ts';
 
 const pathOf = (url: string): string => {
   const target = parseTarget(url);

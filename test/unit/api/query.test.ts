@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { parseTimestamp, Query } from '../../../api/query.ts';
+import { parseTimestamp, Query } from '../../../api/http/query.ts';
 
 test('the first of several values counts; plus signs and escapes are read', () => {
   const query = new Query('a=1&a=2&b=x+y%2Bz&c&=e&&d=%e2%82%ac');

@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { describe, expect, test } from '@jest/globals';
 import { logOffer } from '../../../actors/node/manager/log-membership.ts';
 import type { JoinHandler } from '../../../actors/node/manager/ports.ts';
-import { answerJoin } from '../../../api/join-routes.ts';
+import { answerJoin } from '../../../api/listeners/join-routes.ts';
 import * as managers from '../../../bus/bodies.ts';
 import { decodeBody, type Encoding, encodeBody, packedBytes } from '../../../bus/codec.ts';
 import { networkNewsFrom, tableAppliedFrom, tablesAskFrom } from '../../../bus/network-bodies.ts';

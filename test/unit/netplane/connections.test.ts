@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { openConnections, countedAddresses } from '../../../netplane/connections.ts';
-import { Table } from '../../../netplane/tables.ts';
+import { openConnections, countedAddresses } from '../../../netplane/connections/connections.ts';
+import { Table } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../network/state.ts';
 
 const text = `

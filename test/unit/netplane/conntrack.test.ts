@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Conntrack } from '../../../netplane/conntrack.ts';
+import { Conntrack } from '../../../netplane/connections/conntrack.ts';
 import type { RunProgram } from '../../../netplane/run.ts';
 
 let dir: string;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Cuts, deletions } from '../../../netplane/cuts.ts';
+import { Cuts, deletions } from '../../../netplane/connections/cuts.ts';
 import { Problems } from '../../../netplane/problems.ts';
 import { settle } from '../../support/settle.ts';
 

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { NodeRow } from '../../../domain/network/rows.ts';
-import { type EncryptedWay, Encryption } from '../../../netplane/encryption.ts';
-import { DeviceNames } from '../../../netplane/names.ts';
+import { type EncryptedWay, Encryption } from '../../../netplane/links/encryption.ts';
+import { DeviceNames } from '../../../netplane/links/names.ts';
 import { Presence } from '../../../netplane/presence.ts';
 import { Problems } from '../../../netplane/problems.ts';
-import { Table } from '../../../netplane/tables.ts';
+import { Table } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../network/state.ts';
 
 let dir: string;

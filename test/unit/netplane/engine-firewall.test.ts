@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { EngineFirewall } from '../../../netplane/engine-firewall.ts';
-import { proxiedPorts } from '../../../netplane/engine-proxies.ts';
+import { EngineFirewall } from '../../../netplane/firewall/engine-firewall.ts';
+import { proxiedPorts } from '../../../netplane/firewall/engine-proxies.ts';
 import type { RunProgram } from '../../../netplane/run.ts';
 
 const whole = {

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../domain/network/names.ts';
 import type { TableRow } from '../../../domain/network/rows.ts';
-import type { EncryptedWay } from '../../../netplane/encryption.ts';
+import type { EncryptedWay } from '../../../netplane/links/encryption.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
-import { TableFiles } from '../../../netplane/table-files.ts';
-import { TableStore } from '../../../netplane/tables.ts';
+import { TableFiles } from '../../../netplane/tables/table-files.ts';
+import { TableStore } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../network/state.ts';
 import { Host } from './host.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { HostFirewall } from '../../../netplane/host-firewall.ts';
+import { HostFirewall } from '../../../netplane/firewall/host-firewall.ts';
 import { todoFor } from '../../../netplane/problems.ts';
 import type { RunProgram } from '../../../netplane/run.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { StandInNetwork } from '../../../actors/agent/ports.ts';
-import { checkIpv6 } from '../../../netplane/ipv6.ts';
+import { checkIpv6 } from '../../../netplane/links/ipv6.ts';
 
 const network: StandInNetwork = {
   id: 'net',

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type Entries, Ledger } from '../../../netplane/ledger.ts';
+import { type Entries, Ledger } from '../../../netplane/tables/ledger.ts';
 import { Random } from '../../sim/world/random.ts';
 
 test('what changes bring about is always what all owners want together', () => {

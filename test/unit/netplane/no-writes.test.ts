@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../domain/network/names.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import type { Machine } from '../../../netplane/ports.ts';
-import { TableFiles } from '../../../netplane/table-files.ts';
-import { TableStore } from '../../../netplane/tables.ts';
+import { TableFiles } from '../../../netplane/tables/table-files.ts';
+import { TableStore } from '../../../netplane/tables/tables.ts';
 import { aNetworkRow } from '../network/state.ts';
 
 let dir: string;

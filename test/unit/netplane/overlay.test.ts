@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import type { StandInNetwork } from '../../../actors/agent/ports.ts';
-import { macOf } from '../../../netplane/names.ts';
+import { macOf } from '../../../netplane/links/names.ts';
 import {
   type LocalOverlay,
   type ObservedNetworks,
   planOverlay,
-} from '../../../netplane/overlay.ts';
+} from '../../../netplane/links/overlay.ts';
 import type { NetworkDevice, Opening } from '../../../netplane/ports.ts';
 import { Random } from '../../sim/world/random.ts';
 

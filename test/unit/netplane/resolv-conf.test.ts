@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../domain/network/names.ts';
 import type { Upstreams } from '../../../netplane/dns/ports.ts';
-import { nameSource, resolvConf } from '../../../netplane/resolv-conf.ts';
+import { nameSource, resolvConf } from '../../../netplane/dns/resolv-conf.ts';
 import { aNetworkRow } from '../network/state.ts';
 
 const gateway = '10.0.1.1';

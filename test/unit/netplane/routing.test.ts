@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type RoutingRule, routingTable, ruleLines } from '../../../netplane/routing.ts';
+import { type RoutingRule, routingTable, ruleLines } from '../../../netplane/links/routing.ts';
 
 const ofMachine: readonly RoutingRule[] = [
   { priority: 0, table: 'local' },

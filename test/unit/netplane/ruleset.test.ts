@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { changeText, loadText, type Shape } from '../../../netplane/ruleset.ts';
+import { changeText, loadText, type Shape } from '../../../netplane/firewall/ruleset.ts';
 
 const shape: Shape = {
   bridges: 'ns-*',

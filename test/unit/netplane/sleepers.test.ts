@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { ArrivalListener } from '../../../netplane/arrivals.ts';
-import { heldChain, heldChainIn } from '../../../netplane/held.ts';
+import type { ArrivalListener } from '../../../netplane/connections/arrivals.ts';
+import { heldChain, heldChainIn } from '../../../netplane/connections/held.ts';
 import { Problems } from '../../../netplane/problems.ts';
-import { Sleepers } from '../../../netplane/sleepers.ts';
+import { Sleepers } from '../../../netplane/connections/sleepers.ts';
 import { Host } from './host.ts';
 
 test('only the verdict of a chain for waiting clients counts among the traces of a machine', () => {

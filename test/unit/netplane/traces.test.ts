@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import type { ServiceRow, TableRow, TaskRow } from '../../../domain/network/rows.ts';
-import { heldVerdict } from '../../../netplane/held.ts';
-import { Table } from '../../../netplane/tables.ts';
-import { type Traces, tracesOf } from '../../../netplane/traces.ts';
+import { heldVerdict } from '../../../netplane/connections/held.ts';
+import { Table } from '../../../netplane/tables/tables.ts';
+import { type Traces, tracesOf } from '../../../netplane/tables/traces.ts';
 import { aNetworkRow } from '../network/state.ts';
 
 const self = 'n1';

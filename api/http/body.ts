@@ -1,0 +1,156 @@
+import type { IncomingMessage } from 'node:http';
+import { TokenBucket } from '../../domain/assign/bucket.ts';
+import { limits } from '../../domain/limits.ts';
+import { HttpError } from './errors.ts';
+import { endOfFirstValue } from './json-syntax.ts';
+
+/** By Docker's rules (swarm-compat §2.1): no body and `null` are the zero value `{}`. Throws `HttpError`s. */
+export async function readJson(req: IncomingMessage): Promise<unknown> {
+  checkContentType(req);
+  if (isEmpty(req)) return {};
+  const text = (await readRequestBody(req)).toString();
+  return parseJson(text) ?? {};
+}
+
+const isEmpty = ({ headers }: IncomingMessage): boolean =>
+  headers['transfer-encoding'] === undefined && Number(headers['content-length'] ?? 0) === 0;
+
+/** Throws Docker's 400 for a body that is not declared as JSON. */
+export function checkContentType(req: IncomingMessage): void {
+  const header = req.headers['content-type'] ?? '';
+  if (header === '' && isEmpty(req)) return;
+  const type = (header.split(';')[0] ?? '').trim().toLowerCase();
+  if (type === '')
+    throw new HttpError(400, `malformed Content-Type header (${header}): mime: no media type`);
+  if (type !== 'application/json')
+    throw new HttpError(
+      400,
+      `unsupported Content-Type header (${header}): must be 'application/json'`,
+    );
+}
+
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    if (text.trim() === '')
+      throw new HttpError(400, 'invalid JSON: got EOF while reading request body');
+  }
+  const end = endOfFirstValue(text);
+  // Go's decoder ignores a superfluous closing bracket
+  if (!/^[ \t\r\n]*(?:$|[\]}])/.test(text.slice(end, end + 4096)))
+    throw new HttpError(400, 'unexpected content after JSON');
+  return JSON.parse(text.slice(0, end)) as unknown;
+}
+
+/** The fields of a body by their names in lower case, because Go matches names so. Empty if the body is not a JSON object. */
+export function fieldsOfBody(body: Buffer): ReadonlyMap<string, unknown> {
+  try {
+    return fieldsByName(parseJson(body.toString()));
+  } catch {
+    return new Map();
+  }
+}
+
+/** The same for a part of a body. */
+export function fieldsByName(json: unknown): ReadonlyMap<string, unknown> {
+  const fields = typeof json === 'object' && json !== null ? Object.entries(json) : [];
+  return new Map(fields.map(([name, value]) => [name.toLowerCase(), value]));
+}
+
+/** Bodies that are being received. */
+const open = new Set<Incoming>();
+let heldBytes = 0;
+/** A client that sends large bodies without end would otherwise keep the daemon busy with reading and garbage collection. */
+const large = new TokenBucket(
+  { burst: limits.largeBodiesBurstBytes, perS: limits.largeBodiesBytesPerS },
+  performance.now(),
+);
+
+/**
+ * The whole body, at most `limits.requestBodyBytesMax` and within `limits.requestBodyMs`. If all bodies together exceed their limit, the
+ * largest is refused, so that one client cannot block the commands of others.
+ */
+export function readRequestBody(req: IncomingMessage): Promise<Buffer> {
+  if (Number(req.headers['content-length'] ?? 0) > limits.requestBodyBytesMax)
+    return Promise.reject(tooLarge());
+  return new Promise((resolve, reject) => {
+    const body = new Incoming((error) => {
+      clearTimeout(timer);
+      req.off('data', onData).off('end', onEnd).off('close', onClose);
+      if (error === undefined) resolve(body.bytes);
+      else reject(error);
+    });
+    const onData = (chunk: Buffer): void => body.add(chunk);
+    const onEnd = (): void => body.end();
+    const onClose = (): void => body.end(new HttpError(400, 'the request was interrupted'));
+    const timer = setTimeout(
+      () => body.end(new HttpError(408, 'the request body did not arrive in time')),
+      limits.requestBodyMs,
+    );
+    req.on('data', onData).on('end', onEnd).on('close', onClose);
+  });
+}
+
+/** A body in one buffer: chunks of one byte each would take a hundred times the memory. */
+class Incoming {
+  #room: Buffer = Buffer.alloc(0);
+  #size = 0;
+  readonly #done: (error?: Error) => void;
+
+  constructor(done: (error?: Error) => void) {
+    this.#done = done;
+    open.add(this);
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+  get bytes(): Buffer {
+    return this.#room.subarray(0, this.#size);
+  }
+
+  add(chunk: Buffer): void {
+    const size = this.#size + chunk.length;
+    if (size > limits.requestBodyBytesMax) {
+      this.end(tooLarge());
+      return;
+    }
+    const behind = Math.min(chunk.length, size - limits.requestBodySmallBytes);
+    if (behind > 0 && !large.spend(behind, performance.now())) {
+      this.end(tooFast());
+      return;
+    }
+    if (size > this.#room.length) this.#grow(size);
+    chunk.copy(this.#room, this.#size);
+    this.#size = size;
+    while (heldBytes > limits.requestBodiesBytesMax) largest().end(tooMany());
+  }
+
+  end(error?: Error): void {
+    if (!open.delete(this)) return;
+    heldBytes -= this.#room.length;
+    this.#done(error);
+  }
+
+  #grow(size: number): void {
+    const most = limits.requestBodyBytesMax;
+    const room = Buffer.allocUnsafeSlow(Math.min(most, Math.max(size, 2 * this.#room.length)));
+    heldBytes += room.length - this.#room.length;
+    this.#room.copy(room);
+    this.#room = room;
+  }
+}
+
+const largest = (): Incoming =>
+  [...open].reduce((most, one) => (one.size > most.size ? one : most));
+
+const tooMany = (): HttpError =>
+  new HttpError(
+    503,
+    `request bodies of ${limits.requestBodiesBytesMax} bytes are being received already; try again`,
+  );
+const tooFast = (): HttpError =>
+  new HttpError(503, 'large request bodies arrive faster than they can be read; try again');
+const tooLarge = (): HttpError =>
+  new HttpError(413, `the request body is larger than ${limits.requestBodyBytesMax} bytes`);

@@ -1,0 +1,63 @@
+import { EngineReply } from '../../engine/docker-errors.ts';
+import { EngineError } from '../../actors/agent/ports.ts';
+import { errorText, Fault, type FaultCode } from '../../domain/errors.ts';
+
+/** An error with an HTTP status that Swarm's codes cannot express. */
+export class HttpError extends Error {
+  override readonly name = 'HttpError';
+  readonly status: number;
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** swarm-compat §2.2. */
+const statusOf: Readonly<Record<FaultCode, number>> = {
+  InvalidArgument: 400,
+  FailedPrecondition: 400,
+  OutOfRange: 400,
+  Unauthenticated: 401,
+  PermissionDenied: 403,
+  NotFound: 404,
+  AlreadyExists: 409,
+  Unimplemented: 501,
+  Unavailable: 503,
+  Unknown: 500,
+  Aborted: 500,
+  Internal: 500,
+  DeadlineExceeded: 500,
+  ResourceExhausted: 500,
+};
+
+/** Status and text of an error. A fault of the manager keeps the gRPC wrapper that Docker's users grep for. */
+export function describeError(error: unknown): {
+  readonly status: number;
+  readonly message: string;
+} {
+  if (error instanceof HttpError || error instanceof EngineReply)
+    return { status: error.status, message: error.message };
+  if (error instanceof EngineError && error.retryable)
+    return { status: 503, message: error.message };
+  if (!(error instanceof Fault)) return { status: 500, message: errorText(error) };
+  const { code, message, origin } = error;
+  const text = origin === 'manager' ? `rpc error: code = ${code} desc = ${message}` : message;
+  return { status: statusOf[code], message: text };
+}
+
+const codeOf: Readonly<Record<number, FaultCode>> = {
+  400: 'InvalidArgument',
+  404: 'NotFound',
+  409: 'AlreadyExists',
+  501: 'Unimplemented',
+  503: 'Unavailable',
+};
+
+/** The error as clients of the bus receive it: with a code instead of a status. */
+export function clientFault(error: unknown): Fault {
+  if (error instanceof Fault && error.origin === 'manager') return error;
+  const { status, message } = describeError(error);
+  return new Fault(codeOf[status] ?? 'Unknown', message);
+}
+
+export const pageNotFound = (): HttpError => new HttpError(404, 'page not found');

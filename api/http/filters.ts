@@ -1,0 +1,141 @@
+import { limits } from '../../domain/limits.ts';
+import { runsPlugin } from '../../domain/model/plugin.ts';
+import type { Labels, TaskSpec } from '../../domain/model/spec.ts';
+import { HttpError } from './errors.ts';
+
+type Values = ReadonlyMap<string, boolean>;
+
+/** Docker's list filters, `{"key":{"value":true}}` or the older `{"key":["value"]}` (swarm-compat §2.4). */
+export class Filters {
+  readonly #fields: ReadonlyMap<string, Values>;
+
+  private constructor(fields: ReadonlyMap<string, Values>) {
+    this.#fields = fields;
+  }
+
+  static parse(text: string): Filters {
+    return text === '' ? new Filters(new Map()) : Filters.of(parseJson(text));
+  }
+
+  /** Throws Docker's 400 for a value of another form. */
+  static of(json: unknown): Filters {
+    const fields = fieldsOf(json);
+    if (fields === undefined) throw new HttpError(400, 'invalid filter');
+    return new Filters(fields);
+  }
+
+  /** Throws for the first key that the list does not know. */
+  allow(...keys: readonly string[]): this {
+    for (const key of this.#fields.keys())
+      if (!keys.includes(key)) throw new HttpError(400, `invalid filter '${key}'`);
+    return this;
+  }
+
+  get isEmpty(): boolean {
+    return this.#fields.size === 0;
+  }
+  has(key: string): boolean {
+    return this.#fields.has(key);
+  }
+  get(key: string): readonly string[] {
+    return [...(this.#fields.get(key)?.keys() ?? [])];
+  }
+
+  /** One of the values, or no values. */
+  exact(key: string, value: string): boolean {
+    const values = this.#fields.get(key);
+    return values === undefined || values.size === 0 || values.get(value) === true;
+  }
+  /** Starts with one of the values, or no values. */
+  prefix(key: string, value: string): boolean {
+    const values = this.#fields.get(key);
+    if (values === undefined || values.size === 0) return true;
+    if (typeof value !== 'string') return false;
+    for (const start of values.keys()) if (value.startsWith(start)) return true;
+    return false;
+  }
+  /** Equals one of the values, or is matched by one as a regular expression, or no values. */
+  match(key: string, value: string): boolean {
+    if (this.exact(key, value)) return true;
+    if (value.length > limits.filterMatchedLengthMax) return false;
+    return this.get(key).some((text) => patternOf(text)?.test(value) === true);
+  }
+  /** Without a value, services and tasks that run containers. */
+  runtime(spec: Pick<TaskSpec, 'Runtime'>): boolean {
+    const runtime = runsPlugin(spec) ? 'plugin' : 'container';
+    const wanted = this.get('runtime');
+    return wanted.length === 0 ? runtime === 'container' : wanted.includes(runtime);
+  }
+  /** All of `k` and `k=v`. The last one of several with the same `k` counts; `k=` is the same as `k`. */
+  labels(key: string, labels: Labels): boolean {
+    const wanted = new Map<string, string>();
+    for (const pair of this.#fields.get(key)?.keys() ?? []) {
+      const at = pair.indexOf('=');
+      wanted.set(at === -1 ? pair : pair.slice(0, at), at === -1 ? '' : pair.slice(at + 1));
+    }
+    for (const [name, value] of wanted)
+      if (!Object.hasOwn(labels, name) || (value !== '' && labels[name] !== value)) return false;
+    return true;
+  }
+}
+
+/** Throws for an expression that could keep JavaScript's matcher busy forever. Undefined for other text. */
+function patternOf(text: string): RegExp | undefined {
+  const repeats = text.match(/[*+?{]/g)?.length ?? 0;
+  if (repeats > limits.filterRepeatsMax || /\)[*+?{]/.test(text))
+    throw new HttpError(
+      400,
+      `invalid filter value ${JSON.stringify(text)}: an expression may repeat ${limits.filterRepeatsMax} parts, and no groups`,
+    );
+  try {
+    return new RegExp(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function fieldsOf(json: unknown): ReadonlyMap<string, Values> | undefined {
+  if (json === null) return new Map();
+  if (typeof json !== 'object' || Array.isArray(json)) return undefined;
+  const entries = Object.entries(json);
+  return readAll(entries, valuesOfMap) ?? readAll(entries, valuesOfList);
+}
+
+function readAll(
+  entries: readonly [string, unknown][],
+  read: (value: unknown) => Values | undefined,
+): ReadonlyMap<string, Values> | undefined {
+  const fields = new Map<string, Values>();
+  for (const [key, value] of entries) {
+    const values = value === null ? new Map<string, boolean>() : read(value);
+    if (values === undefined) return undefined;
+    fields.set(key, values);
+  }
+  return fields;
+}
+
+function valuesOfMap(value: unknown): Values | undefined {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+  const values = new Map<string, boolean>();
+  for (const [text, on] of Object.entries(value))
+    if (typeof on === 'boolean' || on === null) values.set(text, on === true);
+    else return undefined;
+  return values;
+}
+
+function valuesOfList(value: unknown): Values | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const values = new Map<string, boolean>();
+  for (const text of value as unknown[])
+    if (typeof text === 'string' || text === null) values.set(text ?? '', true);
+    else return undefined;
+  return values;
+}

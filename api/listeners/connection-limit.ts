@@ -1,0 +1,54 @@
+import type { IncomingMessage } from 'node:http';
+import type { Server, Socket } from 'node:net';
+import { loser } from '../../domain/fair-share.ts';
+
+/**
+ * Limits the connections of a server to `max`. When one more arrives, an idle one is closed: the oldest of the address that holds most
+ * connections without a complete request. So a client that holds connections open, or sends slowly, does not block others. When all connections
+ * have requests, the new one is closed.
+ * @param whenHeard receives a function to call for each connection whose request is complete
+ * @returns closes every connection; Node's own function leaves out those whose TLS handshake is not complete
+ */
+export function boundConnections(
+  server: Server,
+  max: number,
+  whenHeard: (isHeard: (socket: Socket) => void) => void = (isHeard) => whenAsked(server, isHeard),
+): () => void {
+  /** Oldest first, by the peer's address and port: TLS and HTTP have other objects for the same connection. */
+  const waiting = new Map<string, Waiting>();
+  const open = new Set<Socket>();
+  server.on('connection', (socket: Socket) => {
+    const key = peerOf(socket);
+    open.add(socket);
+    const one = { address: socket.remoteAddress ?? '', key, socket };
+    waiting.set(key, one);
+    socket.once('close', () => {
+      open.delete(socket);
+      if (waiting.get(key)?.socket === socket) waiting.delete(key);
+    });
+    if (open.size <= max) return;
+    const longest = loser(waiting.values()) ?? one;
+    waiting.delete(longest.key);
+    longest.socket.destroy();
+  });
+  whenHeard((socket) => waiting.delete(peerOf(socket)));
+  return () => {
+    for (const socket of open) socket.destroy();
+  };
+}
+
+/** For an HTTP server: when a request was received with its body. */
+function whenAsked(server: Server, isHeard: (socket: Socket) => void): void {
+  server.prependListener('request', (req: IncomingMessage) => {
+    if (req.method === 'GET') isHeard(req.socket);
+    else req.once('end', () => isHeard(req.socket));
+  });
+}
+
+interface Waiting {
+  readonly address: string;
+  readonly key: string;
+  readonly socket: Socket;
+}
+
+const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;

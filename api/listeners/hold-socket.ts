@@ -1,0 +1,54 @@
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+import { pipeline } from 'node:stream';
+import { limits } from '../../domain/limits.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { listenUnix } from './listen.ts';
+
+/** How long a connection waits for the daemon, and the pause between attempts, ms. */
+const waitMs = { longest: 60_000, pause: 100 } as const;
+
+/** Forwards a Unix socket's connections to the daemon. The socket survives restarts of the daemon. Returns how to end it. */
+export async function holdSocket(path: string, daemon: string): Promise<() => void> {
+  const clients = new Set<Socket>();
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    clients.add(client);
+    const gone = new AbortController();
+    client.on('error', () => undefined);
+    client.on('close', () => {
+      clients.delete(client);
+      gone.abort();
+    });
+    connectWhenBack(daemon, gone.signal).then(
+      (toDaemon) => {
+        // an early end also ends the other side
+        pipeline(client, toDaemon, () => undefined);
+        pipeline(toDaemon, client, () => undefined);
+      },
+      () => client.destroy(),
+    );
+  });
+  server.maxConnections = limits.apiConnectionsMax;
+  await listenUnix(server, path, {});
+  return () => {
+    server.close();
+    for (const client of clients) client.destroy();
+  };
+}
+
+async function connectWhenBack(path: string, scope: AbortSignal): Promise<Socket> {
+  const end = systemClock.now() + waitMs.longest;
+  for (;;)
+    try {
+      return await connected(path);
+    } catch (error) {
+      await pause(systemClock, waitMs.pause, scope);
+      if (scope.aborted || systemClock.now() > end) throw error;
+    }
+}
+
+async function connected(path: string): Promise<Socket> {
+  const socket = connect({ path, allowHalfOpen: true });
+  await once(socket, 'connect');
+  return socket;
+}

@@ -1,0 +1,137 @@
+import { constants } from 'node:crypto';
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import type { SecureContextOptions } from 'node:tls';
+import type { JoinHandler } from '../../actors/node/manager/ports.ts';
+import { wireFault } from '../../bus/wire-fault.ts';
+import { daemonFault, Fault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import type { Report } from '../../lib/report.ts';
+import { boundConnections } from './connection-limit.ts';
+import { answerJoin } from './join-routes.ts';
+import { readAtMost } from '../../domain/read-at-most.ts';
+
+export interface JoinListenerOptions {
+  readonly host: string;
+  readonly port: number;
+  /** Certificate and key of this manager, PEM; read at the start. */
+  readonly tls: { readonly cert: string; readonly key: string; readonly ca: string };
+  readonly handler: JoinHandler;
+  readonly log: Report;
+}
+
+export interface JoinListener {
+  readonly port: number;
+  /** For new connections. */
+  setCertificate(tls: JoinListenerOptions['tls']): void;
+  /** Closes the listener and all connections; the nodes ask another manager. */
+  close(): Promise<void>;
+}
+
+/** Incomplete handshakes, heads and bodies end after this, ms. */
+const patienceMs = { handshake: 10_000, head: 10_000, whole: 30_000 } as const;
+/** How often Node checks for them, ms. */
+const lookMs = 1_000;
+/** A refusal may repeat what was sent, so it is truncated. */
+const logTextMax = 300;
+
+/** The HTTPS listener of 2377 (docs/internals/pki.md). Rejects when the port is taken, with Docker's text. */
+export async function listenForJoins(options: JoinListenerOptions): Promise<JoinListener> {
+  const server = createServer(
+    {
+      ...joinContext(options.tls),
+      // nodes without a certificate request one; `renew` checks those that have one
+      requestCert: true,
+      rejectUnauthorized: false,
+      handshakeTimeout: patienceMs.handshake,
+      maxHeaderSize: 16 * 1024,
+      headersTimeout: patienceMs.head,
+      requestTimeout: patienceMs.whole,
+      connectionsCheckingInterval: lookMs,
+      keepAliveTimeout: 1,
+    },
+    (req, res) => {
+      answer(options, req, res).catch((error: unknown) =>
+        options.log('join_not_answered', { error }, 'warn'),
+      );
+    },
+  );
+  const hangUp = boundConnections(server, limits.joinConnectionsMax);
+  server.on('tlsClientError', (error, socket) =>
+    options.log(
+      'join_handshake_failed',
+      { peer: socket.remoteAddress, error: error.message },
+      'warn',
+    ),
+  );
+  const { port, host } = options;
+  try {
+    await once(server.listen({ port, host, backlog: limits.listenBacklog }), 'listening');
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const why = code === 'EADDRINUSE' ? 'address already in use' : message;
+    throw daemonFault('Unknown', `listen tcp ${host}:${port}: bind: ${why}`);
+  }
+  return {
+    port: (server.address() as AddressInfo).port,
+    setCertificate: (tls) => server.setSecureContext(joinContext(tls)),
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        hangUp();
+      }),
+  };
+}
+
+/** For the server, and again for each new certificate. Sessions are not kept, because a node joins only once. */
+const joinContext = (tls: JoinListenerOptions['tls']): SecureContextOptions => ({
+  ...tls,
+  minVersion: 'TLSv1.2',
+  secureOptions: constants.SSL_OP_NO_TICKET,
+});
+
+async function answer(
+  { handler, log }: JoinListenerOptions,
+  req: IncomingMessage,
+  res: ServerResponse,
+): Promise<void> {
+  try {
+    const reply = await answerJoin(handler, req, () => bodyOf(req));
+    if (reply !== undefined) return send(res, 200, reply);
+    send(res, 404, { error: wireFault(new Fault('NotFound', 'page not found')) });
+  } catch (error) {
+    const fault =
+      error instanceof Fault ? error : new Fault('Internal', 'the manager failed; see its log');
+    const text = error instanceof Error ? error.message : '';
+    const fields = { peer: req.socket.remoteAddress ?? '', error: text.slice(0, logTextMax) };
+    // a deferred node tries again
+    if (fault.code === 'Unavailable') log('join_put_off', fields);
+    else log('join_refused', fields, 'warn');
+    send(res, fault.code === 'Internal' ? 500 : 400, { error: wireFault(fault) });
+  }
+}
+
+function send(res: ServerResponse, status: number, body: object): void {
+  if (res.headersSent || res.destroyed) return;
+  const bytes = body instanceof Uint8Array ? body : Buffer.from(JSON.stringify(body));
+  res.writeHead(status, {
+    'content-type': body instanceof Uint8Array ? 'application/octet-stream' : 'application/json',
+    'content-length': bytes.length,
+    connection: 'close',
+  });
+  res.end(bytes);
+}
+
+async function bodyOf(req: IncomingMessage): Promise<unknown> {
+  const { joinBodyBytesMax } = limits;
+  const tooLarge = new Fault('InvalidArgument', 'request too large');
+  if (Number(req.headers['content-length'] ?? 0) > joinBodyBytesMax) throw tooLarge;
+  const body = await readAtMost(req, joinBodyBytesMax, tooLarge);
+  try {
+    return JSON.parse(body.toString('utf8'));
+  } catch {
+    throw new Fault('InvalidArgument', 'the request is not JSON');
+  }
+}

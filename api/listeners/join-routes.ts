@@ -1,0 +1,111 @@
+import type { IncomingMessage } from 'node:http';
+import type { TLSSocket } from 'node:tls';
+import * as v from 'valibot';
+import type { JoinHandler } from '../../actors/node/manager/ports.ts';
+import { startToldFrom } from '../../bus/bodies.ts';
+import { packCheckpoint } from '../../bus/checkpoint-body.ts';
+import { lenient } from '../../bus/wire.ts';
+import { Fault } from '../../domain/errors.ts';
+import { nodeLabelsFrom } from '../../domain/spec/node.ts';
+import { PkiError, rejoinChannel } from '../../pki/mod.ts';
+
+type Body = () => Promise<unknown>;
+
+/** Resolves with JSON or bytes. Rejects with a `Fault`. */
+type Answer = (
+  handler: JoinHandler,
+  req: IncomingMessage,
+  body: Body,
+  generation: number,
+) => Promise<object>;
+
+const text = v.optional(v.string(), '');
+const joinAsk = v.object({
+  token: text,
+  request: text,
+  availability: text,
+  addr: text,
+  labels: v.optional(v.unknown()),
+});
+const rejoinAsk = v.object({ token: text, nodeId: text, request: text, proof: text });
+const renewAsk = v.object({ request: text });
+const managerTold = v.object({
+  addr: v.string(),
+  bus: v.string(),
+  route: v.string(),
+  featureLevel: lenient(v.number()),
+});
+
+/** Throws a `Fault` that names the wrong field. */
+function read<Schema extends v.GenericSchema>(
+  schema: Schema,
+  body: unknown,
+): v.InferOutput<Schema> {
+  const result = v.safeParse(schema, body, { abortEarly: true });
+  if (result.success) return result.output;
+  const field = v.getDotPath(result.issues[0]);
+  const what = field === null ? 'the request must be an object' : `"${field}" must be a string`;
+  throw new Fault('InvalidArgument', what);
+}
+
+/** Everything that a manager answers to nodes without a connection to the bus. */
+const routes: Readonly<Record<string, Answer>> = {
+  'GET /v1/ca': async (handler) => ({ root: handler.root() }),
+  'POST /v1/join': async (handler, { socket }, body) => {
+    const { labels, ...ask } = read(joinAsk, await body());
+    return handler.certificates.admit(
+      { ...ask, labels: nodeLabelsFrom(labels) },
+      socket.remoteAddress ?? '',
+    );
+  },
+  'POST /v1/renew': async (handler, req, body) =>
+    handler.certificates.renew(read(renewAsk, await body()).request, certificateOf(req)),
+  'POST /v1/rejoin': async (handler, { socket }, body) =>
+    handler.certificates.rejoin(read(rejoinAsk, await body()), channelOf(socket as TLSSocket)),
+  'GET /v1/manager': async (handler, req) => handler.offer(certificateOf(req)),
+  'POST /v1/manager': async (handler, req, body) => {
+    const certificate = certificateOf(req);
+    await handler.enroll(certificate, read(managerTold, await body()));
+    return {};
+  },
+  'POST /v1/manager/start': async (handler, req, body) => {
+    const certificate = certificateOf(req);
+    const told = startToldFrom(await body());
+    if (told === undefined) throw new Fault('InvalidArgument', 'invalid start of a manager');
+    return handler.hearStart(certificate, told);
+  },
+  'GET /v1/manager/checkpoint/<generation>': async (handler, req, _, generation) =>
+    packCheckpoint(handler.checkpoint(certificateOf(req), generation)),
+};
+
+/** Undefined for an unknown path. Rejects with a `Fault`. */
+export function answerJoin(
+  handler: JoinHandler,
+  req: IncomingMessage,
+  body: Body,
+): Promise<object> | undefined {
+  const [, generation = ''] = /\/(\d{1,12})$/.exec(req.url ?? '') ?? [];
+  const path = (req.url ?? '').replace(/\d{1,12}$/, '<generation>');
+  const route = `${req.method} ${path}`;
+  return Object.hasOwn(routes, route)
+    ? routes[route]?.(handler, req, body, Number(generation))
+    : undefined;
+}
+
+/** The certificate of the connection (DER), whose key is proved. Throws a `Fault` if there is none. */
+function certificateOf({ socket }: IncomingMessage): Buffer {
+  const { raw } = (socket as TLSSocket).getPeerCertificate();
+  // Node's types omit that the certificate is empty without one
+  if ((raw as Buffer | undefined) === undefined)
+    throw new Fault('Unauthenticated', 'a certificate of the cluster is needed');
+  return raw;
+}
+
+/** Throws a `Fault` for a connection without a unique identity. */
+function channelOf(socket: TLSSocket): string {
+  try {
+    return rejoinChannel(socket);
+  } catch (error) {
+    throw error instanceof PkiError ? new Fault('InvalidArgument', error.message) : error;
+  }
+}

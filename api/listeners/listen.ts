@@ -1,0 +1,85 @@
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { chmod, chown, lstat, readFile, unlink } from 'node:fs/promises';
+import { connect, type Server } from 'node:net';
+import { dirname } from 'node:path';
+import { limits } from '../../domain/limits.ts';
+
+export interface SocketOptions {
+  /** Permissions of the socket file; 0660 by default. */
+  readonly mode?: number;
+  /** Group of the socket file, where the machine has it; `docker` by default. */
+  readonly group?: string;
+  /** The socket itself, bound already, with mode and group as they should be. */
+  readonly fd?: number;
+}
+
+/** Path of a `unix:///…` address or a plain absolute path. Throws for anything else. */
+export function socketPathOf(address: string): string {
+  const path = address.replace(/^unix:\/\//, '');
+  if (path.startsWith('/')) return path;
+  throw new Error(`cannot listen on "${address}": only unix:///path addresses are supported`);
+}
+
+/** Replaces the socket file of a dead daemon. Only the owner can connect until mode and group are set. */
+export async function listenUnix(
+  server: Server,
+  path: string,
+  options: SocketOptions,
+): Promise<void> {
+  const { fd } = options;
+  if (fd === undefined) await removeStale(path);
+  const where = fd === undefined ? { path } : { fd };
+  // `listen` creates the file during the call
+  const mask = process.umask(0o177);
+  const listening = once(server.listen({ ...where, backlog: limits.listenBacklog }), 'listening');
+  process.umask(mask);
+  await listening.catch((error: NodeJS.ErrnoException) => {
+    throw cannotListen(path, error);
+  });
+  if (fd !== undefined) return;
+  const group = await groupId(options.group ?? 'docker');
+  if (group !== undefined) await chown(path, 0, group);
+  await chmod(path, options.mode ?? 0o660);
+}
+
+/** Node says EACCES where the folder of the socket is missing. */
+const cannotListen = (path: string, { code, message }: NodeJS.ErrnoException): Error =>
+  new Error(
+    existsSync(dirname(path))
+      ? `cannot listen on ${path}: ${code ?? message}`
+      : `cannot listen on ${path}: its directory does not exist`,
+  );
+
+async function removeStale(path: string): Promise<void> {
+  // a file that cannot be read is left alone; if it is in the way, listening fails and says why
+  const found = await lstat(path).catch(() => undefined);
+  if (found === undefined) return;
+  if (!found.isSocket()) throw new Error(`cannot listen on ${path}: it exists and is not a socket`);
+  if (await isAnswered(path))
+    throw new Error(`cannot listen on ${path}: another daemon is listening there`);
+  await unlink(path);
+}
+
+function isAnswered(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ path });
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.on('error', (error: NodeJS.ErrnoException) =>
+      resolve(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
+    );
+  });
+}
+
+async function groupId(name: string): Promise<number | undefined> {
+  // without the file, and without a line in it, there is no such group
+  const groups = await readFile('/etc/group', 'utf8').catch(() => '');
+  for (const line of groups.split('\n')) {
+    const [found, , id] = line.split(':');
+    if (found === name && id !== undefined) return Number(id);
+  }
+  return undefined;
+}

@@ -1,0 +1,43 @@
+import { hasStatus } from '../../engine/docker-errors.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
+
+/** A network of this node's engine, as its API gives it. */
+export interface NetworkResource {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Scope: string;
+  readonly Attachable: boolean;
+  readonly ConfigOnly: boolean;
+  readonly Options: Labels | null;
+  readonly Labels: Labels | null;
+  /** Only in an inspection. */
+  readonly Containers: Readonly<Record<string, object>> | null;
+}
+
+/** ID of the cluster's network that this one stands for; undefined for the engine's own networks. */
+export function clusterIdOf({ Labels }: Pick<NetworkResource, 'Labels'>): string | undefined {
+  const id = Labels?.[standInLabel];
+  return id === undefined ? undefined : networkOfStandIn(id);
+}
+
+/** Without the networks of a swarm that the engine has left: it lists them for a while, and can neither use nor remove them. */
+export async function engineNetworks(engine: EngineClient): Promise<readonly NetworkResource[]> {
+  const all = (await engine.json('/networks')) as readonly NetworkResource[];
+  return all.filter((network) => network.Scope !== 'swarm' || clusterIdOf(network) !== undefined);
+}
+
+/** One network with its containers; undefined if it no longer exists. */
+export async function engineNetwork(
+  engine: EngineClient,
+  id: string,
+): Promise<NetworkResource | undefined> {
+  try {
+    return (await engine.json(`/networks/${id}`)) as NetworkResource;
+  } catch (error) {
+    if (hasStatus(error, 404)) return undefined;
+    throw error;
+  }
+}

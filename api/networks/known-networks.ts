@@ -1,0 +1,117 @@
+import type { Network } from '../../domain/model/objects.ts';
+import { standInLabel } from '../../domain/network/stand-in.ts';
+import type { View } from '../../domain/store/view.ts';
+import type { Deps } from '../call.ts';
+import { clusterIdOf, engineNetworks, type NetworkResource } from './engine-networks.ts';
+import { pick, required } from '../resolve.ts';
+import { readNetworkSpec } from '../view/readable.ts';
+
+/** A network that clients can name here: one of the cluster, or one of this node's engine only. */
+export interface KnownNetwork {
+  readonly id: string;
+  readonly name: string;
+  readonly isOfCluster: boolean;
+  /** In the state; absent on a node without the state. */
+  readonly stored?: Network;
+  /** In this node's engine. Of the cluster's networks it has only those that containers here use. */
+  readonly here?: NetworkResource;
+  /** The same for its other subnets. */
+  readonly more?: readonly NetworkResource[];
+}
+
+/** Why the networks of a scope are unknown at the moment. */
+interface Missing {
+  readonly swarm?: unknown;
+  readonly local?: unknown;
+}
+
+/** The networks of the cluster and those of this node's engine, merged. */
+export class KnownNetworks {
+  readonly all: readonly KnownNetwork[];
+  readonly #missing: Missing;
+
+  constructor(all: readonly KnownNetwork[], missing: Missing) {
+    this.all = all;
+    this.#missing = missing;
+  }
+
+  /** By exact ID, else by name, else by the start of an ID. Throws if there are several, or if it may be an unknown one. */
+  find(word: string, scope = ''): KnownNetwork | undefined {
+    const inScope = scope === '' ? this.all : this.all.filter((one) => scopeOf(one) === scope);
+    const found =
+      inScope.find(({ id, here }) => id === word || here?.Id === word) ??
+      (word === '' ? undefined : pick('network', word, inScope, ({ name }) => name === word));
+    const { swarm, local } = this.#missing;
+    const missing = scope === 'swarm' ? swarm : (swarm ?? local);
+    if (found === undefined && missing !== undefined) throw missing;
+    return found;
+  }
+
+  get(word: string, scope?: string): KnownNetwork {
+    return required('network', word, this.find(word, scope));
+  }
+}
+
+const scopeOf = ({ isOfCluster, here }: KnownNetwork): string =>
+  isOfCluster ? 'swarm' : (here?.Scope ?? '');
+
+/** Either part works without the other, because engine and leader may be away. Throws if both are. */
+export async function knownNetworks({
+  swarm,
+  engine,
+}: Pick<Deps, 'swarm' | 'engine'>): Promise<KnownNetworks> {
+  const [state, own] = await Promise.allSettled([
+    swarm.local().manager ? swarm.read() : undefined,
+    engineNetworks(engine),
+  ]);
+  const view = state.status === 'fulfilled' ? state.value : undefined;
+  if (own.status === 'rejected' && view === undefined) throw own.reason;
+  const here = own.status === 'fulfilled' ? own.value : [];
+  const standIns = standInsOf(here);
+  const ofCluster =
+    view === undefined ? [...standIns].map(standIn) : storedNetworks(view, standIns);
+  const ofEngine = here.filter((network) => clusterIdOf(network) === undefined).map(ownNetwork);
+  return new KnownNetworks([...ofCluster, ...ofEngine], {
+    ...(state.status === 'rejected' && { swarm: state.reason as unknown }),
+    ...(own.status === 'rejected' && { local: own.reason as unknown }),
+  });
+}
+
+type StandIns = ReadonlyMap<string, Pick<KnownNetwork, 'here' | 'more'>>;
+
+/** By the ID of the cluster's network: the engine has a network for each subnet. */
+function standInsOf(networks: readonly NetworkResource[]): StandIns {
+  const standIns = new Map<string, Pick<KnownNetwork, 'here' | 'more'>>();
+  for (const network of networks) {
+    const id = clusterIdOf(network);
+    if (id === undefined) continue;
+    const { here, more = [] } = standIns.get(id) ?? {};
+    const isFirst = network.Labels?.[standInLabel] === id;
+    if (here === undefined) standIns.set(id, { here: network });
+    else if (isFirst) standIns.set(id, { here: network, more: [...more, here] });
+    else standIns.set(id, { here, more: [...more, network] });
+  }
+  return standIns;
+}
+
+function storedNetworks(view: View, standIns: StandIns): readonly KnownNetwork[] {
+  return Array.from(view.list('network'), (stored) => {
+    const { id } = stored;
+    const known = { id, name: readNetworkSpec(stored.spec).Name, isOfCluster: true, stored };
+    return { ...known, ...standIns.get(id) };
+  });
+}
+
+const standIn = ([id, found]: readonly [string, Pick<KnownNetwork, 'here' | 'more'>]) => ({
+  id,
+  name: found.here?.Name ?? id,
+  isOfCluster: true,
+  ...found,
+});
+
+const ownNetwork = (here: NetworkResource): KnownNetwork => ({
+  id: here.Id,
+  name: here.Name,
+  isOfCluster: false,
+  here,
+});

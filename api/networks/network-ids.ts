@@ -1,0 +1,61 @@
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { clusterIdOf, engineNetworks } from './engine-networks.ts';
+
+/** A network's ID, as the engine's answers about containers have it, and as its events have it. */
+const ofContainer = /"NetworkID":"([0-9a-f]{64})"/g;
+const ofEvent = /"Type":"network","Action":"\w+","Actor":\{"ID":"([0-9a-f]{64})"/g;
+
+/** Answers that name the networks of containers. */
+const paths = /^(?:\/v\d+\.\d+)?\/(?:containers\/(?:[^/]+\/)?json|system\/df)(?:\?|$)/;
+
+export const namesNetworks = (method: string, path: string): boolean =>
+  method === 'GET' && paths.test(path);
+
+/** By engine and the ID that the engine gave a network: the ID that clients know. IDs are never reused. */
+const known = new WeakMap<EngineClient, ReadonlyMap<string, string>>();
+
+/** The engine's answer with the cluster's IDs instead of those that this engine gave to the cluster's networks. */
+export async function* withClusterIds(
+  engine: EngineClient,
+  answer: AsyncIterable<Buffer>,
+): AsyncIterable<Buffer> {
+  let rest = '';
+  for await (const chunk of answer) {
+    // the other bytes stay unchanged, and no ID is split: IDs contain no comma
+    const text = rest + chunk.toString('latin1');
+    const end = text.lastIndexOf(',') + 1;
+    rest = text.slice(end);
+    yield Buffer.from(await translated(engine, text.slice(0, end), ofContainer), 'latin1');
+  }
+  yield Buffer.from(await translated(engine, rest, ofContainer), 'latin1');
+}
+
+export const eventsWithClusterIds = (engine: EngineClient, lines: string): Promise<string> =>
+  translated(engine, lines, ofEvent);
+
+export const containersWithClusterIds = async (
+  engine: EngineClient,
+  containers: readonly object[],
+): Promise<unknown> =>
+  JSON.parse(await translated(engine, JSON.stringify(containers), ofContainer));
+
+async function translated(engine: EngineClient, text: string, field: RegExp): Promise<string> {
+  const named = Array.from(text.matchAll(field), ([, id = '']) => id);
+  if (named.length === 0) return text;
+  const before = known.get(engine);
+  const isNews = named.some((id) => before?.has(id) !== true);
+  const ids = before !== undefined && !isNews ? before : await learn(engine, named);
+  return text.replaceAll(field, (whole, id: string) => whole.replace(id, ids.get(id) ?? id));
+}
+
+/** Removed networks are remembered while a container still refers to them. */
+async function learn(
+  engine: EngineClient,
+  named: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const networks = await engineNetworks(engine).catch(() => []);
+  const own = networks.map((network) => [network.Id, clusterIdOf(network) ?? network.Id] as const);
+  const ids = new Map([...named.map((id) => [id, id] as const), ...own]);
+  if (networks.length > 0) known.set(engine, ids);
+  return ids;
+}

@@ -1,0 +1,69 @@
+import { Fault } from '../../domain/errors.ts';
+import type { Network } from '../../domain/model/objects.ts';
+import { standInLabel } from '../../domain/network/stand-in.ts';
+import { type Caller, type Deps, senderIn } from '../call.ts';
+import { Filters } from '../http/filters.ts';
+import { readNetworkSpec, readServiceSpec } from '../view/readable.ts';
+
+/** Removes unused networks. The age filter applies to the engine's networks only, as in Docker. */
+export async function pruneNetworks(
+  deps: Deps,
+  caller: Caller,
+  filtersText: string,
+): Promise<readonly string[]> {
+  const filters = Filters.parse(filtersText).allow('label', 'label!', 'until');
+  // the engine first: it validates the filters
+  const ofEngine = await pruneEngine(deps, filters);
+  return [...(await pruneCluster(deps, caller, filters)), ...ofEngine];
+}
+
+async function pruneEngine({ engine }: Deps, filters: Filters): Promise<readonly string[]> {
+  const asked = {
+    ...valuesOf(filters, 'until'),
+    ...valuesOf(filters, 'label'),
+    // Stand-ins for the cluster's networks stay. With labels of the user's, the engine would keep only networks that have all labels; a
+    // stand-in that is removed then has no containers, and is created again when needed.
+    'label!': filters.has('label!') ? filters.get('label!') : [standInLabel],
+  };
+  const query = new URLSearchParams({ filters: JSON.stringify(asked) });
+  const report = (await engine.json(`/networks/prune?${query.toString()}`, undefined, 'POST')) as {
+    readonly NetworksDeleted: readonly string[] | null;
+  };
+  return report.NetworksDeleted ?? [];
+}
+
+const valuesOf = (filters: Filters, key: string): Readonly<Record<string, readonly string[]>> =>
+  filters.has(key) ? { [key]: filters.get(key) } : {};
+
+async function pruneCluster(
+  { swarm }: Deps,
+  caller: Caller,
+  filters: Filters,
+): Promise<readonly string[]> {
+  if (!swarm.local().manager) return [];
+  const view = await swarm.read();
+  const used = new Set(
+    [...view.list('service')].flatMap(({ spec }) =>
+      (readServiceSpec(spec).TaskTemplate.Networks ?? []).map(({ Target }) => Target),
+    ),
+  );
+  const isUnused = ({ id, spec }: Network): boolean => {
+    const { Labels, Ingress } = readNetworkSpec(spec);
+    const isKept = filters.get('label!').length > 0 && filters.labels('label!', Labels);
+    return !Ingress && !isKept && !used.has(id) && filters.labels('label', Labels);
+  };
+  const removed: string[] = [];
+  for (const { id, spec } of [...view.list('network')].filter(isUnused)) {
+    try {
+      await swarm.command('network.remove', { id, ...senderIn(caller) });
+      removed.push(readNetworkSpec(spec).Name);
+    } catch (error) {
+      if (!isTaken(error)) throw error;
+    }
+  }
+  return removed;
+}
+
+/** The network is in use again, or was removed meanwhile. */
+const isTaken = (error: unknown): boolean =>
+  error instanceof Fault && (error.code === 'FailedPrecondition' || error.code === 'NotFound');

@@ -1,0 +1,58 @@
+import { predefinedNetworks } from '../../domain/spec/networks.ts';
+import type { Deps } from '../call.ts';
+import { HttpError } from '../http/errors.ts';
+import { type KnownNetworks, knownNetworks } from './known-networks.ts';
+
+interface Attachment {
+  readonly Target?: unknown;
+}
+interface Spec {
+  readonly Networks?: unknown;
+  readonly TaskTemplate?: { readonly Networks?: unknown } | null;
+}
+
+/**
+ * The spec of a service with the engine's networks by name, because their IDs differ from engine to engine, and the cluster's by ID.
+ * Networks that services cannot use are refused with Docker's texts; malformed lists are left to the checks of the spec, and on workers
+ * to the manager.
+ */
+export async function withNetworks(deps: Deps, spec: unknown): Promise<unknown> {
+  if (typeof spec !== 'object' || spec === null) return spec;
+  const { Networks, TaskTemplate } = spec as Spec;
+  const asked = [Networks, TaskTemplate?.Networks].flat();
+  if (!asked.some(isToBeFound) || !deps.swarm.local().manager) return spec;
+  const known = await knownNetworks(deps);
+  const found = (networks: unknown): unknown =>
+    Array.isArray(networks)
+      ? networks.map((network: unknown) =>
+          isToBeFound(network) ? { ...network, Target: targetOf(known, network.Target) } : network,
+        )
+      : networks;
+  return {
+    ...spec,
+    ...(Networks !== undefined && { Networks: found(Networks) }),
+    ...(TaskTemplate?.Networks !== undefined && {
+      TaskTemplate: { ...TaskTemplate, Networks: found(TaskTemplate.Networks) },
+    }),
+  };
+}
+
+function isToBeFound(network: unknown): network is { readonly Target: string } {
+  const target = (network as Attachment | null | undefined)?.Target;
+  return typeof target === 'string' && !predefinedNetworks.has(target);
+}
+
+function targetOf(known: KnownNetworks, word: string): string {
+  const { id, name, isOfCluster } = known.get(word);
+  if (isOfCluster) return id;
+  if (predefinedNetworks.has(name)) return name;
+  if (name === 'none')
+    throw new HttpError(
+      404,
+      'could not find the corresponding predefined swarm network: network none not found',
+    );
+  throw new HttpError(
+    403,
+    `The network ${name} cannot be used with services. Only networks scoped to the swarm can be used, such as those created with the overlay driver.`,
+  );
+}

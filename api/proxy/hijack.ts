@@ -1,0 +1,250 @@
+import { type ClientRequest, IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import type { Deps } from '../call.ts';
+import { carry, isBulk } from './carry.ts';
+import { describeError } from '../http/errors.ts';
+import { answerHeaders, hasOneLength, requestHeaders } from '../http/headers.ts';
+import { type BodyReader, bodyOf } from './hijack-body.ts';
+import { isOwnPath } from '../own-paths.ts';
+import { parseTarget } from '../http/path.ts';
+import { pump, reread, unread } from './pump.ts';
+import { forwardPath, forwardToTask } from '../routes/forward.ts';
+import { containerPlace, mayBeTasks } from './task-containers.ts';
+import { splitVersion } from '../http/version.ts';
+
+/** Requests after which the engine may send raw bytes on the connection, with or without an `Upgrade` header. */
+const hijacking = /^\/(?:containers\/.+\/attach|exec\/[^/]+\/start|session|grpc)$/s;
+
+/**
+ * A request as Node's server parses it; whether the connection is taken over depends on the path, too: older clients send their standard
+ * input right behind a plain POST, and Node would read it as the next request.
+ */
+export class FrontRequest extends IncomingMessage {
+  #isUpgrade = false;
+  #decision: boolean | undefined;
+
+  get upgrade(): boolean {
+    this.#decision ??= this.#isTakenOver();
+    return this.#decision;
+  }
+  set upgrade(value: boolean) {
+    // Node's constructor sets it before this class has its fields
+    if (#isUpgrade in this) this.#isUpgrade = value;
+  }
+
+  #isTakenOver(): boolean {
+    const target = parseTarget(this.url ?? '');
+    if (target.kind !== 'ok') return false;
+    const { path } = splitVersion(target.path);
+    const isWanted = isOwnPath(path)
+      ? this.#isUpgrade && forwardPath.test(path)
+      : this.#isUpgrade || (this.method === 'POST' && hijacking.test(path)) || isBulk(this, path);
+    return isWanted && hasOneLength(this);
+  }
+}
+
+/** Takes over the connection of a request. `head`: bytes behind the request's head. Rejects if the client got no error. */
+export async function takeOver(
+  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir'>,
+  req: IncomingMessage,
+  client: Socket,
+  head: Buffer,
+): Promise<void> {
+  client.setTimeout(0).on('error', () => client.destroy());
+  const target = parseTarget(req.url ?? '');
+  if (target.kind !== 'ok') return hijack(deps.engine, req, '/', client, head);
+  const { path: plain } = splitVersion(target.path);
+  let place = { engine: deps.engine, path: target.raw };
+  try {
+    if (forwardPath.test(plain)) return await forwardToTask(deps, target, client, head);
+    if (mayBeTasks(plain)) place = await containerPlace(deps, target);
+  } catch (error) {
+    return writeError(client, error);
+  }
+  if (client.destroyed) return;
+  const { engine, path } = place;
+  // code that uses the connection itself does not read the socket's buffer
+  const first = Buffer.concat([head, unread(client)]);
+  if (isBulk(req, plain)) carry(engine, req, path, client, first, writeError);
+  else hijack(engine, req, path, client, first);
+}
+
+function hijack(
+  engine: EngineClient,
+  req: IncomingMessage,
+  path: string,
+  client: Socket,
+  head: Buffer,
+): void {
+  const headers = requestHeaders(req);
+  if (req.headers.upgrade !== undefined) {
+    headers['connection'] = 'Upgrade';
+    headers['upgrade'] = req.headers.upgrade;
+  }
+  delete headers['expect'];
+  const toEngine = engine.open({ method: req.method ?? '', path, headers });
+  let isAnswered = false;
+  const refuse = (error: unknown): void => {
+    toEngine.destroy();
+    if (isAnswered) client.destroy();
+    else writeError(client, error);
+    isAnswered = true;
+  };
+  const input = new ClientInput(client, toEngine, bodyOf(req), refuse);
+  client.on('close', () => toEngine.destroy());
+  toEngine.on('error', () => refuse(engine.away()));
+  toEngine.on('upgrade', (answer, socket, first) => {
+    isAnswered = true;
+    writeHead(client, answer, [
+      'Connection',
+      'Upgrade',
+      'Upgrade',
+      answer.headers.upgrade ?? 'tcp',
+    ]);
+    join(client, socket as Socket, input.release(), first);
+  });
+  toEngine.on('response', (answer) => {
+    isAnswered = true;
+    writeHead(client, answer, isRawStream(answer) ? [] : ['Connection', 'close']);
+    if (isRawStream(answer)) joinAnswer(client, answer, input.release());
+    else relayAnswer(client, answer, input);
+  });
+  toEngine.flushHeaders();
+  if (req.headers.expect !== undefined) client.write('HTTP/1.1 100 Continue\r\n\r\n');
+  input.start(head);
+}
+
+/** Sends the body, and bytes behind it only once the engine takes over: no second request can be smuggled. */
+class ClientInput {
+  readonly #client: Socket;
+  readonly #toEngine: ClientRequest;
+  readonly #body: BodyReader;
+  readonly #refuse: (error: unknown) => void;
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(
+    client: Socket,
+    toEngine: ClientRequest,
+    body: BodyReader,
+    refuse: (error: unknown) => void,
+  ) {
+    this.#client = client;
+    this.#toEngine = toEngine;
+    this.#body = body;
+    this.#refuse = refuse;
+  }
+
+  start(head: Buffer): void {
+    this.#client.on('data', this.#onData).on('end', this.#onEnd);
+    this.#toEngine.on('drain', this.#onDrain);
+    this.#onData(head);
+  }
+
+  readonly #onDrain = (): void => {
+    if (!this.#body.isDone) this.#client.resume();
+  };
+  readonly #onData = (data: Buffer): void => {
+    try {
+      const { body, rest } = this.#body.read(data);
+      this.#rest = Buffer.concat([this.#rest, rest]);
+      for (const piece of body) if (!this.#toEngine.write(piece)) this.#client.pause();
+    } catch (error) {
+      this.#refuse(error);
+      return;
+    }
+    if (!this.#body.isDone) return;
+    this.#client.pause();
+    if (!this.#toEngine.writableEnded) this.#toEngine.end();
+  };
+  readonly #onEnd = (): void => {
+    if (!this.#body.isDone) this.#client.destroy();
+  };
+
+  /** Stops reading a body and returns the bytes behind it. */
+  release(): Buffer {
+    this.#client.off('data', this.#onData).off('end', this.#onEnd);
+    this.#toEngine.off('drain', this.#onDrain);
+    return this.#rest;
+  }
+}
+
+/** Without an `Upgrade` header the engine answers 200 and raw bytes until the end of the connection. */
+const isRawStream = (answer: IncomingMessage): boolean =>
+  answer.statusCode === 200 &&
+  answer.headers['content-length'] === undefined &&
+  answer.headers['transfer-encoding'] === undefined &&
+  /^application\/vnd\.docker\.(?:raw|multiplexed)-stream$/.test(
+    answer.headers['content-type'] ?? '',
+  );
+
+/** Raw bytes in both directions. The end of one direction is forwarded; the other stays open. */
+function join(client: Socket, engine: Socket, input: Buffer, output: Buffer): void {
+  if (client.destroyed) {
+    engine.destroy();
+    return;
+  }
+  const toEngine = pump(
+    () => fromClient,
+    () => fromEngine,
+  );
+  const toClient = pump(
+    () => fromEngine,
+    () => fromClient,
+  );
+  const fromClientFirst = Buffer.concat([input, unread(client.pause())]);
+  const fromEngineFirst = Buffer.concat([output, unread(engine.pause())]);
+  const fromClient = reread(client, toEngine);
+  const fromEngine = reread(engine, toClient);
+  fromClient.on('error', () => fromClient.destroy()).on('end', () => fromEngine.end());
+  fromEngine.on('error', () => fromEngine.destroy()).on('end', () => fromClient.end());
+  if (fromClientFirst.length > 0) fromEngine.write(fromClientFirst);
+  if (fromEngineFirst.length > 0) fromClient.write(fromEngineFirst);
+  // the other side is gone; reading on shows when the client ends
+  fromEngine.on('close', () => fromClient.resume());
+  fromClient.on('close', () => fromEngine.destroy());
+  fromClient.resume();
+  fromEngine.resume();
+}
+
+/** The same if Node has begun to read the answer: a body without an end. */
+function joinAnswer(client: Socket, answer: IncomingMessage, input: Buffer): void {
+  const { socket: toEngine } = answer;
+  if (input.length > 0) toEngine.write(input);
+  client.pipe(toEngine);
+  answer.pipe(client);
+  answer.on('error', () => client.destroy());
+  toEngine.on('error', () => toEngine.destroy());
+  toEngine.on('close', () => client.resume());
+  client.on('close', () => toEngine.destroy());
+}
+
+/** An ordinary answer. The connection cannot carry another request, so it ends with the answer. */
+function relayAnswer(client: Socket, answer: IncomingMessage, input: ClientInput): void {
+  input.release();
+  client.resume();
+  answer.on('error', () => client.destroy());
+  answer.pipe(client);
+}
+
+function writeHead(client: Socket, answer: IncomingMessage, more: readonly string[]): void {
+  const headers = [...answerHeaders(answer), ...more];
+  let head = `HTTP/1.1 ${answer.statusCode} ${answer.statusMessage}\r\n`;
+  for (let i = 0; i + 1 < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`;
+  client.write(`${head}\r\n`, 'latin1');
+}
+
+const reasons: Readonly<Record<number, string>> = {
+  400: 'Bad Request',
+  503: 'Service Unavailable',
+};
+
+function writeError(client: Socket, error: unknown): void {
+  const { status, message } = describeError(error);
+  const body = `${JSON.stringify({ message })}\n`;
+  client.end(
+    `HTTP/1.1 ${status} ${reasons[status] ?? ''}\r\nContent-Type: application/json\r\n` +
+      `Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
+  );
+  client.resume();
+}

@@ -1,0 +1,90 @@
+import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
+import { Readable } from 'node:stream';
+import { type EngineClient, isRepeatable } from '../../engine/engine-client.ts';
+import type { Deps } from '../call.ts';
+import { HttpError } from '../http/errors.ts';
+import { answerHeaders, hasBody, hasOneLength, requestHeaders } from '../http/headers.ts';
+import { namesNetworks, withClusterIds } from '../networks/network-ids.ts';
+import { sendError } from '../http/reply.ts';
+
+/**
+ * Forwards a request to the engine and its answer to the client, streaming both ways: builds, logs, image loads. If either side closes
+ * the connection, the other one is closed. `path`: the path that was routed; `body`: the request's body if it was read already.
+ */
+export function passThrough(
+  deps: Pick<Deps, 'engine' | 'identity'>,
+  req: IncomingMessage,
+  res: ServerResponse,
+  path: string,
+  body?: Buffer,
+  mayReuse = true,
+): void {
+  const { engine, identity } = deps;
+  if (!hasOneLength(req)) {
+    sendError(req, res, identity.headers, new HttpError(400, 'ambiguous length of the body'));
+    return;
+  }
+  const headers = requestHeaders(req);
+  if (body !== undefined) {
+    delete headers['transfer-encoding'];
+    delete headers['expect'];
+    headers['content-length'] = String(body.length);
+  }
+  const method = req.method ?? 'GET';
+  const reuse = mayReuse && isRepeatable(method) && !hasBody(req);
+  const toEngine = engine.open({ method, path, headers, reuse });
+  const isEdited = namesNetworks(method, path);
+  toEngine.on('response', (answer) => relay(answer, res, isEdited ? engine : undefined));
+  toEngine.on('continue', () => res.writeContinue());
+  toEngine.on('error', () => {
+    if (res.writableEnded) return;
+    // the engine has just closed an idle connection
+    if (toEngine.reusedSocket && !res.headersSent) passThrough(deps, req, res, path, body, false);
+    else sendError(req, res, identity.headers, engine.away());
+  });
+  // the rest of a body that the engine does not read is discarded
+  toEngine.on('close', () => req.resume());
+  res.on('close', () => {
+    if (!res.writableFinished) toEngine.destroy();
+  });
+  if (body === undefined) sendBody(req, toEngine);
+  else toEngine.end(body);
+}
+
+function sendBody(req: IncomingMessage, toEngine: ClientRequest): void {
+  req.on('end', () => {
+    if (req.rawTrailers.length > 0) toEngine.addTrailers(pairs(req.rawTrailers));
+  });
+  req.pipe(toEngine);
+}
+
+/** @param engine whose network IDs are replaced in the answer */
+function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClient): void {
+  if (res.headersSent || res.destroyed) {
+    answer.destroy();
+    return;
+  }
+  res.sendDate = false;
+  try {
+    const headers = answerHeaders(answer, engine !== undefined);
+    res.writeHead(answer.statusCode ?? 502, answer.statusMessage ?? '', headers);
+  } catch {
+    // Node refuses to write this head; there is nothing useful to tell the client
+    res.destroy();
+    return;
+  }
+  // streams begin with a head only: the client must receive it before the first line
+  res.flushHeaders();
+  const body = engine === undefined ? answer : Readable.from(withClusterIds(engine, answer));
+  body.on('error', () => res.destroy());
+  answer.on('end', () => {
+    if (answer.rawTrailers.length > 0) res.addTrailers(pairs(answer.rawTrailers));
+  });
+  body.pipe(res);
+}
+
+function pairs(raw: readonly string[]): [string, string][] {
+  const out: [string, string][] = [];
+  for (let i = 0; i + 1 < raw.length; i += 2) out.push([raw[i] ?? '', raw[i + 1] ?? '']);
+  return out;
+}

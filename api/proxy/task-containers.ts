@@ -1,0 +1,125 @@
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { EngineClient } from '../../engine/engine-client.ts';
+import { type Task, taskName } from '../../domain/model/objects.ts';
+import type { View } from '../../domain/store/view.ts';
+import { parseJson, readRequestBody } from '../http/body.ts';
+import type { Deps, RouteReply } from '../call.ts';
+import { HttpError } from '../http/errors.ts';
+import { tooOld } from '../older-node.ts';
+import { passThrough } from './passthrough.ts';
+import type { OkTarget } from '../http/path.ts';
+import { sendReply } from '../http/reply.ts';
+import { tunnelSocket } from './tunnel-socket.ts';
+import { splitVersion } from '../http/version.ts';
+
+/** The engine for a request, and the path there. */
+export interface EnginePlace {
+  readonly engine: EngineClient;
+  readonly path: string;
+  /** Present if it is the engine of another node. */
+  readonly nodeId?: string;
+}
+
+/** `web.1`, or `web.<node>` for a global service. `docker inspect` first looks for a container of that name. */
+const slotWord = /^.+\.(?:\d+|[0-9a-z]{25})$/;
+const containerPath = /^\/containers\/([^/]+)/;
+/** IDs of commands in containers of other nodes end with the node's ID. */
+const execPath = /^\/exec\/([0-9a-f]{64})\.([0-9a-z]{25})\//;
+
+/** Whether a path may refer to the container of a task. Most do not, and need no look-up. */
+export const mayBeTasks = (path: string): boolean =>
+  execPath.test(path) || slotWord.test(containerPath.exec(path)?.[1] ?? '');
+
+/** Rejects if the node cannot be reached. */
+export async function containerPlace(
+  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir'>,
+  { path, raw }: OkTarget,
+): Promise<EnginePlace> {
+  const own = { engine: deps.engine, path: raw };
+  const { manager, nodeId: ownId } = deps.swarm.local();
+  if (!manager) return own;
+  const view = await deps.swarm.read();
+  const { path: plain } = splitVersion(path);
+  const [, , execNode] = execPath.exec(plain) ?? [];
+  if (execNode !== undefined) {
+    const ofNode = raw.replace(`.${execNode}/`, '/');
+    return { engine: await engineOf(deps, view, execNode), path: ofNode, nodeId: execNode };
+  }
+  const word = containerPath.exec(plain)?.[1] ?? '';
+  const task = taskInSlot(view, word);
+  const id = task?.status.container?.id ?? '';
+  // a container of this node with exactly that name takes precedence
+  if (task === undefined || id === '' || (await isHere(deps.engine, word))) return own;
+  const ofTask = raw.replace(/\/containers\/[^/?]+/, `/containers/${id}`);
+  if (task.nodeId === ownId) return { ...own, path: ofTask };
+  const engine = await engineOf(deps, view, task.nodeId);
+  return { engine, path: ofTask, nodeId: task.nodeId };
+}
+
+/** The running task, or else the newest. */
+export function taskInSlot(view: View, word: string): Task | undefined {
+  const service = view.serviceByName(word.slice(0, Math.max(word.lastIndexOf('.'), 0)));
+  const isRunning = ({ status }: Task): number => Number(status.state === 'running');
+  return [...(service === undefined ? [] : view.tasksOfService(service.id))]
+    .filter((task) => taskName(task) === word)
+    .sort((a, b) => isRunning(b) - isRunning(a) || b.meta.createdAt - a.meta.createdAt)[0];
+}
+
+async function isHere(engine: EngineClient, word: string): Promise<boolean> {
+  const answer = await engine.fetch({ method: 'GET', path: `/containers/${word}/json` });
+  answer.resume();
+  return answer.statusCode === 200;
+}
+
+async function engineOf(
+  { swarm, runDir }: Pick<Deps, 'swarm' | 'runDir'>,
+  view: View,
+  nodeId: string,
+): Promise<EngineClient> {
+  const node = view.node(nodeId);
+  const name = node?.description?.hostname ?? nodeId;
+  if (node === undefined || node.status.state === 'down')
+    throw new HttpError(503, `node ${name} is down: its engine cannot be reached`);
+  const older = tooOld(view, nodeId, 'tunnels');
+  if (older !== undefined) throw new HttpError(501, older);
+  const path = await tunnelSocket(runDir, await swarm.tunnel(nodeId));
+  return new EngineClient(path, `The connection to the Docker Engine of node ${name} was lost.`);
+}
+
+/** Forwards a request to the engine of the task's container. Rejects if nothing was sent to the client yet. */
+export async function passToTask(
+  deps: Deps,
+  req: IncomingMessage,
+  res: ServerResponse,
+  target: OkTarget,
+): Promise<void> {
+  const place = await containerPlace(deps, target);
+  if (res.destroyed) return;
+  const { engine, path, nodeId } = place;
+  if (nodeId === undefined || !/^[^?]*\/containers\/[^/]+\/exec(?:\?|$)/.test(path))
+    passThrough({ ...deps, engine }, req, res, path, undefined, nodeId === undefined);
+  else {
+    deps.log('exec_elsewhere', { path: target.path, node: nodeId });
+    if (req.headers.expect !== undefined) res.writeContinue();
+    await sendReply(deps.readers, res, deps.identity.headers, await createExec(place, req));
+  }
+}
+
+/** Creates a command in a container of another node. The returned ID contains the node's. */
+async function createExec(
+  { engine, path, nodeId }: EnginePlace,
+  req: IncomingMessage,
+): Promise<RouteReply> {
+  const body = await readRequestBody(req);
+  const headers = { 'content-type': 'application/json', 'content-length': String(body.length) };
+  const toEngine = engine.open({ method: 'POST', path, headers });
+  // the engine may answer and close the connection before it has read the body
+  toEngine.on('error', () => undefined).end(body);
+  const [answer] = (await once(toEngine, 'response').catch(() => {
+    throw engine.away();
+  })) as [IncomingMessage];
+  const made = parseJson((await engine.read(answer)).toString()) as { readonly Id?: string };
+  const { statusCode: status = 500 } = answer;
+  return { status, body: made.Id === undefined ? made : { ...made, Id: `${made.Id}.${nodeId}` } };
+}

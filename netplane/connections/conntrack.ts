@@ -1,0 +1,46 @@
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorText } from '../../domain/errors.ts';
+import type { RunProgram } from '../run.ts';
+
+/** conntrack fails if no connection matches. */
+const isNone = (error: unknown): boolean => errorText(error).includes(' 0 flow entries have been ');
+
+/** Changes the kernel's connections: all at once, or one by one with a conntrack older than 1.4.7. */
+export class Conntrack {
+  readonly #run: RunProgram;
+  readonly #file: string;
+  #readsFiles = true;
+
+  /** @param dir a folder of the daemon's own */
+  constructor(run: RunProgram, dir: string) {
+    this.#run = run;
+    this.#file = join(dir, 'connections');
+  }
+
+  /** @param lines of arguments. Rejects with the first complaint, after the last line. */
+  async change(lines: readonly string[]): Promise<void> {
+    if (this.#readsFiles && (await this.#load(lines))) return;
+    this.#readsFiles = false;
+    const complaints: unknown[] = [];
+    for (const line of lines)
+      await this.#run(['conntrack', ...line.split(' ')]).catch((error: unknown) => {
+        if (!isNone(error)) complaints.push(error);
+      });
+    if (complaints.length > 0) throw complaints[0];
+  }
+
+  /** Resolves with whether conntrack supports it. */
+  async #load(lines: readonly string[]): Promise<boolean> {
+    await writeFile(this.#file, `${lines.join('\n')}\n`, { mode: 0o600 });
+    try {
+      await this.#run(['conntrack', '--load-file', this.#file]);
+      return true;
+    } catch (error) {
+      if (errorText(error).includes('unknown option')) return false;
+      throw error;
+    } finally {
+      await rm(this.#file, { force: true });
+    }
+  }
+}

@@ -1,0 +1,103 @@
+import { isIPv6 } from 'node:net';
+import { Rounds } from '../../lib/async.ts';
+import type { Machine } from '../ports.ts';
+import type { Problems } from '../problems.ts';
+
+/** Addresses of tasks that have ended, and of those that are stopping. */
+export interface Ends {
+  readonly dead: Set<string>;
+  readonly leaving: Set<string>;
+}
+const noEnds = (): Ends => ({ dead: new Set(), leaving: new Set() });
+
+function addTo(ends: Ends, { dead, leaving }: Record<keyof Ends, Iterable<string>>): void {
+  for (const address of dead) ends.dead.add(address);
+  for (const address of leaving) ends.leaving.add(address);
+}
+
+/**
+ * Protocol, state and responder in a line of `conntrack -L`, except closed TCP connections. conntrack finds an entry and then
+ * deletes by addresses and ports. In between, a client may reuse those of a closed connection, and its new one would be reset.
+ */
+const openEntry = /^\S+ +(\d+) (?:\d+ )?(?:(?!TIME_WAIT|CLOSE )([A-Z_2]+) )?src=.*? src=(\S+)/gm;
+const tcp = '6';
+const attempts = (address: string): string => `-D -p ${tcp} --state SYN_SENT -r ${address}`;
+
+/** Arguments of `conntrack` that end the open connections of dead tasks, and unanswered attempts to stopping ones. */
+export function deletions(listing: string, { dead, leaving }: Ends): readonly string[] {
+  const lines = new Set<string>();
+  for (const [, protocol, state, address = ''] of listing.matchAll(openEntry)) {
+    const isTcp = protocol === tcp && state !== undefined;
+    if (dead.has(address))
+      lines.add(`-D -p ${protocol}${isTcp ? ` --state ${state}` : ''} -r ${address}`);
+    else if (isTcp && state === 'SYN_SENT' && leaving.has(address)) lines.add(attempts(address));
+  }
+  return [...lines];
+}
+
+/** Ends connections that lead nowhere after a change of the rules: their clients would wait until a timeout. */
+export class Cuts {
+  readonly #machine: Pick<Machine, 'connections' | 'conntrack'>;
+  readonly #problems: Problems;
+  readonly #rounds: Rounds<void>;
+  /** The rules may still lead to these. */
+  #noted = noEnds();
+  #due = noEnds();
+  #udpPorts: string[] = [];
+
+  constructor(machine: Pick<Machine, 'connections' | 'conntrack'>, problems: Problems) {
+    this.#machine = machine;
+    this.#problems = problems;
+    this.#rounds = new Rounds(() => this.#cut());
+  }
+
+  note(ends: Record<keyof Ends, Iterable<string>>): void {
+    addTo(this.#noted, ends);
+  }
+
+  /**
+   * Starts to cut for what was noted before `update`, if that succeeds.
+   * @param update changes the rules; resolves with the UDP ports that lead to tasks for the first time
+   */
+  async after(update: () => Promise<readonly string[]>): Promise<void> {
+    const noted = this.#noted;
+    this.#noted = noEnds();
+    const ports = await update().catch((error: unknown) => {
+      this.note(noted);
+      throw error;
+    });
+    if (noted.dead.size + noted.leaving.size + ports.length === 0) return;
+    addTo(this.#due, noted);
+    this.#udpPorts.push(...ports);
+    this.#rounds.next().catch((error: unknown) => this.#problems.report('traffic', error));
+  }
+
+  async #cut(): Promise<void> {
+    const due = this.#due;
+    const ofPorts = this.#udpPorts.map((port) => `-D -p udp --orig-port-dst ${port}`);
+    this.#due = noEnds();
+    this.#udpPorts = [];
+    try {
+      const lines = [...ofPorts, ...(await this.#deletions(due))];
+      if (lines.length > 0) await this.#machine.conntrack(lines);
+      this.#problems.resolve('connections');
+    } catch (error) {
+      this.#problems.report('connections', error);
+    }
+  }
+
+  async #deletions(ends: Ends): Promise<readonly string[]> {
+    const addresses = [...ends.dead, ...ends.leaving];
+    if (addresses.length === 0) return [];
+    try {
+      const { text } = await this.#machine.connections(undefined, addresses.some(isIPv6));
+      return deletions(text, ends);
+    } catch {
+      // too many to list: a rare reset is better than clients that hang
+      return [
+        ...Array.from(ends.dead, (address) => `-D -r ${address}`),
+        ...Array.from(ends.leaving, attempts),
+      ];
+    }
+  }
+}

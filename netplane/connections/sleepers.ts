@@ -1,0 +1,57 @@
+import type { PlaneParts } from '../presence.ts';
+
+export interface SleepersOptions extends Pick<PlaneParts, 'machine' | 'problems'> {
+  /** A client waits for the sleeping service with this chain (held.ts). */
+  readonly onHeld: (chain: string) => void;
+}
+
+/** Watches for clients of sleeping services, from the first such service on this node. */
+export class Sleepers {
+  readonly #options: SleepersOptions;
+  #stop: (() => void) | undefined;
+  #hasFailed = false;
+
+  constructor(options: SleepersOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a client would wake its service. */
+  get canWake(): boolean {
+    return !this.#hasFailed;
+  }
+
+  watch(): void {
+    if (this.#stop === undefined && !this.#hasFailed) this.#start();
+  }
+
+  /** Starts a failed watch again. It counts as working when it has lasted until the next check. */
+  check(): void {
+    if (!this.#hasFailed) return;
+    if (this.#stop === undefined) this.#start();
+    else this.#mend();
+  }
+
+  stop(): void {
+    this.#stop?.();
+    this.#stop = undefined;
+    this.#mend();
+  }
+
+  #mend(): void {
+    this.#hasFailed = false;
+    this.#options.problems.resolve('sleepers');
+  }
+
+  #start(): void {
+    const { machine, problems, onHeld } = this.#options;
+    this.#stop = machine.arrivals({
+      onArrival: onHeld,
+      onFailure: ({ message }) => {
+        this.#stop = undefined;
+        this.#hasFailed = true;
+        const reason = `connections through this node do not wake sleeping services: ${message}`;
+        problems.report('sleepers', new Error(reason));
+      },
+    });
+  }
+}

@@ -1,0 +1,119 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ContainerSpec } from '../../domain/model/spec.ts';
+import type { ClusterNames } from '../../domain/network/names.ts';
+import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
+import type { NameSource } from './ports.ts';
+
+/** Prefix of the service's own name servers. Resolvers in containers ignore the line as a comment. */
+const others = '# others: ';
+
+interface Settings {
+  readonly nameservers: readonly string[];
+  readonly search: readonly string[];
+  readonly options: readonly string[];
+}
+
+/**
+ * Reads a `resolv.conf` as resolvers do: fields are separated by spaces or tabs, the last `search` or `domain` (which has one
+ * field) is valid, and options add up.
+ */
+function settingsIn(text: string): Settings {
+  const lines = text.split('\n').map((line) =>
+    line
+      .replace(/[#;].*/, '')
+      .trim()
+      .split(/\s+/),
+  );
+  const after = (...names: readonly string[]): readonly (readonly string[])[] =>
+    lines.flatMap(([name = '', ...rest]) =>
+      names.includes(name) && rest.length > 0 ? [name === 'domain' ? rest.slice(0, 1) : rest] : [],
+    );
+  return {
+    nameservers: after('nameserver').flatMap(([address = '']) =>
+      isNameserver(address) ? address : [],
+    ),
+    search: after('search', 'domain').at(-1) ?? [],
+    options: after('options').flat(),
+  };
+}
+
+export const nameserversIn = (text: string): readonly string[] => settingsIn(text).nameservers;
+
+/**
+ * A container's `/etc/resolv.conf` with its network's gateway as the name server. As in Docker, the machine's search domains
+ * and options are the defaults, and a name is first resolved without a search domain.
+ */
+export function resolvConf(
+  gateway: string,
+  config: ContainerSpec['DNSConfig'],
+  ofMachine: string,
+): string {
+  const { Nameservers = [], Search = [], Options = [] } = usableDns(config);
+  const inherited = settingsIn(ofMachine);
+  // a single dot means none
+  const search = (Search.length > 0 ? Search : inherited.search).filter((domain) => domain !== '.');
+  const own = Options.length > 0 ? Options : inherited.options;
+  const hasDots = own.some((option) => option.startsWith('ndots:'));
+  const options = hasDots ? own : ['ndots:0', ...own];
+  return [
+    `nameserver ${gateway}`,
+    ...(Nameservers.length > 0 ? [`${others}${Nameservers.join(' ')}`] : []),
+    ...(search.length > 0 ? [`search ${search.join(' ')}`] : []),
+    `options ${options.join(' ')}`,
+    '',
+  ].join('\n');
+}
+
+/** Without a name server in its file, a machine queries itself. */
+const itself = ['127.0.0.1'];
+
+/**
+ * The names for containers: the cluster's, and others by the service's own name servers or by this machine's.
+ * @param dir folder with each container's `resolv.conf`, by task ID
+ * @param random draws the first server for the option `rotate`, from [0, 1)
+ * @param ofMachine this machine's own `resolv.conf`
+ */
+export const nameSource = (
+  names: ClusterNames,
+  dir: string,
+  random: () => number,
+  ofMachine = '/etc/resolv.conf',
+): NameSource => ({
+  resolve: (client, name) => names.resolve(client, name),
+  reverse: (client, address) => names.reverse(client, address),
+  upstreams: (client) => {
+    const ofTask = textOf(join(dir, names.taskAt(client) ?? ''));
+    const machine = settingsIn(textOf(ofMachine));
+    const options = ofTask === '' ? machine.options : settingsIn(ofTask).options;
+    const timeoutMs = timeoutIn(options);
+    if (!names.mayAskOutside(client)) return { servers: [], timeoutMs };
+    const own = ownServersIn(ofTask);
+    const known = machine.nameservers.length > 0 ? machine.nameservers : itself;
+    const servers = own.length > 0 ? own : known;
+    const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
+    return { servers: [...servers.slice(first), ...servers.slice(0, first)], timeoutMs };
+  },
+});
+
+/** Default timeout of resolvers, s. Clients with a longer one receive an error after this time. */
+const timeoutS = 5;
+function timeoutIn(options: readonly string[]): number {
+  const said = options.flatMap((option) => /^timeout:(\d+)$/.exec(option)?.[1] ?? []).at(-1);
+  return 1_000 * Math.min(timeoutS, Math.max(1, Number(said ?? timeoutS)));
+}
+
+/** The service's own name servers. An earlier version also wrote invalid ones. */
+function ownServersIn(resolvConf: string): readonly string[] {
+  const line = resolvConf.split('\n').find((one) => one.startsWith(others)) ?? '';
+  return line.slice(others.length).split(' ').filter(isNameserver);
+}
+
+/** Returns an empty text for a missing file. */
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,66 @@
+import { changesFrom, Ledger } from '../tables/ledger.ts';
+import type { Machine } from '../ports.ts';
+import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
+
+/** Number of unused chains, beyond those after the last full load, that cause another full load. */
+const unusedChainsMax = 64;
+const udpPorts = 'ip udp_services ';
+
+/** natswarm's nftables on this machine. While their state is known, only changes are applied; otherwise they are replaced. */
+export class Rules {
+  readonly elements = new Ledger();
+  readonly #machine: Pick<Machine, 'nft' | 'tables'>;
+  /** The current state; undefined if it is unknown. */
+  #there:
+    | { readonly text: string; readonly chains: Set<string>; readonly chainsMax: number }
+    | undefined;
+  #isEmpty: boolean;
+
+  /** @param isEmpty whether there are none yet */
+  constructor(machine: Pick<Machine, 'nft' | 'tables'>, isEmpty: boolean) {
+    this.#machine = machine;
+    this.#isEmpty = isEmpty;
+  }
+
+  get isLoaded(): boolean {
+    return this.#there !== undefined;
+  }
+
+  /** Notes that other programs may have changed them. */
+  invalidate(): void {
+    this.#there = undefined;
+    this.#isEmpty = false;
+  }
+
+  /**
+   * Rejects with nft's error; the next call replaces everything. Resolves with the UDP ports that lead to tasks for the first
+   * time: for the kernel, clients that kept sending are still connected to this machine itself.
+   */
+  async update(shape: Shape): Promise<readonly string[]> {
+    const there = this.#there;
+    const text = loadText(shape);
+    this.invalidate();
+    if (there?.text === text && there.chains.size <= there.chainsMax) {
+      const changes = this.elements.take();
+      if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, there.chains));
+      this.#there = there;
+      return [...changes].flatMap(([name, { was }]) =>
+        was === undefined && name.startsWith(udpPorts) ? [name.slice(udpPorts.length)] : [],
+      );
+    }
+    const chains = new Set<string>();
+    const all = changesFrom(new Map(), this.elements.takeAll());
+    // in one transaction, so that every packet passes all rules
+    const removal = removalText(await this.#machine.tables());
+    await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
+    this.#there = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
+    return [];
+  }
+
+  async remove(): Promise<void> {
+    if (this.#isEmpty) return;
+    this.invalidate();
+    await this.#machine.nft(removalText(await this.#machine.tables()));
+    this.#isEmpty = true;
+  }
+}

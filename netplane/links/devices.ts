@@ -1,0 +1,352 @@
+import { isIPv6 } from 'node:net';
+import { EngineError, type StandInNetworks } from '../../actors/agent/ports.ts';
+import { subnetsOf } from '../../domain/model/network.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
+import { Rounds } from '../../lib/async.ts';
+import type { Encryption } from './encryption.ts';
+import {
+  type LocalOverlay,
+  mtuOver,
+  type ObservedNetworks,
+  overlayOf,
+  type OverlayStep,
+  planOverlay,
+} from './overlay.ts';
+import type { DnsListener, Firewall, Opening } from '../ports.ts';
+import { checkIpv6 } from './ipv6.ts';
+import { isNeeded, type PlaneParts, type Presence } from '../presence.ts';
+import { todoFor } from '../problems.ts';
+import { routingMarks, ruleLines } from './routing.ts';
+import { underlayAddress } from './underlay.ts';
+
+export interface DevicesOptions extends PlaneParts {
+  readonly networks: StandInNetworks;
+  readonly dns: DnsListener;
+  readonly encryption: Pick<Encryption, 'update' | 'forget'>;
+  readonly presences: Map<string, Presence>;
+  /** Called when the last container has left an unused network and the engine has removed it. */
+  readonly onGone: (presence: Presence) => void;
+}
+
+const openingsIn = ({ open = new Set(), openInIpv6 = new Set() }: Firewall): readonly Opening[] => [
+  ...open,
+  ...openInIpv6,
+];
+const bridgeOf = (opening: Opening): string => opening.split(' ')[1] ?? '';
+
+/** The error as tasks show it to their users, who cannot read the node's log. */
+function problemOf(error: Error): EngineError {
+  const todo = todoFor(error.message);
+  const text = todo === undefined ? error.message : `${error.message} (${todo})`;
+  return new EngineError(text, error instanceof EngineError && error.retryable);
+}
+
+/** The engine's networks, the devices between nodes and the engine's firewall: each run creates what is missing. */
+export class Devices {
+  readonly #options: DevicesOptions;
+  readonly #rounds: Rounds<boolean>;
+  /** Whether an earlier daemon may have left something. */
+  #isFirst = true;
+  /** Whether other programs may have changed the firewall. */
+  #isUnverified = false;
+  /** Whether the engine may have published another port. */
+  #expectsPorts = false;
+  #hasLeft = false;
+
+  constructor(options: DevicesOptions) {
+    this.#options = options;
+    const { problems } = options;
+    this.#rounds = new Rounds(() => problems.guard('devices', this.#repair()));
+  }
+
+  /** Resolves with whether all necessary networks are ready. */
+  repair(): Promise<boolean> {
+    return this.#rounds.next();
+  }
+
+  /** Does the same, and also verifies what other programs may have changed. */
+  check(): Promise<boolean> {
+    this.#isUnverified = true;
+    return this.#rounds.next();
+  }
+
+  /** Prepares the bridge for containers that have started; by a full run only if necessary. */
+  async admit({ id, mtu }: Presence, mayHavePorts: boolean): Promise<void> {
+    const { machine, names } = this.#options;
+    const devices = { bridge: names.bridge(id), vxlan: names.vxlan(id), mtu };
+    this.#expectsPorts ||= mayHavePorts;
+    if (mayHavePorts || !(await machine.hairpin(devices))) await this.repair();
+  }
+
+  /** Rejects with the first error. */
+  async removeAll(): Promise<void> {
+    const { presences, names, machine, networks, dns, encryption } = this.#options;
+    this.#hasLeft = true;
+    await this.#rounds.next();
+    for (const presence of presences.values())
+      if (presence.dns !== undefined) await dns.close(presence.dns);
+    presences.clear();
+    for (const { id } of await networks.list()) await networks.remove(id, true);
+    await encryption.forget();
+    const devices = [...(await machine.links()).keys()].filter((name) => names.isVxlan(name));
+    await machine.ip(devices.map((name) => `link del dev ${name}`));
+    await machine.ip(ruleLines((await machine.routing()).rules, false));
+    for (const opening of openingsIn(await machine.firewall(true)))
+      if (names.isBridge(bridgeOf(opening))) await machine.close(opening);
+    await machine.withdraw(names.bridges);
+  }
+
+  async #repair(): Promise<boolean> {
+    if (this.#hasLeft) return true;
+    const { presences, problems, encryption, machine } = this.#options;
+    if (presences.size === 0 && !this.#isFirst) return true;
+    // later changes start another run
+    let here = [...presences.values()];
+    try {
+      const isUnverified = this.#isUnverified;
+      this.#isUnverified = false;
+      let found = await this.#look(here, isUnverified);
+      const isLess = await this.#removeUnneeded(found);
+      here = here.filter((presence) => presences.get(presence.id) === presence);
+      if (found.routing !== undefined)
+        await machine.ip(ruleLines(found.routing.rules, here.length > 0));
+      const unsealed = await encryption.update();
+      if (unsealed !== undefined || here.some(({ table }) => table.network?.isEncrypted))
+        found = { ...found, links: await machine.links() };
+      const isMore = await this.#makeMissing(here, found, unsealed);
+      if (here.length > 0 && (isMore || isUnverified || this.#isFirst)) await this.#acceptPackets();
+      if (isLess || isMore) found = await this.#look(here);
+      await this.#settle(here, found);
+      this.#isFirst = false;
+      problems.resolve('devices');
+    } catch (error) {
+      problems.report('devices', error);
+      return false;
+    }
+    return here.every(({ device }) => device !== undefined);
+  }
+
+  /** Adapts the machine's other firewalls. Networks are set up even if that fails. */
+  async #acceptPackets(): Promise<void> {
+    const { machine, names, problems } = this.#options;
+    try {
+      await machine.acceptPackets(names.bridges);
+      problems.resolve('firewall');
+    } catch (error) {
+      problems.report('firewall', error);
+    }
+  }
+
+  /** Inspects the machine. The engine is contacted only if necessary: a started container changes only devices. */
+  async #look(here: readonly Presence[], isUnverified = false): Promise<ObservedNetworks> {
+    const { machine, names, self } = this.#options;
+    const expectsPorts = this.#expectsPorts;
+    this.#expectsPorts = false;
+    const links = await machine.links();
+    const isSettled = ({ id, table, name }: Presence): boolean =>
+      name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
+    const isNew = this.#isFirst || !here.every(isSettled);
+    const [networks, firewall, routing] = await Promise.all([
+      isNew ? this.#askEngine() : undefined,
+      isNew || isUnverified || expectsPorts ? machine.firewall(this.#opensIpv6) : undefined,
+      isNew || isUnverified ? machine.routing() : undefined,
+    ]);
+    this.#notePublished(firewall);
+    return { links, networks, firewall, routing };
+  }
+
+  /** Whether rules for IPv6 are needed in the engine's firewall. */
+  get #opensIpv6(): boolean {
+    return [...this.#options.presences.values()].some(({ table: { network } }) => {
+      const { ipv6, more } = network?.overlay ?? {};
+      return ipv6 !== undefined && (more !== undefined || network?.isIngress === true);
+    });
+  }
+
+  /** Notes the ports that the engine publishes, which change with containers. */
+  #notePublished(firewall: Firewall | undefined): void {
+    if (firewall === undefined) return;
+    for (const presence of this.#options.presences.values()) {
+      const overlay = presence.table.network?.overlay;
+      const range = ipv4Block((overlay && subnetsOf(overlay)[presence.subnet]?.subnet) ?? '');
+      presence.published = firewall.published.filter(
+        (port) => range && isIn(range, ipv4Number(port.split(' ')[0] ?? '') ?? -1),
+      );
+    }
+  }
+
+  async #askEngine(): Promise<ObservedNetworks['networks']> {
+    const { networks, problems } = this.#options;
+    try {
+      const found = await networks.list();
+      problems.resolve('engine');
+      return found;
+    } catch (error) {
+      problems.report('engine', error);
+      return undefined;
+    }
+  }
+
+  /** Resolves with whether anything was removed. */
+  async #removeUnneeded({ links, networks, firewall }: ObservedNetworks): Promise<boolean> {
+    if (networks === undefined) return false;
+    const { presences, names, machine, hadNetworks } = this.#options;
+    const known = new Set([...presences.keys(), ...networks.map(({ id }) => id)]);
+    const kept: string[] = [];
+    for (const id of known) if (!(await this.#isRemoved(id))) kept.push(id);
+    if (this.#isFirst && !hadNetworks) return kept.length < known.size;
+    const devices = new Set(kept.flatMap((id) => [names.bridge(id), names.vxlan(id)]));
+    const strays = [...links.keys()].filter((name) => names.isVxlan(name) && !devices.has(name));
+    if (strays.length > 0) await machine.ip(strays.map((name) => `link del dev ${name}`));
+    for (const opening of firewall === undefined ? [] : openingsIn(firewall)) {
+      const bridge = bridgeOf(opening);
+      if (names.isBridge(bridge) && !devices.has(bridge)) await machine.close(opening);
+    }
+    return kept.length < known.size || strays.length > 0;
+  }
+
+  /** Resolves with whether the engine has removed the network: it is unused and has no containers. */
+  async #isRemoved(id: string): Promise<boolean> {
+    const { presences, self, networks, dns, problems, onGone } = this.#options;
+    const presence = presences.get(id);
+    if (presence !== undefined) {
+      if (isNeeded(presence.table, self)) return false;
+      // new tasks wait for the next run
+      presence.device = undefined;
+    }
+    try {
+      if (!(await networks.remove(id, false))) return false;
+    } catch (error) {
+      problems.report(id, error);
+      return false;
+    }
+    problems.resolve(id);
+    if (presence === undefined) return true;
+    if (presence.dns !== undefined) await dns.close(presence.dns);
+    presence.dns = undefined;
+    // a new task may need it meanwhile: then it is created again
+    if (!isNeeded(presence.table, self)) onGone(presence);
+    return true;
+  }
+
+  /**
+   * Resolves with whether networks themselves were changed.
+   * @param unsealed why encrypted networks are not possible
+   */
+  async #makeMissing(
+    here: readonly Presence[],
+    found: ObservedNetworks,
+    unsealed: string | undefined,
+  ): Promise<boolean> {
+    let isDone = false;
+    for (const [presence, overlay] of this.#overlays(here, found)) {
+      const steps = planOverlay(overlay, found);
+      const isSealed = presence.table.network?.isEncrypted === true;
+      presence.problem =
+        isSealed && unsealed !== undefined ? new EngineError(unsealed, true) : undefined;
+      if (presence.problem !== undefined) continue;
+      isDone ||= steps.some((step) => step.do !== 'ports');
+      if (steps.length === 0) continue;
+      try {
+        await this.#options.machine.filterBridges();
+        for (const step of steps) await this.#do(step);
+      } catch (error) {
+        // the remaining steps must be planned again
+        this.#isUnverified = true;
+        presence.problem = problemOf(error as Error);
+      }
+    }
+    return isDone;
+  }
+
+  async #do(step: OverlayStep): Promise<void> {
+    const { machine, networks } = this.#options;
+    switch (step.do) {
+      case 'create':
+        if (step.network.ipv6 !== undefined) checkIpv6(step.network, await machine.routes('ipv6'));
+        return networks.create(step.network);
+      case 'remove':
+        if (await networks.remove(step.network.id, false)) return;
+        throw new EngineError(
+          `the bridge of ${step.network.name} was changed, but containers use it`,
+          false,
+        );
+      case 'ip':
+      case 'ports':
+        return machine.ip(step.lines);
+      case 'loopback':
+        return machine.routeLoopback(step.bridge);
+      case 'loosen':
+        return machine.loosen(step.bridge);
+      case 'shrink':
+        return machine.shrink(step.subnet, step.mtu);
+      case 'adopt':
+        return this.#adopt(step.subnet);
+      case 'open':
+        return machine.open(step.opening);
+    }
+  }
+
+  async #adopt(subnet: string): Promise<void> {
+    const { machine, problems } = this.#options;
+    const { byContainer } = routingMarks;
+    try {
+      await machine.conntrack([`-U -s ${subnet} -m ${byContainer}/${byContainer}`]);
+    } catch (error) {
+      // these connections break, but the network works
+      problems.report('connections', error);
+    }
+  }
+
+  /** Records the result. */
+  async #settle(here: readonly Presence[], found: ObservedNetworks): Promise<void> {
+    const { problems } = this.#options;
+    for (const [presence, overlay] of this.#overlays(here, found)) {
+      const { id, bridge, vxlan, gateway, local = '' } = overlay;
+      const device = found.links.get(vxlan);
+      const isHere = presence.problem === undefined && device?.bridge === bridge;
+      presence.device = isHere ? device?.index : undefined;
+      presence.mtu = overlay.mtu;
+      presence.isOverIpv6 = isIPv6(local);
+      presence.name = found.networks?.find((network) => network.id === id)?.name ?? presence.name;
+      presence.problem ??= isHere ? undefined : new EngineError('the engine does not answer', true);
+      if (presence.problem !== undefined) problems.report(id, presence.problem);
+      else problems.resolve(id);
+      if (isHere) await this.#answerNames(presence, gateway);
+    }
+  }
+
+  /** Starts the name server at the gateway. Containers also run without it. */
+  async #answerNames(presence: Presence, gateway: string): Promise<void> {
+    const { dns, problems } = this.#options;
+    if (presence.dns === gateway) return;
+    try {
+      if (presence.dns !== undefined) await dns.close(presence.dns);
+      presence.dns = undefined;
+      await dns.listen(gateway);
+      presence.dns = gateway;
+      problems.resolve(`names at ${gateway}`);
+    } catch (error) {
+      problems.report(`names at ${gateway}`, error);
+    }
+  }
+
+  #overlays(
+    here: readonly Presence[],
+    { links }: ObservedNetworks,
+  ): readonly (readonly [Presence, LocalOverlay])[] {
+    const { self, names, machine } = this.#options;
+    return here.flatMap((presence) => {
+      const { table } = presence;
+      const isEncrypted = table.network?.isEncrypted === true;
+      const addr = underlayAddress(table.get('node', self)?.addr ?? '') ?? '';
+      const card = machine.uplink(addr);
+      const isOverIpv6 = isIPv6(addr) && !isEncrypted;
+      const uplink = links.get((isEncrypted ? names.tunnel : card) ?? '');
+      const mtu = mtuOver(uplink, isOverIpv6 ? 'ipv6' : 'ipv4');
+      const any = isOverIpv6 ? '::' : undefined;
+      const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);
+      return overlay === undefined ? [] : [[presence, overlay] as const];
+    });
+  }
+}

@@ -1,0 +1,211 @@
+import { readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { errorText } from '../../domain/errors.ts';
+import { joinHostPort } from '../../domain/members/endpoint.ts';
+import type { NodeRow } from '../../domain/network/rows.ts';
+import { mtuMax } from './overlay.ts';
+import type { Machine } from '../ports.ts';
+import type { PlaneParts } from '../presence.ts';
+import {
+  keysOf,
+  newWireguardKeys,
+  tunnelAddress,
+  type TunnelOptions,
+  type TunnelPeer,
+  type WireguardKeys,
+} from './wireguard.ts';
+
+/** The used part of `Tunnel`. */
+export interface EncryptedWay {
+  isPossible(): Promise<boolean>;
+  isUp(): Promise<boolean>;
+  open(keys: WireguardKeys, address: string): Promise<void>;
+  setPeers(peers: readonly TunnelPeer[]): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface EncryptionOptions extends Omit<PlaneParts, 'machine' | 'hadNetworks'> {
+  readonly machine: Pick<Machine, 'links' | 'uplink'>;
+  readonly newTunnel: (options: Pick<TunnelOptions, 'device' | 'port' | 'linkMtu'>) => EncryptedWay;
+  /** File of this node's private key until the machine restarts, never on a disk. */
+  readonly keyFile: string;
+}
+
+/** UDP port of every node. It is the port number beside the bus, so firewalls need no further one. */
+export const wireguardPort = 7_946;
+
+/** Lifetime of a key, ms. WireGuard derives session keys from it, which change every two minutes. */
+const keyLifeMs = 30 * 24 * 3_600_000;
+
+interface OwnKeys {
+  readonly used: WireguardKeys;
+  /** Announced to the cluster, and used as soon as other nodes expect it. */
+  readonly next: WireguardKeys | undefined;
+}
+
+/** Maintains the tunnel between nodes for encrypted networks, while one of them is used here. */
+export class Encryption {
+  readonly #options: EncryptionOptions;
+  #keys: Promise<OwnKeys | undefined> | undefined;
+  #tunnel: EncryptedWay | undefined;
+  /** The tunnel's last settings. */
+  #told = '';
+  #linkMtu: number | undefined;
+  #publicKey: string | undefined;
+  /** Nodes by their public keys in the tunnel. */
+  #holders: ReadonlyMap<string, string> = new Map();
+
+  constructor(options: EncryptionOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The public key to announce; undefined without WireGuard. Never rejects: after an error the last key stays announced,
+   * because without one other nodes could not reach this one.
+   */
+  async publicKey(): Promise<string | undefined> {
+    const { problems } = this.#options;
+    try {
+      this.#publicKey = await this.#newestKey();
+      problems.resolve('encryption key');
+    } catch (error) {
+      problems.report('encryption key', error);
+    }
+    return this.#publicKey;
+  }
+
+  async #newestKey(): Promise<string | undefined> {
+    let keys = await this.#ownKeys();
+    if (keys === undefined) return undefined;
+    const { keyFile } = this.#options;
+    const mtimeMs = await stat(keyFile).then(
+      (file) => file.mtimeMs,
+      () => undefined,
+    );
+    // the file was removed
+    if (mtimeMs === undefined) await this.#write(keys);
+    else if (keys.next === undefined && Date.now() - mtimeMs > keyLifeMs)
+      keys = await this.#write({ used: keys.used, next: newWireguardKeys() });
+    return (keys.next ?? keys.used).publicKey;
+  }
+
+  /** Updates the tunnel by the tables. Resolves with the reason if encrypted networks are not possible. */
+  async update(): Promise<string | undefined> {
+    const tables = [...this.#options.presences.values()]
+      .map(({ table }) => table)
+      .filter(({ network }) => network?.isEncrypted === true);
+    const nodes = new Map(tables.flatMap((table) => [...table.all('node')].map((n) => [n.id, n])));
+    try {
+      if (tables.length > 0) await this.#lead(nodes);
+      else if (this.#tunnel !== undefined) await this.close();
+      return undefined;
+    } catch (error) {
+      this.#told = '';
+      return errorText(error);
+    }
+  }
+
+  /** Removes the key: the node gets a new identity when it joins again. */
+  async forget(): Promise<void> {
+    await this.close();
+    this.#keys = undefined;
+    await rm(this.#options.keyFile, { force: true });
+  }
+
+  async close(): Promise<void> {
+    this.#told = '';
+    await (this.#tunnel ?? this.#tunnelOver(mtuMax)).close();
+    this.#tunnel = undefined;
+  }
+
+  async #lead(nodes: ReadonlyMap<string, NodeRow>): Promise<void> {
+    const own = nodes.get(this.#options.self);
+    const keys = await this.#keysKnownAs(own?.wireguardKey);
+    if (keys === undefined) throw new Error('this machine has no WireGuard');
+    if (own?.mesh === undefined)
+      throw new Error('encrypted networks need the ingress network, and this node is not on it');
+    const linkMtu = await this.#mtuOfLink(own.addr);
+    if (linkMtu !== this.#linkMtu) this.#tunnel = this.#tunnelOver(linkMtu);
+    this.#linkMtu = linkMtu;
+    this.#tunnel ??= this.#tunnelOver(linkMtu);
+    this.#holders = holdersOf(nodes, this.#holders);
+    const peers = [...nodes.values()].flatMap((node) =>
+      node !== own && this.#holders.get(node.wireguardKey ?? '') === node.id ? peerOf(node) : [],
+    );
+    const news = JSON.stringify([own.mesh, keys.publicKey, peers, linkMtu]);
+    if (news === this.#told && (await this.#tunnel.isUp())) return;
+    await this.#tunnel.open(keys, tunnelAddress(own.mesh.index));
+    await this.#tunnel.setPeers(peers);
+    this.#told = news;
+  }
+
+  async #mtuOfLink(addr: string): Promise<number> {
+    const { machine } = this.#options;
+    const uplink = (await machine.links()).get(machine.uplink(addr) ?? '');
+    return Math.min(uplink?.mtu ?? mtuMax, mtuMax);
+  }
+
+  #tunnelOver(linkMtu: number): EncryptedWay {
+    const { names, newTunnel } = this.#options;
+    return newTunnel({ device: names.tunnel, port: wireguardPort, linkMtu });
+  }
+
+  /** The keys that other nodes expect. */
+  async #keysKnownAs(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
+    const keys = await this.#ownKeys();
+    if (keys?.next === undefined || keys.next.publicKey !== publicKey) return keys?.used;
+    return (await this.#write({ used: keys.next, next: undefined })).used;
+  }
+
+  async #ownKeys(): Promise<OwnKeys | undefined> {
+    this.#keys ??= this.#readKeys();
+    try {
+      return await this.#keys;
+    } catch (error) {
+      // the next call tries again
+      this.#keys = undefined;
+      throw error;
+    }
+  }
+
+  async #readKeys(): Promise<OwnKeys | undefined> {
+    if (!(await this.#tunnelOver(mtuMax).isPossible())) return undefined;
+    const { keyFile } = this.#options;
+    const known = await readFile(keyFile, 'utf8').catch(() => undefined);
+    if (known === undefined) return this.#write({ used: newWireguardKeys(), next: undefined });
+    const [used = '', next] = known.split('\n');
+    return { used: keysOf(used), next: next === undefined ? undefined : keysOf(next) };
+  }
+
+  async #write(keys: OwnKeys): Promise<OwnKeys> {
+    const lines = [keys.used, keys.next].flatMap((each) => each?.privateKey ?? []);
+    await writeFile(this.#options.keyFile, lines.join('\n'), { mode: 0o600 });
+    this.#keys = Promise.resolve(keys);
+    return keys;
+  }
+}
+
+/**
+ * Assigns each key to one node. A node that announces another one's key would receive its packets, so the previous holder keeps
+ * it; in a new tunnel that is the node with the lower index.
+ */
+function holdersOf(
+  nodes: ReadonlyMap<string, NodeRow>,
+  before: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
+  const holders = new Map<string, string>();
+  const byAge = [...nodes.values()].toSorted(
+    (a, b) => (a.mesh?.index ?? Infinity) - (b.mesh?.index ?? Infinity),
+  );
+  for (const { id, wireguardKey: key } of byAge) {
+    if (key === undefined) continue;
+    const isFirst = !holders.has(key) || before.get(key) === id;
+    if (isFirst) holders.set(key, id);
+  }
+  return holders;
+}
+
+function peerOf({ addr, mesh, wireguardKey }: NodeRow): readonly TunnelPeer[] {
+  if (mesh === undefined || wireguardKey === undefined) return [];
+  const endpoint = joinHostPort({ host: addr, port: String(wireguardPort) });
+  return [{ publicKey: wireguardKey, endpoint, address: tunnelAddress(mesh.index) }];
+}

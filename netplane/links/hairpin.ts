@@ -1,0 +1,24 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Machine } from '../ports.ts';
+
+/** Uses sysfs, because each start of `ip` costs about 15 ms of CPU. */
+export const hairpinIn =
+  (devicesDir: string): Machine['hairpin'] =>
+  async ({ bridge, vxlan, mtu }) => {
+    const modeOf = (port: string): string => join(devicesDir, port, 'brport/hairpin_mode');
+    try {
+      const ports = readdirSync(join(devicesDir, bridge, 'brif'));
+      const fresh = ports.filter((port) => port !== vxlan && numberIn(modeOf(port)) === 0);
+      if (fresh.some((port) => numberIn(join(devicesDir, port, 'mtu')) > mtu)) return false;
+      // a write waits for the kernel's lock of all devices
+      for (const port of fresh) await writeFile(modeOf(port), '1');
+      return true;
+    } catch {
+      // sysfs is read-only or of another network namespace, or a container has just ended
+      return false;
+    }
+  };
+
+const numberIn = (file: string): number => Number(readFileSync(file, 'utf8'));

@@ -1,0 +1,29 @@
+import { EngineError, type StandInNetwork } from '../../actors/agent/ports.ts';
+import { blocksOverlap, ipBlock } from '../../domain/network/ip.ts';
+import type { Way } from '../ports.ts';
+
+/** The smallest MTU with which the kernel has IPv6 on a device, bytes. */
+const mtuMin = 1_280;
+
+/**
+ * Throws if this machine cannot have the network's IPv6 subnet: its route is in the main table, where it must not hide others.
+ * @param ways this machine's routes
+ */
+export function checkIpv6({ name, ipv6, bridge, mtu }: StandInNetwork, ways: readonly Way[]): void {
+  const own = ipBlock(ipv6?.subnet ?? '');
+  if (ipv6 === undefined || own === undefined) return;
+  if (mtu < mtuMin)
+    throw new EngineError(
+      `network ${name} has IPv6, which needs packets of ${mtuMin} bytes, and ${mtu} fit through the network card of this node`,
+      false,
+    );
+  const other = ways.find(({ to, device }) => {
+    const range = ipBlock(to.includes('/') ? to : `${to}/128`);
+    return device !== bridge && range !== undefined && blocksOverlap(range, own);
+  });
+  if (other === undefined) return;
+  throw new EngineError(
+    `${ipv6.subnet} of network ${name} is also behind ${other.device} of this node (${other.to}): create the network with another --subnet`,
+    false,
+  );
+}

@@ -1,0 +1,246 @@
+import { isIPv6 } from 'node:net';
+import type { StandInNetwork } from '../../actors/agent/ports.ts';
+import { subnetsOf } from '../../domain/model/network.ts';
+import { ipv6Of } from '../../domain/network/dual-stack.ts';
+import type { DeviceNames } from './names.ts';
+import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
+import type { Presence } from '../presence.ts';
+import { routingTable } from './routing.ts';
+import { gatewayMac, gatewayOf } from '../tables/traces.ts';
+
+/** A network on this machine: a bridge of the engine with a VXLAN device to the other nodes. */
+export interface LocalOverlay extends StandInNetwork {
+  /** Of the bridge. */
+  readonly mac: string;
+  readonly vxlan: string;
+  readonly vni: number;
+  /** UDP port for packets between nodes. */
+  readonly port: number;
+  /** Their source address, by which other nodes know this one; undefined: by the routes of IPv4, `::`: by those of IPv6. */
+  readonly local: string | undefined;
+  readonly isIngress: boolean;
+  /** Whether packets of the network's other subnets are routed to it. */
+  readonly isRouted: boolean;
+}
+
+export interface ObservedNetworks {
+  readonly links: ReadonlyMap<string, NetworkDevice>;
+  /** The engine's stand-ins; undefined if they were not requested or the engine does not respond. */
+  readonly networks: readonly StandInNetwork[] | undefined;
+  /** Undefined if it was not read. */
+  readonly firewall: Firewall | undefined;
+  /** Undefined where it was not looked at. */
+  readonly routing: Routing | undefined;
+}
+
+export type OverlayStep =
+  | { readonly do: 'create'; readonly network: StandInNetwork }
+  | { readonly do: 'remove'; readonly network: StandInNetwork }
+  | { readonly do: 'ip'; readonly lines: readonly string[] }
+  /** Lowers the MTU of containers on the subnet. */
+  | { readonly do: 'shrink'; readonly subnet: string; readonly mtu: number }
+  /** Configures the bridge's ports of containers. */
+  | { readonly do: 'ports'; readonly lines: readonly string[] }
+  | { readonly do: 'open'; readonly opening: Opening }
+  | { readonly do: 'loopback'; readonly bridge: string }
+  /** Accepts responses of containers although the main routes do not lead to the bridge. */
+  | { readonly do: 'loosen'; readonly bridge: string }
+  /** Marks connections that containers began before natswarm's rules existed. */
+  | { readonly do: 'adopt'; readonly subnet: string };
+
+/** UDP port of encrypted networks within the tunnel: packets to it from elsewhere are dropped. */
+export const sealedPort = 4_790;
+
+/** VXLAN's headers, bytes, in packets of IPv4 and IPv6. */
+const overheadBytes = { ipv4: 50, ipv6: 70 } as const;
+export const mtuMax = 1_500;
+
+/** The largest packet of a container that reaches another node in one piece. Larger ones would be lost. */
+export const mtuOver = (uplink: NetworkDevice | undefined, family: 'ipv4' | 'ipv6'): number =>
+  Math.min(uplink?.mtu ?? mtuMax, mtuMax) - overheadBytes[family];
+
+/** Undefined while this node's address on the network is unknown. */
+export function overlayOf(
+  presence: Pick<Presence, 'id' | 'table' | 'subnet'>,
+  self: string,
+  names: DeviceNames,
+  mtu: number,
+  local: string | undefined,
+): LocalOverlay | undefined {
+  const { id, table, subnet } = presence;
+  const { network } = table;
+  const gateway = gatewayOf(table, self, subnet);
+  if (network === undefined || gateway === undefined) return undefined;
+  const overlay = subnetsOf(network.overlay)[subnet] ?? network.overlay;
+  const { name, isInternal, isAttachable, isIngress, isEncrypted, dataPort } = network;
+  const { ipv6 } = overlay;
+  const own = gateway === overlay.gateway ? undefined : ipv6Of(overlay, gateway);
+  return {
+    id,
+    // the engine's names are unique
+    name: subnet === 0 ? name : `${name}.${subnet + 1}`,
+    subnet: overlay.subnet,
+    gateway,
+    ...(ipv6 && { ipv6: { ...ipv6, gateway: own ?? ipv6.gateway } }),
+    bridge: names.bridge(id),
+    mac: gatewayMac(table, self, gateway),
+    vxlan: names.vxlan(id),
+    vni: overlay.vni,
+    port: isEncrypted ? sealedPort : dataPort,
+    local: isEncrypted ? undefined : local,
+    mtu: network.mtu ?? mtu,
+    isInternal,
+    isAttachable,
+    isIngress,
+    isRouted: network.overlay.more !== undefined && !isIngress,
+  };
+}
+
+/** Plans the steps for one network: none if it is complete, or if only the engine could continue and is away. */
+export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): readonly OverlayStep[] {
+  const { links, networks, firewall, routing } = found;
+  const network = networks?.find(({ id }) => id === wanted.id);
+  const bridge = links.get(wanted.bridge);
+  const isThere = bridge !== undefined && (networks === undefined || isSame(network, wanted));
+  if (!isThere && networks === undefined) return [];
+  const steps: OverlayStep[] = [];
+  if (!isThere) {
+    if (network !== undefined) steps.push({ do: 'remove', network });
+    steps.push({ do: 'create', network: wanted });
+  }
+  // before the bridge gets its address, which shows that this step is done
+  if (wanted.isIngress && !(isThere && bridge.mac === wanted.mac))
+    steps.push({ do: 'loopback', bridge: wanted.bridge });
+  if (!(isThere && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
+  if (isThere && engineAddresses(wanted, bridge).length > 0)
+    steps.push({ do: 'adopt', subnet: wanted.subnet });
+  const large = isThere ? largeDevices(wanted, links) : [];
+  if (large.length > 0) steps.push({ do: 'shrink', subnet: wanted.subnet, mtu: wanted.mtu });
+  const lines = [
+    ...large.map((name) => `link set dev ${name} mtu ${wanted.mtu}`),
+    ...bridgeLines(wanted, isThere ? bridge : undefined),
+    ...routeLines(wanted, isThere ? bridge : undefined, routing),
+    ...vxlanLines(
+      isThere ? { ...wanted, mtu: Math.min(bridge.mtu, wanted.mtu) } : wanted,
+      links.get(wanted.vxlan),
+      isThere,
+    ),
+  ];
+  if (lines.length > 0) steps.push({ do: 'ip', lines });
+  const ports = isThere ? portLines(wanted, links) : [];
+  if (ports.length > 0) steps.push({ do: 'ports', lines: ports });
+  const openings: readonly Opening[] = [
+    `names ${wanted.bridge}`,
+    ...(wanted.isIngress ? [`ports ${wanted.bridge}` as const] : []),
+    ...(wanted.isRouted ? [`subnets ${wanted.bridge}` as const] : []),
+  ];
+  const inIpv6: readonly Opening[] = [
+    ...(wanted.isIngress ? [`ipv6-ports ${wanted.bridge}` as const] : []),
+    ...(wanted.isRouted ? [`ipv6-subnets ${wanted.bridge}` as const] : []),
+  ];
+  for (const opening of openings)
+    if (firewall?.open?.has(opening) === false) steps.push({ do: 'open', opening });
+  for (const opening of wanted.ipv6 === undefined ? [] : inIpv6)
+    if (firewall?.openInIpv6?.has(opening) === false) steps.push({ do: 'open', opening });
+  return steps;
+}
+
+/** Whether the engine's network can stay. The MTU is not compared, because containers keep theirs unless it is too large. */
+const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): boolean =>
+  network !== undefined &&
+  network.subnet === wanted.subnet &&
+  network.gateway === wanted.gateway &&
+  // an engine may be set to give every network a subnet of IPv6
+  (wanted.ipv6 === undefined ||
+    (network.ipv6?.subnet === wanted.ipv6.subnet &&
+      network.ipv6.gateway === wanted.ipv6.gateway)) &&
+  network.bridge === wanted.bridge &&
+  network.isInternal === wanted.isInternal;
+
+function bridgeLines(
+  { bridge, mac, ipv6 }: LocalOverlay,
+  found: NetworkDevice | undefined,
+): readonly string[] {
+  return [
+    ...(found?.mac === mac ? [] : [`link set dev ${bridge} address ${mac}`]),
+    ...(found?.isFiltered === true
+      ? []
+      : [`link set dev ${bridge} type bridge nf_call_iptables 1`]),
+    ...(ipv6 === undefined || found?.isFilteredInIpv6 === true
+      ? []
+      : [`link set dev ${bridge} type bridge nf_call_ip6tables 1`]),
+  ];
+}
+
+/** The bridge and its ports whose MTU is larger than the network card's current one: larger packets would be lost. */
+const largeDevices = (
+  { bridge, mtu }: LocalOverlay,
+  links: ReadonlyMap<string, NetworkDevice>,
+): readonly string[] =>
+  [...links.values()].flatMap((link) =>
+    (link.name === bridge || link.bridge === bridge) && link.mtu > mtu ? [link.name] : [],
+  );
+
+/** The gateway's address with the subnet, as engines add it. */
+const engineAddresses = (
+  { gateway }: LocalOverlay,
+  bridge: NetworkDevice | undefined,
+): readonly string[] =>
+  (bridge?.addresses ?? []).filter((one) => one.startsWith(`${gateway}/`) && !one.endsWith('/32'));
+
+/**
+ * An address without its subnet creates no route in the main table. For networks of an earlier version the engine adds the
+ * subnet when it starts.
+ */
+function routeLines(
+  wanted: LocalOverlay,
+  found: NetworkDevice | undefined,
+  routing: Routing | undefined,
+): readonly string[] {
+  const { bridge, gateway, subnet } = wanted;
+  const own = `${gateway}/32`;
+  const addresses = found?.addresses ?? [];
+  const isAddressed = addresses.includes(own);
+  const isRouted = isAddressed && (routing === undefined || routing.routes.get(subnet) === bridge);
+  return [
+    ...(isAddressed ? [] : [`address add ${own} dev ${bridge}`]),
+    ...engineAddresses(wanted, found).map((one) => `address del ${one} dev ${bridge}`),
+    ...(isRouted
+      ? []
+      : [
+          `route replace ${subnet} dev ${bridge} src ${gateway} table ${routingTable} protocol kernel`,
+        ]),
+  ];
+}
+
+/** `proxy`: the device answers ARP requests for known addresses, and never forwards others. */
+function vxlanLines(
+  wanted: LocalOverlay,
+  found: NetworkDevice | undefined,
+  isThere: boolean,
+): readonly string[] {
+  const { vxlan: device, bridge, vni, port, local, mtu } = wanted;
+  const from = local === undefined ? '' : ` local ${local}`;
+  const before = found?.vxlan?.local;
+  // a device cannot change between IPv4 and IPv6
+  const isOfFamily = before === undefined || isIPv6(before) === isIPv6(local ?? '');
+  const isRight = found?.vxlan?.vni === vni && found.vxlan.port === port && isOfFamily;
+  if (isRight && isThere && found.bridge === bridge)
+    return from === '' || local === '::' || before === local
+      ? []
+      : [`link set dev ${device} type vxlan id ${vni}${from}`];
+  return [
+    ...(found === undefined ? [] : [`link del dev ${device}`]),
+    `link add ${device} mtu ${mtu} type vxlan id ${vni} dstport ${port}${from} nolearning proxy`,
+    `link set dev ${device} master ${bridge} up`,
+  ];
+}
+
+/** A task's request to its service may go to the task itself: such frames return through the same port. */
+const portLines = (
+  { bridge, vxlan }: LocalOverlay,
+  links: ReadonlyMap<string, NetworkDevice>,
+): readonly string[] =>
+  [...links.values()]
+    .filter((link) => link.bridge === bridge && link.name !== vxlan && !link.isHairpin)
+    .map(({ name }) => `link set dev ${name} type bridge_slave hairpin on`);

@@ -1,0 +1,11 @@
+import { addressText, parseAddress } from '../../domain/schedule/address.ts';
+
+/* Packets between nodes use IPv4 or IPv6, like the nodes' addresses; their content is IPv4. */
+
+/** An address to which packets of networks can be sent, as the kernel writes it; undefined for invalid and multicast addresses. */
+export function underlayAddress(addr: string): string | undefined {
+  const isOne = addr.includes(':')
+    ? !/^(::|0|fe[89ab]|ff)/i.test(addr)
+    : !/^(0|22[4-9]|2[3-5]\d)/.test(addr);
+  return isOne && parseAddress(addr) !== undefined ? addressText(addr) : undefined;
+}

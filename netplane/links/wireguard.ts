@@ -1,0 +1,170 @@
+import { createPrivateKey, createPublicKey, randomBytes } from 'node:crypto';
+import { rm, writeFile } from 'node:fs/promises';
+import { errorText } from '../../domain/errors.ts';
+import type { RunProgram } from '../run.ts';
+
+/** Keys are base64, as WireGuard's own tools print them. */
+export interface WireguardKeys {
+  readonly privateKey: string;
+  readonly publicKey: string;
+}
+
+export interface TunnelPeer {
+  readonly publicKey: string;
+  /** Its address for the tunnel's packets, `address:port`. */
+  readonly endpoint: string;
+  readonly address: string;
+}
+
+export interface TunnelOptions {
+  /** Name of the device, 15 characters at most. */
+  readonly device: string;
+  /** UDP port for packets of other nodes. */
+  readonly port: number;
+  /** MTU of the network between the nodes, bytes. */
+  readonly linkMtu: number;
+  /** File for the device's settings with the private key while they are read, never on a disk. */
+  readonly file: string;
+  readonly run: RunProgram;
+}
+
+/** Created and removed again to check whether the kernel has WireGuard. */
+const probeDevice = 'natswarm-probe';
+
+/** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
+const overheadBytes = 80;
+
+/** Any 32 bytes are a private key (RFC 7748, 6.1); see `generateKeys` for why not `generateKeyPairSync`. */
+export const newWireguardKeys = (): WireguardKeys => keysOf(randomBytes(32).toString('base64'));
+
+/** The prefix of an X25519 private key in PKCS #8 (RFC 8410). */
+const keyHead = Buffer.from('302e020100300506032b656e04220420', 'hex');
+
+export function keysOf(privateKey: string): WireguardKeys {
+  const der = Buffer.concat([keyHead, Buffer.from(privateKey, 'base64')]);
+  const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+  const { d = '' } = key.export({ format: 'jwk' });
+  const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
+  const base64 = (text: string): string => Buffer.from(text, 'base64url').toString('base64');
+  return { privateKey: base64(d), publicKey: base64(x) };
+}
+
+/** The range of `tunnelAddress`. */
+export const tunnelSubnet = '169.254.64.0/20';
+
+/** A node's address within the tunnel, by its index on the mesh, in a range that is never routed. */
+export function tunnelAddress(index: number): string {
+  const first = 64;
+  return `169.254.${first + (index >> 8)}.${index & 0xff}`;
+}
+
+/**
+ * The encrypted tunnel between nodes: a WireGuard device of the kernel, or of `wireguard-go` if the kernel has none. Encrypted
+ * networks send their packets through it. It outlives this process, and the next one continues with it.
+ */
+export class Tunnel {
+  readonly #options: TunnelOptions;
+  #privateKey = '';
+  #peers: readonly TunnelPeer[] = [];
+
+  constructor(options: TunnelOptions) {
+    this.#options = options;
+  }
+
+  get mtu(): number {
+    return this.#options.linkMtu - overheadBytes;
+  }
+
+  /** Whether this machine can create the device and has the tool to configure it. */
+  async isPossible(): Promise<boolean> {
+    const { run } = this.#options;
+    const probe = ['ip', 'link'] as const;
+    const ofKernel = async (): Promise<unknown> => {
+      await run([...probe, 'add', 'dev', probeDevice, 'type', 'wireguard']);
+      return run([...probe, 'delete', 'dev', probeDevice]);
+    };
+    try {
+      await run(['wg', '--version']);
+      await ofKernel().catch(() => run(['wireguard-go', '--version']));
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Whether the device exists: it may have been removed by hand or by a reboot. */
+  async isUp(): Promise<boolean> {
+    const { device, run } = this.#options;
+    return run(['ip', 'link', 'show', 'dev', device]).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Rejects with instructions if neither the kernel nor a program has WireGuard. */
+  async open({ privateKey }: WireguardKeys, address: string): Promise<void> {
+    const { device, run } = this.#options;
+    if (!(await this.isUp())) await this.#make();
+    this.#privateKey = privateKey;
+    await run(
+      ['ip', '-batch', '-'],
+      `address replace ${address}/32 dev ${device}\nlink set ${device} mtu ${this.mtu} up\n`,
+    );
+    await this.setPeers(this.#peers);
+  }
+
+  /** Replaces the tunnel's peers. Connections to remaining ones continue. */
+  async setPeers(peers: readonly TunnelPeer[]): Promise<void> {
+    const { device, port, file, run } = this.#options;
+    this.#peers = peers;
+    // `wg` cannot open the standard input that Node.js gives a program as a file.
+    await rm(file, { force: true });
+    await writeFile(file, configOf(peers, this.#privateKey, port), { mode: 0o600, flag: 'wx' });
+    try {
+      await run(['wg', 'syncconf', device, file]);
+    } finally {
+      await rm(file);
+    }
+    const routes = peers.map(({ address }) => `route replace ${address}/32 dev ${device}\n`);
+    await run(['ip', '-batch', '-'], routes.join(''));
+  }
+
+  async close(): Promise<void> {
+    const { device, run } = this.#options;
+    if (await this.isUp()) await run(['ip', 'link', 'delete', 'dev', device]);
+  }
+
+  async #make(): Promise<void> {
+    const { device, run } = this.#options;
+    try {
+      await run(['ip', 'link', 'add', 'dev', device, 'type', 'wireguard']);
+    } catch (kernel) {
+      // It runs in the background and ends when the device is removed.
+      await run(['wireguard-go', device]).catch((program: unknown) => {
+        throw new Error(
+          `this machine has no WireGuard (${errorText(kernel)}; ${errorText(program)}): use a kernel with it, or install the package wireguard-go`,
+          { cause: program },
+        );
+      });
+    }
+  }
+}
+
+function configOf(peers: readonly TunnelPeer[], privateKey: string, port: number): string {
+  const sections = peers.map(({ publicKey, endpoint, address }) =>
+    [
+      '[Peer]',
+      `PublicKey = ${publicKey}`,
+      `Endpoint = ${endpoint}`,
+      `AllowedIPs = ${address}/32`,
+      '',
+    ].join('\n'),
+  );
+  return [
+    '[Interface]',
+    `PrivateKey = ${privateKey}`,
+    `ListenPort = ${port}`,
+    '',
+    ...sections,
+  ].join('\n');
+}

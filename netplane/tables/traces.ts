@@ -1,0 +1,276 @@
+import { isIPv4, isIPv6 } from 'node:net';
+import { subnetsOf } from '../../domain/model/network.ts';
+import { ipv6Of } from '../../domain/network/dual-stack.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
+import type { NetworkRow, NodeRow, ServiceRow, TaskRow } from '../../domain/network/rows.ts';
+import { heldVerdict } from '../connections/held.ts';
+import type { Entries } from './ledger.ts';
+import { macOf } from '../links/names.ts';
+import type { Table } from './tables.ts';
+import { underlayAddress } from '../links/underlay.ts';
+import { tunnelAddress } from '../links/wireguard.ts';
+
+/** The settings of this machine that follow from one row of a table. */
+export interface Traces {
+  /** On the network's VXLAN device: `neigh ADDRESS` → its MAC, `fdb MAC` → its node. */
+  readonly peers: Entries;
+  /** In natswarm's nftables: `FAMILY SET KEY` → the value of a map, empty for a set. */
+  readonly elements: Entries;
+}
+
+const none: Traces = { peers: [], elements: [] };
+
+/**
+ * @param key key of the row, which may have been removed
+ * @param self ID of this node
+ * @param subnet position of the subnet whose devices are meant
+ */
+export function tracesOf(table: Table, key: string, self: string, subnet = 0): Traces {
+  const network = table.network && ofSubnet(table.network, subnet);
+  const [kind, id] = key.split('/') as ['network' | 'node' | 'service' | 'task', string];
+  const row = table.get(kind, id);
+  if (row === undefined || network === undefined) return none;
+  switch (row.kind) {
+    case 'network':
+      return ofNetwork(network, gatewayOf(table, self, subnet), row);
+    case 'node':
+      return row.id === self ? none : ofNode(row, network);
+    case 'service':
+      if (network.isIngress) return subnet === 0 ? ofPublished(table, network, row, self) : none;
+      return isOn(table, row.virtualIp, subnet) ? ofService(table, network, row) : none;
+    case 'task':
+      if (!isOn(table, row.address, subnet)) return none;
+      return row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
+  }
+}
+
+/** The network as if it had only this subnet. */
+function ofSubnet(network: NetworkRow, subnet: number): NetworkRow {
+  const overlay =
+    network.overlay.more === undefined ? undefined : subnetsOf(network.overlay)[subnet];
+  return overlay === undefined ? network : { ...network, overlay };
+}
+
+/** Position of the subnet with the address. */
+export function subnetWith({ network }: Table, address: string): number {
+  if (network?.overlay.more === undefined) return 0;
+  const number = ipv4Number(address) ?? -1;
+  return subnetsOf(network.overlay).findIndex(({ subnet }) => {
+    const range = ipv4Block(subnet);
+    return range !== undefined && isIn(range, number);
+  });
+}
+
+const isOn = (table: Table, address: string | undefined, subnet: number): boolean =>
+  address !== undefined && subnetWith(table, address) === subnet;
+
+/** This node's address on the subnet. On one subnet of the ingress network, nodes have different ones, so that responses return. */
+export function gatewayOf(table: Table, self: string, subnet = 0): string | undefined {
+  if (table.network === undefined) return undefined;
+  const { gateway } = ofSubnet(table.network, subnet).overlay;
+  if (!table.network.isIngress) return gateway;
+  const own = table.get('node', self)?.mesh?.address;
+  return own === undefined || isOn(table, own, subnet) ? own : gateway;
+}
+
+/** The MAC of this node's bridges. It follows from the gateway's address, because containers remember it. */
+export const gatewayMac = (table: Table, self: string, gateway: string): string => {
+  const own = table.network?.isIngress === true ? table.get('node', self)?.mesh : undefined;
+  return macOf(own?.address ?? gateway);
+};
+
+/** The address of a node for packets of the network. */
+function remoteOf({ addr, mesh }: NodeRow, isEncrypted = false): string | undefined {
+  return isEncrypted ? mesh && tunnelAddress(mesh.index) : underlayAddress(addr);
+}
+
+/** Virtual addresses are for containers of all subnets, between which packets are routed. */
+function between(family: 'ip' | 'ip6', from: string | undefined, to: string | undefined): Entries {
+  if (from === undefined || to === undefined) return [];
+  const within = [`${family} within ${from} . ${to}`, ''] as const;
+  return from === to ? [within] : [within, [`${family} across ${from} . ${to}`, '']];
+}
+
+/** @param whole the network with all of its subnets */
+const ofNetwork = (
+  { overlay, isEncrypted }: NetworkRow,
+  gateway: string | undefined,
+  whole: NetworkRow,
+): Traces => ({
+  peers: [],
+  elements: [
+    [`ip networks ${overlay.subnet}`, ''],
+    ...(whole.isIngress ? [overlay] : subnetsOf(whole.overlay)).flatMap(
+      (other): Entries => [
+        ...between('ip', overlay.subnet, other.subnet),
+        ...between('ip6', overlay.ipv6?.subnet, other.ipv6?.subnet),
+      ],
+    ),
+    ...(gateway === undefined ? [] : [[`ip gateways ${gateway}`, ''] as const]),
+    ...(isEncrypted
+      ? []
+      : ['ip', 'ip6'].map((of) => [`${of} carried ${overlay.vni}`, `${overlay.vni}`] as const)),
+  ],
+});
+
+/** Responses to clients that connected to this node return through it: their connections have its mark. */
+function ofNode(node: NodeRow, network: NetworkRow): Traces {
+  const { isIngress, isEncrypted, overlay } = network;
+  const { mesh } = node;
+  const remote = remoteOf(node);
+  if (remote === undefined) return none;
+  const family = isIPv6(remote) ? 'ip6' : 'ip';
+  const key = `${remote} . ${overlay.vni}`;
+  const carrier = isEncrypted ? [] : [[`${family} carriers ${key}`, ''] as const];
+  if (mesh === undefined || !isIngress) return { peers: [], elements: carrier };
+  const mac = macOf(mesh.address);
+  const mark = markOf(mesh.index);
+  return {
+    peers: peer(bothOf(network, mesh.address), node),
+    elements: [...carrier, [`ip nodes ${mac}`, mark], [`bridge nodes ${mark}`, mac]],
+  };
+}
+
+/** Twelve bits identify natswarm's marks, twenty the node. */
+export const markBits = { mask: '0xfff00000', value: '0x5aa00000' } as const;
+const markOf = (index: number): string =>
+  `0x${(Number(markBits.value) + index).toString(16).padStart(8, '0')}`;
+
+/** The address, and its counterpart where the network has IPv6. */
+function bothOf({ overlay }: NetworkRow, address: string): readonly string[] {
+  const ipv6 = ipv6Of(overlay, address);
+  return ipv6 === undefined ? [address] : [address, ipv6];
+}
+
+const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow): Traces => ({
+  peers: peer(bothOf(network, address), table.get('node', nodeId), network.isEncrypted),
+  elements: [],
+});
+
+/**
+ * A task that reaches itself by a virtual address would receive packets from its own address and respond to itself. A user's
+ * container is its own service: `docker network connect` gives it a MAC that cannot be chosen (moby#48192).
+ */
+function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): Traces {
+  const elements = bothOf(network, own).flatMap((address): Entries => {
+    const isIpv4 = address === own;
+    const toItself = [`${isIpv4 ? 'ip' : 'ip6'} hairpin ${address} . ${address}`, ''] as const;
+    const routed = `bridge ${isIpv4 ? 'routed' : 'routed_ipv6'} ${address}`;
+    const { gateway } = network.overlay;
+    return id === serviceId ? [toItself, [routed, macOf(gateway)]] : [toItself];
+  });
+  return { peers: [], elements };
+}
+
+/** @param addresses of one device, the first one of IPv4 */
+function peer(
+  addresses: readonly string[],
+  node: NodeRow | undefined,
+  isEncrypted?: boolean,
+): Entries {
+  const remote = node && remoteOf(node, isEncrypted);
+  if (remote === undefined) return [];
+  const mac = macOf(addresses[0] ?? '');
+  return [
+    ...addresses.map((address) => [`neigh ${address}`, mac] as const),
+    [`fdb ${mac}`, remote],
+  ];
+}
+
+/** The gateway has the virtual addresses: there packets get the address of a task. */
+function ofService(table: Table, network: NetworkRow, service: ServiceRow): Traces {
+  const { virtualIp } = service;
+  if (virtualIp === undefined) return none;
+  const { overlay } = network;
+  const { overlay: whole } = table.network ?? network;
+  const backends = backendsOf(table, service);
+  const elements = bothOf(network, virtualIp).flatMap((address): Entries => {
+    const family = address === virtualIp ? 'ip' : 'ip6';
+    if (backends.length === 0) {
+      const idle = [`${family} idle ${address}`, ''] as const;
+      const held = [`${family} vip_services ${address}`, heldVerdict(service.id)] as const;
+      return service.holdsClients === true ? [idle, held] : [idle];
+    }
+    const own = family === 'ip' ? backends : backends.flatMap((one) => ipv6Of(whole, one) ?? []);
+    return spread('vip', address, own, { ...anywhere, family }, service.isCounted);
+  });
+  const mac = macOf(overlay.gateway);
+  return {
+    peers: bothOf(network, virtualIp).map((address) => [`neigh ${address}`, mac]),
+    elements,
+  };
+}
+
+function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, self: string): Traces {
+  const backends = publishedBackends(table, service, self);
+  const ofIpv6 = backends.flatMap((address) => ipv6Of(network.overlay, address) ?? []);
+  const place = placeOf(service);
+  const elements = service.ports.flatMap(({ Protocol, PublishedPort, TargetPort }): Entries => {
+    if (PublishedPort === undefined) return [];
+    if (backends.length === 0) return heldPort(network, service, `${Protocol}`, PublishedPort);
+    const leadTo = (addresses: readonly string[], family: string): Entries => {
+      const targets = addresses.map((address) => `${address} . ${TargetPort}`);
+      const port = String(PublishedPort);
+      return spread(Protocol, port, targets, { ...place, family }, service.isCounted);
+    };
+    const hidden = [`ip ${Protocol}_hidden ${PublishedPort}`, ''] as const;
+    return [
+      ...leadTo(backends, 'ip'),
+      ...(ofIpv6.length > 0 && place.set !== 'at_address' ? leadTo(ofIpv6, 'ip6') : []),
+      ...(service.hidesClients === true ? [hidden] : []),
+    ];
+  });
+  return { peers: [], elements };
+}
+
+/** Clients of a sleeping service wait at its port. */
+function heldPort(
+  { overlay }: NetworkRow,
+  service: ServiceRow,
+  protocol: string,
+  port: number,
+): Entries {
+  if (service.holdsClients !== true) return [];
+  const { set, before } = placeOf(service);
+  const families = overlay.ipv6 === undefined || set === 'at_address' ? ['ip'] : ['ip', 'ip6'];
+  return families.map((family) => [
+    `${family} ${protocol}_${set} ${before}${port}`,
+    heldVerdict(service.id),
+  ]);
+}
+
+/** Where a node publishes a port: on all addresses, on one address, or on one interface. */
+function placeOf({ bind }: ServiceRow): typeof anywhere {
+  if (bind === undefined) return anywhere;
+  return isIPv4(bind)
+    ? { ...anywhere, set: 'at_address', before: `${bind} . ` }
+    : { ...anywhere, set: 'at_device', before: `"${bind}" . ` };
+}
+const anywhere = { family: 'ip', set: 'services', before: '' };
+
+function publishedBackends(table: Table, service: ServiceRow, self: string): readonly string[] {
+  const own = table
+    .tasksOf(service)
+    .flatMap(({ isServing, address, nodeId }) => (isServing && nodeId === self ? address : []));
+  return service.prefersLocal === true && own.length > 0 ? own : backendsOf(table, service);
+}
+
+const backendsOf = (table: Table, service: ServiceRow): readonly string[] =>
+  table.tasksOf(service).flatMap(({ isServing, address }) => (isServing ? [address] : []));
+
+/** The chain for their number selects a backend for each connection. */
+const spread = (
+  kind: string,
+  target: string,
+  backends: readonly string[],
+  { family, set, before } = anywhere,
+  isCounted = false,
+): Entries => [
+  ...backends.map(
+    (backend, i) => [`${family} ${kind}_backends ${target} . ${i}`, backend] as const,
+  ),
+  [
+    `${family} ${kind}_${set} ${before}${target}`,
+    `goto ${kind}_${backends.length}${isCounted ? '_counted' : ''}`,
+  ],
+];
