@@ -7,7 +7,7 @@ import { Problems } from '../../netplane/problems.ts';
 import { run } from '../../netplane/run.ts';
 import { Table } from '../../netplane/tables/tables.ts';
 import { Traffic } from '../../netplane/traffic.ts';
-import { aNetworkRow } from '../unit/network/state.ts';
+import { aNetworkRow } from '../unit/domain/network/state.ts';
 import { median } from './statistics.ts';
 
 const services = 10_000;

@@ -8,7 +8,7 @@ import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { isTerminal } from '../../domain/task-state.ts';
 import { troubles } from '../../domain/troubles/troubles.ts';
-import { NetworkWorld } from '../unit/allocate/world.ts';
+import { NetworkWorld } from '../unit/domain/allocate/world.ts';
 import { withFlags } from './service-flags.ts';
 
 /** The scenario with what its commands print today. */

@@ -21,7 +21,7 @@ import {
 } from '../../pki/mod.ts';
 import { aCluster, aNode, FakeSwarm } from '../support/api.ts';
 import { dockerCli, until } from '../support/engine.ts';
-import { opensslRoot } from '../unit/ca/helpers.ts';
+import { opensslRoot } from '../unit/domain/ca/helpers.ts';
 
 const tools = {
   ...caTools(Date.now),

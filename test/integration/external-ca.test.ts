@@ -28,7 +28,7 @@ import {
   keyKinds,
   nodeOf,
   opensslRoot,
-} from '../unit/ca/helpers.ts';
+} from '../unit/domain/ca/helpers.ts';
 
 /** A little ahead: openssl's certificates begin when they are made. */
 const nowMs = (): number => Date.now() + 60_000;

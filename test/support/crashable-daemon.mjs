@@ -4,7 +4,7 @@
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { Command } from 'commander';
-import { addDaemonOptions, readConfig } from '../../dist/cmd/config.js';
+import { addDaemonOptions, readConfig } from '../../dist/daemon/config.js';
 import { runDaemon } from '../../dist/daemon/daemon.js';
 import { Registry } from '../../dist/supervisors/registry.js';
 

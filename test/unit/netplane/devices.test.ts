@@ -10,7 +10,7 @@ import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
 import { settle } from '../../support/settle.ts';
-import { aNetworkRow } from '../network/state.ts';
+import { aNetworkRow } from '../domain/network/state.ts';
 import { Host } from './host.ts';
 
 let dir: string;

@@ -9,7 +9,7 @@ import { createNetplane } from '../../../netplane/netplane.ts';
 import type { Machine } from '../../../netplane/ports.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
-import { aNetworkRow } from '../network/state.ts';
+import { aNetworkRow } from '../domain/network/state.ts';
 
 let dir: string;
 beforeEach(() => {

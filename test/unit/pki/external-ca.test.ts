@@ -19,7 +19,7 @@ import {
 } from '../../../pki/external-ca.ts';
 import { caTools } from '../../../pki/ca-tools.ts';
 import { opensslSign } from '../../support/cfssl-server.ts';
-import { opensslRoot } from '../ca/helpers.ts';
+import { opensslRoot } from '../domain/ca/helpers.ts';
 
 const nowMs = Date.now() + 60_000;
 const now = (): number => nowMs;

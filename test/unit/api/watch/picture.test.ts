@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { Picture } from '../../../../api/watch/picture.ts';
 import { type CellState, cellState, type Whole } from '../../../../api/watch/rows.ts';
 import { fromWhole, toWhole, withChanges } from '../../../../dashboard/model/state.ts';
-import { randomOf, replicas, seconds, World } from '../../orchestrate/world.ts';
+import { randomOf, replicas, seconds, World } from '../../domain/orchestrate/world.ts';
 
 const atOnce = (): undefined => undefined;
 

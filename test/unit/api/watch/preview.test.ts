@@ -5,8 +5,8 @@ import type { Command } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { unknownUse } from '../../../../domain/schedule/real-use.ts';
-import { clusterDraft } from '../../commands/helpers.ts';
-import { replicas, World } from '../../orchestrate/world.ts';
+import { clusterDraft } from '../../domain/commands/helpers.ts';
+import { replicas, World } from '../../domain/orchestrate/world.ts';
 
 function swarm(nodes: number): World {
   const world = new World(nodes);

@@ -1,0 +1,69 @@
+// Functions that never reject, with ports that do.
+
+import { expect, test } from '@jest/globals';
+import { removeContainers } from '../../../../actors/agent/agent.ts';
+import { Feed } from '../../../../actors/agent/feed.ts';
+import { NetworksHook } from '../../../../actors/agent/hooks/networks.ts';
+import type { Netplane } from '../../../../actors/agent/ports.ts';
+import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { MemoryHub } from '../../../support/memory-bus.ts';
+import { settle } from '../../../support/settle.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { buildTask } from './builders.ts';
+import { FakeEngine } from './fake-engine.ts';
+
+const broken = () => Promise.reject(new Error('broken'));
+
+function build() {
+  const clock = new VirtualClock();
+  const events: string[] = [];
+  const bus = Object.assign(new MemoryHub(clock).connect(), { request: broken });
+  const log = (event: string): void => void events.push(event);
+  return { ports: { nodeId: 'n1', bus, clock, random: () => 0.5, log }, clock, events };
+}
+
+test.each([
+  ['leave_not_taken', notifyLeave],
+  ['stop_not_taken', notifyStop],
+] as const)('a bus that rejects: %s', async (event, notify) => {
+  const { ports, clock, events } = build();
+  const notified = notify(ports);
+  for (let i = 0; i < 100; i += 1) {
+    await settle();
+    clock.advance(100);
+  }
+  await notified;
+  expect(events).toEqual([event]);
+});
+
+test('an engine that rejects leaves containers, and says so', async () => {
+  const { ports, events } = build();
+  const executor = Object.assign(new FakeEngine(), { taskIds: broken });
+  await removeContainers({ ...ports, executor });
+  expect(events).toEqual(['containers_left']);
+});
+
+test('a stream that breaks ends its feed with the error', async () => {
+  const feed = new Feed(() => 0);
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    yield new Uint8Array([1]);
+    await broken();
+  }
+  await feed.fill(
+    pieces(),
+    (error) => new Fault('Unavailable', (error as Error).message),
+    () => undefined,
+  );
+  expect(feed.next(10)).toMatchObject({ ok: true, end: false });
+  expect(feed.next(10)).toMatchObject({ ok: false, error: { message: 'broken' } });
+});
+
+test('a leader that cannot be reached delays no stop', async () => {
+  const { ports } = build();
+  const hook = new NetworksHook({ ...ports, hasSession: () => true }, {} as Netplane);
+  const addresses = [{ networkId: 'net', address: '10.0.9.7' }];
+  const task = { ...buildTask('t1'), addresses, isServing: true };
+  await hook.assigned(task, new AbortController().signal);
+  await hook.stopping(task);
+});

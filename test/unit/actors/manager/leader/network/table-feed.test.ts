@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { TableFeed } from '../../../../../../actors/manager/leader/network/table-feed.ts';
+import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { NetworkWorld } from '../../../../domain/allocate/world.ts';
+
+test('nodes of a network that is removed are not late with what they were told of it before', () => {
+  const world = new NetworkWorld();
+  const network = world.network('back');
+  const service = world.serve('web', { on: [network] });
+  world.run(1_000);
+  const clock = new VirtualClock();
+  const told: string[] = [];
+  const late: string[] = [];
+  const feed = new TableFeed(network, {
+    view: world.store,
+    clock,
+    send: (nodeIds) => told.push(...nodeIds),
+    isAwaited: () => true,
+    giveUp: (nodeIds) => late.push(...nodeIds) > 0,
+    report: () => undefined,
+  });
+  const [node] = [...world.store.list('node')];
+  feed.touch([`network/${network}`]);
+  clock.advance(100);
+  expect(told).toEqual([node?.id]);
+  world.command('service.remove', { id: service });
+  world.run(1_000);
+  world.apply([{ op: 'delete', kind: 'network', id: network }]);
+  feed.touch([`network/${network}`, `node/${node?.id}`]);
+  clock.advance(10_000);
+  expect(feed.isOver).toBe(true);
+  expect(late).toEqual([]);
+});

@@ -1,0 +1,70 @@
+import { expect, test } from '@jest/globals';
+import { Manager } from '../../../../actors/manager/manager.ts';
+import type { ManagerEvent } from '../../../../actors/manager/ports.ts';
+import type { Journal } from '../../../../bus/ports.ts';
+import { Registry } from '../../../../supervisors/registry.ts';
+import { runUntil } from '../../../sim/world/drive.ts';
+import { noFaults, SimLog } from '../../../sim/world/log.ts';
+import { MemoryHub } from '../../../support/memory-bus.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
+
+const reject = (): Promise<never> => Promise.reject(new Error('EIO'));
+
+/** The only manager of its cluster, on a disk that takes nothing. */
+async function buildLone() {
+  const clock = new VirtualClock();
+  const reports: string[] = [];
+  const events: ManagerEvent[] = [];
+  const journal: Journal = {
+    load: () => Promise.resolve({ records: [] }),
+    append: () => undefined,
+    flush: reject,
+    checkpoint: reject,
+    close: reject,
+  };
+  const manager = await Manager.open({
+    nodeId: 'a',
+    generation: 1,
+    form: 'alone',
+    bus: new MemoryHub(clock).connect(),
+    stateLog: new SimLog(clock, () => 0.5, { ...noFaults, delayMs: [2, 2] }).client(),
+    journal,
+    clock,
+    wallNow: () => 1_000 + clock.now(),
+    random: () => 0.5,
+    newId: () => 'id',
+    newJoinToken: () => '',
+    newUnlockKey: () => '',
+    registry: new Registry(),
+    report: (event) => void reports.push(event),
+    emit: (event) => void events.push(event),
+  });
+  manager.start();
+  await runUntil(clock, 1_000);
+  return { manager, clock, reports, events };
+}
+
+test('the end of a manager whose disk fails', async () => {
+  const { manager, clock, reports } = await buildLone();
+  expect(manager.isLeading()).toBe(true);
+  const stopped = manager.stop();
+  await runUntil(clock, 10_000);
+  expect(await stopped).toBeUndefined();
+  expect(manager.isLeading()).toBe(false);
+  expect(reports).toContain('journal_failed');
+  await expect(manager.command('service.create', {})).rejects.toMatchObject({
+    reason: 'no-leader',
+  });
+});
+
+test('one that is given up writes nothing more, and says so once', async () => {
+  const { manager, clock, events } = await buildLone();
+  manager.retreat();
+  manager.retreat();
+  const refused = expect(
+    manager.propose(() => ({ changes: [], result: 'done' })),
+  ).rejects.toMatchObject({ reason: 'no-leader' });
+  await runUntil(clock, 10_000);
+  await refused;
+  expect(events.filter(({ type }) => type === 'stranded')).toHaveLength(1);
+});

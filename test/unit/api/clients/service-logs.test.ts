@@ -1,0 +1,147 @@
+import { expect, test } from '@jest/globals';
+import type { LogReading } from '../../../../actors/manager/remote/task-logs.ts';
+import { readLogPage, stampBehind } from '../../../../api/clients/service-logs.ts';
+import type { LogChunk } from '../../../../domain/logs/frames.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+
+const time = (n: number): string => `2026-12-24T18:00:00.${String(n).padStart(9, '0')}Z`;
+
+test('the moment behind a time', () => {
+  expect(stampBehind('2026-12-24T18:00:00.012345678Z')).toBe('1798135200.012345679');
+  expect(stampBehind('2026-12-24T18:00:00.999999999Z')).toBe('1798135201.000000000');
+  expect(stampBehind('2026-12-24T18:00:00Z')).toBe('1798135200.000000001');
+  expect(() => stampBehind('now')).toThrow('invalid time now');
+});
+
+/** An engine with the lines of some tasks, by their times. */
+class Logs {
+  readonly #written: Readonly<Record<string, readonly (readonly [time: number, text: string])[]>>;
+  readonly tasks: readonly Task[];
+
+  constructor(written: Readonly<Record<string, readonly (readonly [number, string])[]>>) {
+    this.#written = written;
+    const status = { state: 'running', container: { exitCode: 0 } };
+    this.tasks = Object.keys(written).map(
+      (id) => ({ id, nodeId: `n-${id}`, status, meta: { createdAt: 0 } }) as unknown as Task,
+    );
+  }
+
+  readonly source = {
+    readers: { logTasks: 0 },
+    logTurns: { next: () => Promise.resolve() },
+    swarm: { taskLogs: (reading: LogReading) => this.#read(reading) },
+  } as unknown as Parameters<typeof readLogPage>[0];
+
+  async *#read({ task, options }: LogReading): AsyncGenerator<LogChunk> {
+    const since = Number(options.since.split('.')[1] ?? 0);
+    const written = this.#written[task.id] ?? [];
+    // like Docker's: everything from the first such line on
+    const first = written.findIndex(([at]) => at >= since);
+    const behind = first < 0 ? [] : written.slice(first);
+    for (const [at, text] of behind.slice(-Number(options.tail)))
+      yield { stream: 'stdout', data: Buffer.from(`${time(at)} ${text}\n`) };
+  }
+
+  /** Page by page until there is no more. */
+  async readAll(asked: object): Promise<readonly string[]> {
+    const read: string[] = [];
+    for (let next = asked, pages = 0; ; pages++) {
+      const { lines, places, isMore } = await readLogPage(this.source, this.tasks, next);
+      read.push(...lines.map(({ task, text }) => `${task} ${text.slice(0, 9)}`));
+      if (!isMore) return read;
+      expect(pages).toBeLessThan(100);
+      next = { places };
+    }
+  }
+}
+const many = (count: number, text: string) =>
+  Array.from(
+    { length: count },
+    (_, n) => [n + 1, `${String(n).padStart(4, '0')} ${text}`] as const,
+  );
+
+test('lines of all tasks by their times, the newest of each, and each of them once', async () => {
+  const logs = new Logs({
+    a: [
+      [1, 'one'],
+      [4, 'four'],
+    ],
+    b: [
+      [2, 'two'],
+      [3, 'three'],
+    ],
+  });
+  expect(await logs.readAll({})).toEqual(['a one', 'b two', 'b three', 'a four']);
+  expect(await logs.readAll({ tail: 1 })).toEqual(['b three', 'a four']);
+  expect(await logs.readAll({ since: time(2) })).toEqual(['b three', 'a four']);
+  const { places } = await readLogPage(logs.source, logs.tasks, {});
+  expect(places).toEqual({ a: time(4), b: time(3) });
+  expect(await logs.readAll({ places })).toEqual([]);
+  // a task that began since then is read from its first line on
+  expect(await logs.readAll({ places: { a: time(4) } })).toEqual(['b two', 'b three']);
+});
+
+test('more than there is room for comes page by page, with nothing lost or doubled', async () => {
+  const written = many(2_000, 'x'.repeat(1_000));
+  const logs = new Logs({ a: written, b: written });
+  const read = await logs.readAll({ places: {} });
+  for (const task of ['a', 'b'])
+    expect(read.filter((line) => line.startsWith(task))).toEqual(
+      written.map(([, text]) => `${task} ${text.slice(0, 9)}`),
+    );
+});
+
+test.each([2, 3, 7])(
+  'lines of two streams that the engine wrote out of order, %i at a time, come once',
+  async (group) => {
+    const written = many(300 * group, 'x'.repeat(1_000));
+    const reversed = written.map(
+      (_, n) => written[n - 2 * (n % group) + group - 1] ?? ([0, ''] as const),
+    );
+    const logs = new Logs({ a: reversed });
+    expect(await logs.readAll({ places: {} })).toEqual(
+      written.map(([, text]) => `a ${text.slice(0, 9)}`),
+    );
+    const { places } = await readLogPage(logs.source, logs.tasks, {});
+    expect(await logs.readAll({ places })).toEqual([]);
+  },
+);
+
+test('pieces of one line have one time: as many as there is room for, and then what follows', async () => {
+  const piece = (text: string) => [5, text.padEnd(16_384, '.')] as const;
+  const pieces = Array.from({ length: 100 }, (_, n) => piece(`piece ${n}`));
+  const logs = new Logs({ a: [[1, 'before'], ...pieces, [6, 'after']] });
+  const read = await logs.readAll({ places: {} });
+  expect([read[0], read.at(-1)]).toEqual(['a before', 'a after']);
+  expect(read.length).toBeGreaterThan(25);
+});
+
+test('lines keep what is in them; text without a time is left out', async () => {
+  const chunks = [
+    { stream: 'stdout', data: Buffer.from(`${time(1)} \n`) },
+    { stream: 'stderr', data: Buffer.from(`${time(2)}  ü \r\n`) },
+    { stream: 'stdout', data: Buffer.from('the rest of a long line\n') },
+  ];
+  const logs = new Logs({ a: [] });
+  const swarm = { taskLogs: () => chunks };
+  const source = { ...logs.source, swarm } as unknown as typeof logs.source;
+  const { lines } = await readLogPage(source, logs.tasks, {});
+  expect(lines.map(({ stream, text }) => [stream, text])).toEqual([
+    ['stdout', ''],
+    ['stderr', ' ü '],
+  ]);
+});
+
+test('a node that does not answer keeps the lines of the others', async () => {
+  const logs = new Logs({ a: [[1, 'one']], b: [[2, 'two']] });
+  const { swarm } = logs.source;
+  const taskLogs = (reading: LogReading) => {
+    if (reading.task.id === 'a') throw new Error('away');
+    return swarm.taskLogs(reading);
+  };
+  const source = { ...logs.source, swarm: { ...swarm, taskLogs } };
+  const { lines, places } = await readLogPage(source, logs.tasks, {});
+  expect(lines.map(({ text }) => text)).toEqual(['two']);
+  expect(places).toEqual({ b: time(2) });
+  expect(source.readers.logTasks).toBe(0);
+});

@@ -1,0 +1,58 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { claimDirectory } from '../../../daemon/directory.ts';
+
+let base = '';
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'natswarm-directory-'));
+});
+afterEach(() => rmSync(base, { recursive: true }));
+
+test('a directory is made for its owner alone', () => {
+  const dir = join(base, 'a', 'b');
+  claimDirectory('state-dir', dir)();
+  expect(statSync(dir).mode & 0o777).toBe(0o700);
+});
+
+test('one daemon has it at a time', () => {
+  const release = claimDirectory('state-dir', base);
+  expect(() => claimDirectory('state-dir', base)).toThrow(
+    `--state-dir ${base} is in use by another natswarm daemon`,
+  );
+  release();
+  claimDirectory('state-dir', base)();
+});
+
+test('one that was just ended may have it for a moment still', async () => {
+  const holder = spawn('flock', [base, 'sh', '-c', 'echo held; sleep 0.2']);
+  await once(holder.stdout, 'data');
+  claimDirectory('state-dir', base)();
+});
+
+test('what cannot be used is told with its setting', () => {
+  const file = join(base, 'file');
+  writeFileSync(file, '');
+  expect(() => claimDirectory('run-dir', file)).toThrow(
+    new RegExp(`^cannot use --run-dir ${file}: EEXIST`),
+  );
+});
+
+test.each([
+  ['/proc/natswarm', 'ENOENT'],
+  ['/proc/natswarm/below', 'ENOENT'],
+  ['/proc', 'ENOENT'],
+  ['/sys/natswarm', 'EPERM'],
+])('%s cannot hold anything, and that is said at once', (dir, code) => {
+  expect(() => claimDirectory('state-dir', dir)).toThrow(
+    new RegExp(`^cannot use --state-dir ${dir}: (${code}|EACCES|EROFS)`),
+  );
+});
+
+test('nothing is left of the look at a directory', () => {
+  claimDirectory('state-dir', base)();
+  expect(readdirSync(base)).toEqual([]);
+});

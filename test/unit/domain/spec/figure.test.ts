@@ -1,0 +1,30 @@
+import { expect, test } from '@jest/globals';
+import { figureIn } from '../../../../domain/spec/figure.ts';
+
+test.each([
+  ['42', 42],
+  [' 0.5\n', 0.5],
+  ['1e3', 1_000],
+  ['', undefined],
+  ['-1', undefined],
+  ['NaN', undefined],
+  ['1e999', undefined],
+  ['0x10', undefined],
+  ['{"load": 4}', undefined],
+])('the answer %j means %p', (text, figure) => {
+  expect(figureIn(text, undefined)).toBe(figure);
+});
+
+test('samples of a metric add up, whatever their labels', () => {
+  const text = `# HELP busy Requests in flight.
+# TYPE busy gauge
+busy{path="/a b}",code="200"} 3
+busy{path="/c"} 4.5 1700000000000
+busy_total 100
+other 1
+`;
+  expect(figureIn(text, 'busy')).toBe(7.5);
+  expect(figureIn(text, 'other')).toBe(1);
+  expect(figureIn(text, 'missing')).toBeUndefined();
+  expect(figureIn('busy +Inf\n', 'busy')).toBeUndefined();
+});

@@ -1,0 +1,57 @@
+import { expect, test } from '@jest/globals';
+import { Cuts, deletions } from '../../../../netplane/connections/cuts.ts';
+import { Problems } from '../../../../netplane/problems.ts';
+import { settle } from '../../../support/settle.ts';
+
+const entry = (state: string, task: string): string =>
+  `tcp      6 99 ${state} src=192.0.2.9 dst=192.0.2.1 sport=4000 dport=8080 src=${task} dst=192.0.2.9 sport=80 dport=4000 [ASSURED] mark=0 use=1\n`;
+const ofDead = { dead: ['10.0.0.2'], leaving: [] };
+const deleted = '-D -p 6 --state ESTABLISHED -r 10.0.0.2';
+const done = (): Promise<readonly string[]> => Promise.resolve([]);
+
+function cutsWith(list = () => Promise.resolve(entry('ESTABLISHED', '10.0.0.2'))) {
+  const lines: string[] = [];
+  const machine = {
+    connections: async () => ({ text: await list(), keptS: 120 }),
+    conntrack: (more: readonly string[]) => Promise.resolve(void lines.push(...more)),
+  };
+  return { cuts: new Cuts(machine, new Problems(() => undefined)), lines };
+}
+
+test('connections end only after a change of the rules that began after the task’s end', async () => {
+  const { cuts, lines } = cutsWith();
+  await cuts.after(() => {
+    cuts.note(ofDead);
+    return done();
+  });
+  await expect(cuts.after(() => Promise.reject(new Error('nft')))).rejects.toThrow('nft');
+  await settle();
+  expect(lines).toEqual([]);
+  for (const _ of [1, 2]) {
+    await cuts.after(done);
+    await settle();
+    expect(lines).toEqual([deleted]);
+  }
+});
+
+test('without a list, all connections of a dead task end, and attempts to a stopping one', async () => {
+  const { cuts, lines } = cutsWith(() => Promise.reject(new Error('maxBuffer length exceeded')));
+  cuts.note({ ...ofDead, leaving: ['10.0.0.3'] });
+  await cuts.after(() => Promise.resolve(['53']));
+  await settle();
+  expect(lines).toEqual([
+    '-D -p udp --orig-port-dst 53',
+    '-D -r 10.0.0.2',
+    '-D -p 6 --state SYN_SENT -r 10.0.0.3',
+  ]);
+});
+
+test('a full table needs one call for each state, also for an entry that is offloaded', () => {
+  const offloaded = entry('', '10.0.0.2').replace('99  ', '').replace('ASSURED', 'OFFLOAD');
+  const some = ['TIME_WAIT', 'ESTABLISHED'].map((state) => entry(state, '10.0.0.2')).join('');
+  const ends = { dead: new Set(ofDead.dead), leaving: new Set<string>() };
+  expect(deletions(some.repeat(150_000) + offloaded, ends)).toEqual([
+    deleted,
+    '-D -p 6 -r 10.0.0.2',
+  ]);
+});
