@@ -2,7 +2,7 @@ import type { Executor } from '../actors/agent/ports.ts';
 import { errorText } from '../domain/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { firstToEnd } from '../lib/scopes.ts';
-import { type EngineFacts, engineFacts } from './engine-facts.ts';
+import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import type { Logger } from './log.ts';
 
 /** How often waiting is reported, the limit for an answer, and the pause before the next request, ms. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import type { ByteStream } from '../actors/byte-stream.ts';
 import type { TaskPort } from '../bus/tunnel-bodies.ts';
-import { taskPlace } from './engine-facts.ts';
+import { taskPlace } from '../engine/engine-facts.ts';
 
 /** Connects to a port of a task of this machine, or else to its engine. */
 export async function connectHere(

@@ -16,10 +16,10 @@ import { nodePorts } from './node/wire-node.ts';
 import { version } from './version.ts';
 import { awaitEngine } from './await-engine.ts';
 import { claimDirectory } from './directory.ts';
-import { type EngineFacts, engineFacts } from './engine-facts.ts';
+import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import { apiSockets, takeInheritedSockets } from './inherited-sockets.ts';
 import { actorLog, createLogger, type Logger } from './log.ts';
-import { storedList } from './stored-list.ts';
+import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
 import { startTraces } from './traces.ts';
 

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
-import { taskPlace, taskSandbox } from './engine-facts.ts';
+import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 
 export interface HostPort {
   readonly host: string;

@@ -20,7 +20,7 @@ import {
 } from '../../pki/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Config } from '../../daemon/config.ts';
-import { engineFacts } from '../../daemon/engine-facts.ts';
+import { engineFacts } from '../../engine/engine-facts.ts';
 import { newId } from '../../daemon/wiring.ts';
 import type { Interfaces } from '../../daemon/node/addresses.ts';
 import { managerPlace } from '../../daemon/node/found-cluster.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findHost } from '../client/ask-daemon.ts';
 import { actorLog, createLogger } from '../../daemon/log.ts';
-import { Daemon } from './daemon.ts';
+import { Daemon } from '../client/daemon.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 

@@ -1,6 +1,6 @@
 import type { Whole } from '../../api/watch/rows.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { Daemon } from '../dashboard/daemon.ts';
+import { Daemon } from '../client/daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 import type { Finding } from './finding.ts';
 

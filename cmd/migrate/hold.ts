@@ -1,6 +1,11 @@
 import type { Node } from '../../domain/model/objects.ts';
 import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
-import type { FoundMount, FoundNode, FoundService, FoundSwarm } from './found.ts';
+import type {
+  FoundMount,
+  FoundNode,
+  FoundService,
+  FoundSwarm,
+} from '../../domain/model/docker-api.ts';
 
 export interface ServiceHold {
   readonly service: FoundService;

@@ -3,7 +3,12 @@ import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
-import type { FoundCluster, FoundFile, FoundNetwork, FoundService } from './found.ts';
+import type {
+  FoundCluster,
+  FoundFile,
+  FoundNetwork,
+  FoundService,
+} from '../../domain/model/docker-api.ts';
 import { labelNodes } from './nodes.ts';
 import { managerInfo } from './read.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';

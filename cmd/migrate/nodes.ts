@@ -2,7 +2,7 @@ import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, type Info, progress, waitFor } from './ask.ts';
 import { readExport } from './folder.ts';
-import type { FoundNode } from './found.ts';
+import type { FoundNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';

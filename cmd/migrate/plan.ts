@@ -1,5 +1,5 @@
 import { columns } from '../columns.ts';
-import type { FoundNode, FoundService, FoundSwarm } from './found.ts';
+import type { FoundNode, FoundService, FoundSwarm } from '../../domain/model/docker-api.ts';
 import { fittingNodes, hostnameOf, isPresent, type ServiceHold } from './hold.ts';
 import type { Translation } from './translate.ts';
 

@@ -10,7 +10,7 @@ import type {
   FoundSwarm,
   FoundTask,
   FoundVolume,
-} from './found.ts';
+} from '../../domain/model/docker-api.ts';
 import { helperName } from './secrets.ts';
 
 /** Rejects if the node is not a manager, with the reason. */

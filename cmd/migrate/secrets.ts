@@ -4,7 +4,7 @@ import { framesOf } from '../../engine/docker-logs.ts';
 import { askHost, filtered } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, type Info, waitFor } from './ask.ts';
-import type { FoundFile, FoundNode } from './found.ts';
+import type { FoundFile, FoundNode } from '../../domain/model/docker-api.ts';
 
 export const helperName = 'natswarm-migrate-secrets';
 

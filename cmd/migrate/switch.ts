@@ -6,7 +6,7 @@ import type { DaemonHost } from '../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, asker, during, type Info, progress, waitFor } from './ask.ts';
-import type { FoundNode } from './found.ts';
+import type { FoundNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';

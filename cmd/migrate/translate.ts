@@ -15,7 +15,7 @@ import type {
   FoundSwarm,
   Port,
   Spec,
-} from './found.ts';
+} from '../../domain/model/docker-api.ts';
 import { hasData, hostnameOf, isPresent } from './hold.ts';
 import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';
 

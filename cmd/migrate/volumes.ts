@@ -1,6 +1,12 @@
 import { volumeSpecFrom } from '../../domain/spec/volume.ts';
 import { type Ask, attempt } from './ask.ts';
-import type { FoundFile, FoundNode, FoundService, FoundSwarm, FoundVolume } from './found.ts';
+import type {
+  FoundFile,
+  FoundNode,
+  FoundService,
+  FoundSwarm,
+  FoundVolume,
+} from '../../domain/model/docker-api.ts';
 import { hostnameOf, isPresent } from './hold.ts';
 import { clusterVolumes } from './read.ts';
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { findHost } from '../client/ask-daemon.ts';
-import { Daemon } from '../dashboard/daemon.ts';
+import { Daemon } from '../client/daemon.ts';
 import type { State } from '../../dashboard/model/state.ts';
 import { verdictOf } from '../../dashboard/model/verdict.ts';
 import { Relay } from '../../dashboard/server/relay.ts';

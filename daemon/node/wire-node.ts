@@ -9,7 +9,7 @@ import type { Registry } from '../../supervisors/registry.ts';
 import { connectHere } from '../connect-here.ts';
 import { actorLog } from '../log.ts';
 import { probeTask } from '../probe-task.ts';
-import { storedList } from '../stored-list.ts';
+import { storedList } from '../../storage/stored-list.ts';
 import { taskFileStore } from '../task-file-store.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';

@@ -1,5 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
-import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { Daemon } from '../../cmd/client/daemon.ts';
 
 type Event = PastPage['events'][number];
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LineStream } from './answer.ts';
-import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { Daemon } from '../../cmd/client/daemon.ts';
 import type { DockerService, DockerTask } from './docker.ts';
 import { logLine, rawLines, taskIn } from './logs.ts';
 

@@ -1,7 +1,7 @@
 import { type Place, RecentLines } from '../../api/watch/recent-lines.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
-import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { Daemon } from '../../cmd/client/daemon.ts';
 import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
 import type { Changes, Status, Whole } from '../model/protocol.ts';

@@ -3,7 +3,7 @@ import { filtered, Refusal } from '../../cmd/client/ask-daemon.ts';
 import type { Rebalanced } from '../../cmd/commands/rebalance.ts';
 import type { TreeOfNode } from '../../cmd/commands/tree.ts';
 import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
-import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { Daemon } from '../../cmd/client/daemon.ts';
 import {
   fileRows,
   networkDetails,

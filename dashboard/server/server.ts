@@ -4,7 +4,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { Report } from '../../lib/report.ts';
 import { LineStream, readBody, send, sendJson } from './answer.ts';
 import { Refusal } from '../../cmd/client/ask-daemon.ts';
-import type { Daemon } from '../../cmd/dashboard/daemon.ts';
+import type { Daemon } from '../../cmd/client/daemon.ts';
 import { hasToken, isKnownHost, safeHeaders } from './guard.ts';
 import { sendLogs } from './log-route.ts';
 import type { PageFile } from './page-files.ts';

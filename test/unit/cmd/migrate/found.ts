@@ -1,4 +1,9 @@
-import type { FoundNode, FoundService, FoundSwarm, Spec } from '../../../../cmd/migrate/found.ts';
+import type {
+  FoundNode,
+  FoundService,
+  FoundSwarm,
+  Spec,
+} from '../../../../domain/model/docker-api.ts';
 
 export const node = (name: string, more: Partial<FoundNode> = {}): FoundNode => ({
   ID: `id-${name}`,

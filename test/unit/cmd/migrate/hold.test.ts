@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { FoundMount, FoundService, FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { FoundMount, FoundService, FoundSwarm } from '../../../../domain/model/docker-api.ts';
 import { holdsOf } from '../../../../cmd/migrate/hold.ts';
 import { node, service, swarm } from './found.ts';
 

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { FoundNetwork, FoundService, FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type {
+  FoundNetwork,
+  FoundService,
+  FoundSwarm,
+} from '../../../../domain/model/docker-api.ts';
 import { translate, withIds } from '../../../../cmd/migrate/translate.ts';
 import { node, service, swarm } from './found.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { Ask } from '../../../../cmd/migrate/ask.ts';
-import type { FoundSwarm, FoundVolume } from '../../../../cmd/migrate/found.ts';
+import type { FoundSwarm, FoundVolume } from '../../../../domain/model/docker-api.ts';
 import { translate } from '../../../../cmd/migrate/translate.ts';
 import { makeVolumes } from '../../../../cmd/migrate/volumes.ts';
 import { node, service, swarm } from './found.ts';

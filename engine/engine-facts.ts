@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { timeoutSignal } from '../lib/clock.ts';
 import { askJson, filtered, socketHost } from '../cmd/client/ask-daemon.ts';
-import { isLocal } from './node/addresses.ts';
+import { isLocal } from '../daemon/node/addresses.ts';
 
 interface Network {
   readonly IPAM?: {

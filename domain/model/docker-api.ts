@@ -1,5 +1,5 @@
 /** A swarm in the field names of Docker's API, as far as a migration needs it. */
-import type { Labels } from '../../domain/model/spec.ts';
+import type { Labels } from './spec.ts';
 
 export interface FoundNode {
   readonly ID: string;

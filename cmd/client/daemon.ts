@@ -2,14 +2,8 @@ import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import type { Place } from '../../api/watch/recent-lines.ts';
 import { errorText } from '../../domain/errors.ts';
-import {
-  askJson,
-  type DaemonRequest,
-  messageIn,
-  Refusal,
-  type SwarmInfo,
-} from '../client/ask-daemon.ts';
-import { connectTo, type DaemonHost } from '../client/host.ts';
+import { askJson, type DaemonRequest, messageIn, Refusal, type SwarmInfo } from './ask-daemon.ts';
+import { connectTo, type DaemonHost } from './host.ts';
 import type { Status } from '../../dashboard/model/protocol.ts';
 
 /** Limit for silence of the manager, which sends a line at least every 10 s. */
