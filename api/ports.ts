@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { ContainerPlace } from '../actors/agent/ports.ts';
+import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
 import type { LogReading, NodeAway } from '../actors/manager/remote/task-logs.ts';

@@ -1,4 +1,4 @@
-import type { Executor } from '../actors/agent/ports.ts';
+import type { Executor } from '../actors/agent/ports/executor.ts';
 import { errorText } from '../domain/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { firstToEnd } from '../lib/scopes.ts';

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { setPriority } from 'node:os';
+import type { Executor } from '../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
 import { dockerNetworks } from '../engine/docker-networks.ts';
-import type { Executor } from '../actors/agent/ports.ts';
 import { SwarmNode } from '../actors/node/swarm-node.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';

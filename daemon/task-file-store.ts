@@ -1,6 +1,7 @@
 import { chmod, chown, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { EngineError, type FileStore } from '../actors/agent/ports.ts';
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import type { FileStore } from '../actors/agent/ports/hooks.ts';
 import { isInMemory } from './node/key-lock.ts';
 
 /** User and group in Docker's form: numbers only. */

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { NodeImages } from '../actors/agent/ports/images.ts';
 import { EngineClient } from '../engine/engine-client.ts';
-import type { NodeImages } from '../actors/agent/ports.ts';
 import type { NodeIdentity } from '../actors/node/identity.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, pause, systemClock } from '../lib/clock.ts';

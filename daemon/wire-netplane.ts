@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeNetplane, StandInNetworks } from '../actors/agent/ports.ts';
+import type { NodeNetplane, StandInNetworks } from '../actors/agent/ports/networks.ts';
 import { ClusterNames } from '../domain/network/names.ts';
 import { DnsResponder } from '../netplane/dns/responder.ts';
 import { linuxMachine } from '../netplane/linux.ts';

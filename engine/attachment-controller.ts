@@ -1,20 +1,20 @@
 import type Docker from 'dockerode';
 import type { ContainerInfo } from 'dockerode';
-import type { Task } from '../domain/model/objects.ts';
-import { shortIdOf } from '../domain/model/container-id.ts';
-import { attachmentLabel } from '../domain/network/stand-in.ts';
-import { localNetworks } from '../domain/spec/networks.ts';
-import { type Clock, pause } from '../lib/clock.ts';
 import {
   abortedError,
   type ContainerExit,
   type ContainerRun,
   type Controller,
-  type ControllerHooks,
   EngineError,
   type FoundContainer,
-  type LocalNetworks,
-} from '../actors/agent/ports.ts';
+} from '../actors/agent/ports/executor.ts';
+import type { ControllerHooks } from '../actors/agent/ports/hooks.ts';
+import type { LocalNetworks } from '../actors/agent/ports/networks.ts';
+import type { Task } from '../domain/model/objects.ts';
+import { shortIdOf } from '../domain/model/container-id.ts';
+import { attachmentLabel } from '../domain/network/stand-in.ts';
+import { localNetworks } from '../domain/spec/networks.ts';
+import { type Clock, pause } from '../lib/clock.ts';
 
 interface Place {
   readonly id: string;

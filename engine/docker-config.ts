@@ -1,3 +1,6 @@
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import type { ContainerFile, ContainerParts } from '../actors/agent/ports/hooks.ts';
+import type { ContainerEndpoint } from '../actors/agent/ports/networks.ts';
 import { Fault } from '../domain/errors.ts';
 import { containerName, type Task } from '../domain/model/objects.ts';
 import { hostPorts } from '../domain/model/ports.ts';
@@ -12,12 +15,6 @@ import { usableDns } from '../domain/spec/dns.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
-import {
-  type ContainerEndpoint,
-  type ContainerFile,
-  type ContainerParts,
-  EngineError,
-} from '../actors/agent/ports.ts';
 
 /*
  * Task → body of the engine's `POST /containers/create` (swarm-compat §3.5). Pure. Fields that are undefined vanish

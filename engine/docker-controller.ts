@@ -5,20 +5,19 @@ import type {
   ContainerInfo,
   ContainerInspectInfo,
 } from 'dockerode';
+import {
+  type ContainerExit,
+  type ContainerRun,
+  type Controller,
+  EngineError,
+  type FoundContainer,
+  NoContainer,
+} from '../actors/agent/ports/executor.ts';
+import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
 import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
 import { tracer } from '../lib/tracer.ts';
-import {
-  type ContainerExit,
-  type ContainerHost,
-  type ContainerRun,
-  type Controller,
-  type ControllerHooks,
-  EngineError,
-  type FoundContainer,
-  NoContainer,
-} from '../actors/agent/ports.ts';
 import { exitError } from '../actors/agent/task-status.ts';
 import { containerBody, stopGraceSeconds, swarmLabels, withParts } from './docker-config.ts';
 import { EngineReply, hasStatus, isMissingImage } from './docker-errors.ts';

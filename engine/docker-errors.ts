@@ -1,4 +1,4 @@
-import { abortedError, EngineError } from '../actors/agent/ports.ts';
+import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
 
 /** An error response of the engine, with its own text. */
 export class EngineReply extends EngineError {

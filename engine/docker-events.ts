@@ -1,9 +1,9 @@
 import type Docker from 'dockerode';
+import { abortedError, type EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { entryIn } from '../domain/maps.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { background, type Report } from '../lib/report.ts';
-import { abortedError, type EngineError } from '../actors/agent/ports.ts';
 import { swarmLabels } from './docker-config.ts';
 import { linesOf } from './engine-client.ts';
 

@@ -1,4 +1,16 @@
 import type { ContainerStats } from 'dockerode';
+import {
+  abortedError,
+  type ContainerUsage,
+  type Controller,
+  type Executor,
+  type LogChunk,
+  type LogOptions,
+  type LogSubject,
+  NoContainer,
+  type PluginUses,
+} from '../actors/agent/ports/executor.ts';
+import { type ContainerHost, type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
 import { isAttachment } from '../domain/assign/attachment.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
@@ -7,20 +19,6 @@ import { Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
 import { firstToEnd } from '../lib/scopes.ts';
-import {
-  abortedError,
-  type ContainerHost,
-  type ContainerUsage,
-  type Controller,
-  type ControllerHooks,
-  type Executor,
-  type LogChunk,
-  type LogOptions,
-  type LogSubject,
-  NoContainer,
-  noHooks,
-  type PluginUses,
-} from '../actors/agent/ports.ts';
 import { AttachmentController } from './attachment-controller.ts';
 import { swarmLabels } from './docker-config.ts';
 import {

@@ -1,16 +1,16 @@
 import type { ContainerInspectInfo, ContainerStats } from 'dockerode';
+import type {
+  ContainerExit,
+  ContainerRun,
+  ContainerUsage,
+  FoundContainer,
+} from '../actors/agent/ports/executor.ts';
+import type { FileOwner } from '../actors/agent/ports/hooks.ts';
 import { compareText } from '../domain/ids.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import type { DiscreteOrNamedResource, PortConfig } from '../domain/model/spec.ts';
 import { builtVersion, versionShown } from '../domain/version.ts';
-import type {
-  ContainerExit,
-  ContainerRun,
-  ContainerUsage,
-  FileOwner,
-  FoundContainer,
-} from '../actors/agent/ports.ts';
 
 /** The parts of the engine's responses that natswarm uses. */
 export interface Facts {

@@ -1,10 +1,10 @@
 import type Docker from 'dockerode';
+import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { registryOf } from '../domain/spec/image.ts';
 import { within } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { background, type Report } from '../lib/report.ts';
-import { abortedError, EngineError } from '../actors/agent/ports.ts';
 import { isImageId, isPinned } from './docker-config.ts';
 import { engineError, EngineReply } from './docker-errors.ts';
 import { linesOf } from './engine-client.ts';

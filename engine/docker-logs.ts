@@ -1,6 +1,11 @@
 import type { IncomingMessage } from 'node:http';
+import {
+  EngineError,
+  type LogChunk,
+  type LogOptions,
+  NoContainer,
+} from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
-import { EngineError, type LogChunk, type LogOptions, NoContainer } from '../actors/agent/ports.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 

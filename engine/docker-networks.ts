@@ -1,7 +1,8 @@
 import type Docker from 'dockerode';
 import type { NetworkInspectInfo } from 'dockerode';
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import type { StandInNetwork, StandInNetworks } from '../actors/agent/ports/networks.ts';
 import { localLabel, standInLabel } from '../domain/network/stand-in.ts';
-import { EngineError, type StandInNetwork, type StandInNetworks } from '../actors/agent/ports.ts';
 import { asBody, EngineClient } from './engine-client.ts';
 
 const option = {

@@ -2,9 +2,9 @@ import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:h
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { callbackify } from 'node:util';
 import Docker from 'dockerode';
+import { EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
-import { EngineError } from '../actors/agent/ports.ts';
 import { engineError, replyError } from './docker-errors.ts';
 
 /** The engine's API version that natswarm uses for its own calls: Docker 28.0's. */

@@ -1,8 +1,9 @@
 import type Docker from 'dockerode';
 import type { NetworkInspectInfo } from 'dockerode';
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import type { LocalNetwork, LocalNetworks } from '../actors/agent/ports/networks.ts';
 import { localLabel, standInLabel } from '../domain/network/stand-in.ts';
 import { Queue } from '../lib/async.ts';
-import { EngineError, type LocalNetwork, type LocalNetworks } from '../actors/agent/ports.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 

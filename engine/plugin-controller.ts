@@ -1,8 +1,3 @@
-import { entryIn } from '../domain/maps.ts';
-import type { Task } from '../domain/model/objects.ts';
-import type { PluginSpec } from '../domain/model/plugin.ts';
-import { Queue } from '../lib/async.ts';
-import { type Clock, pause } from '../lib/clock.ts';
 import {
   abortedError,
   type ContainerExit,
@@ -12,7 +7,12 @@ import {
   type FoundContainer,
   type PluginUse,
   type PluginUses,
-} from '../actors/agent/ports.ts';
+} from '../actors/agent/ports/executor.ts';
+import { entryIn } from '../domain/maps.ts';
+import type { Task } from '../domain/model/objects.ts';
+import type { PluginSpec } from '../domain/model/plugin.ts';
+import { Queue } from '../lib/async.ts';
+import { type Clock, pause } from '../lib/clock.ts';
 import { hasStatus } from './docker-errors.ts';
 import { type EngineClient, linesOf } from './engine-client.ts';
 

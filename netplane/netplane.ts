@@ -3,14 +3,13 @@ import { EventEmitter, once } from 'node:events';
 import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
-import {
-  abortedError,
-  type ContainerEndpoint,
-  type ContainerNetwork,
-  EngineError,
-  type NodeNetplane,
-  type StandInNetworks,
-} from '../actors/agent/ports.ts';
+import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
+import type {
+  ContainerEndpoint,
+  ContainerNetwork,
+  NodeNetplane,
+  StandInNetworks,
+} from '../actors/agent/ports/networks.ts';
 import type { Unsubscribe } from '../bus/ports.ts';
 import { isAttachment } from '../domain/assign/attachment.ts';
 import { compareText } from '../domain/ids.ts';

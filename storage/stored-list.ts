@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
+import type { StoredList } from '../actors/agent/ports/agent.ts';
 import writeFileAtomic from 'write-file-atomic';
-import type { StoredList } from '../actors/agent/ports.ts';
 
 /** Keeps in a file what the engine does not remember. */
 export const storedList = <T>(file: string): StoredList<T> => ({

@@ -6,7 +6,7 @@ import { background } from '../../lib/report.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
 import type { Message } from '../mailboxes.ts';
 import { feedLogic, type StreamPorts } from './feed.machine.ts';
-import type { AgentPartPorts } from './ports.ts';
+import type { AgentPartPorts } from './ports/agent.ts';
 
 interface Opening {
   readonly ask: 'open';

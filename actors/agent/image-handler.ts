@@ -9,7 +9,7 @@ import { wireFault } from '../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import type { ImageSource } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
-import type { ImageExchange } from './ports.ts';
+import type { ImageExchange } from './ports/images.ts';
 
 interface Push {
   /** As the manager last named them. */

@@ -5,7 +5,8 @@ import { frameOf, type LogChunk } from '../../domain/logs/frames.ts';
 import { background } from '../../lib/report.ts';
 import { FeedHandler } from './feed-handler.ts';
 import { Feed } from './feed.ts';
-import { type AgentPartPorts, type Executor, NoContainer } from './ports.ts';
+import type { AgentPartPorts } from './ports/agent.ts';
+import { type Executor, NoContainer } from './ports/executor.ts';
 import { isRetryable, shortErrorText } from './task-status.ts';
 
 export interface LogHandlerPorts extends AgentPartPorts {

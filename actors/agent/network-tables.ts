@@ -8,9 +8,10 @@ import {
 } from '../../bus/network-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { aborted } from '../../lib/clock.ts';
+import type { UplinkPorts } from './ports/agent.ts';
+import type { Netplane } from './ports/networks.ts';
 import { retryPauseMs } from './uplink.ts';
 import { LocalTable } from './local-table.ts';
-import type { Netplane, UplinkPorts } from './ports.ts';
 import type { TermGate } from './term-gate.ts';
 
 export interface NetworkTablesPorts extends UplinkPorts {

@@ -5,7 +5,7 @@ import { limits } from '../../domain/limits.ts';
 import type { TaskStatus } from '../../domain/model/objects.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
 import { background } from '../../lib/report.ts';
-import type { StatusReporter, UplinkPorts } from './ports.ts';
+import type { StatusReporter, UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';
 import { refusalOf, retryPauseMs } from './uplink.ts';
 

@@ -16,7 +16,7 @@ import { wireFormat } from '../../domain/format/formats.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import { inScope } from '../../lib/scopes.ts';
-import type { UplinkPorts } from './ports.ts';
+import type { UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';
 import type { TermGate } from './term-gate.ts';
 

@@ -7,7 +7,7 @@ import {
   type ContainerRun,
   EngineError,
   type FoundContainer,
-} from './ports.ts';
+} from './ports/executor.ts';
 
 /** A task actor's decisions: how to continue, and what to report (swarm-compat §4.1). */
 export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ended' | 'gone';

@@ -7,7 +7,7 @@ import type { ByteStream } from '../byte-stream.ts';
 import { FeedHandler, refusal } from './feed-handler.ts';
 import type { WriteAsk } from './feed.machine.ts';
 import { Feed } from './feed.ts';
-import type { AgentPartPorts } from './ports.ts';
+import type { AgentPartPorts } from './ports/agent.ts';
 
 /** Connects to a port of a task of this node, or to its engine. */
 export type Connect = (to: TaskPort | undefined) => Promise<ByteStream>;

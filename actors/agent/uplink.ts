@@ -12,14 +12,9 @@ import type { Task } from '../../domain/model/objects.ts';
 import { clusterNetworks, localNetworks, pluginAddressOn } from '../../domain/spec/networks.ts';
 import { backoffMs } from '../../lib/async.ts';
 import { type Clock, pause, timeoutOn } from '../../lib/clock.ts';
-import {
-  abortedError,
-  type ChosenEndpoint,
-  type ContainerPlace,
-  EngineError,
-  type Netplane,
-  type UplinkPorts,
-} from './ports.ts';
+import type { UplinkPorts } from './ports/agent.ts';
+import { abortedError, EngineError } from './ports/executor.ts';
+import type { ChosenEndpoint, ContainerPlace, Netplane } from './ports/networks.ts';
 import { shortErrorText } from './task-status.ts';
 
 export interface RequestPorts {

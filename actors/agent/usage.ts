@@ -10,13 +10,9 @@ import { placementOf } from '../../domain/spec/labels.ts';
 import { isMeasured, type LoadSource, loadSourceOf } from '../../domain/spec/scale-labels.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
-import {
-  abortedError,
-  type ContainerUsage,
-  type Executor,
-  type ServiceClients,
-  type UplinkPorts,
-} from './ports.ts';
+import type { UplinkPorts } from './ports/agent.ts';
+import { abortedError, type ContainerUsage, type Executor } from './ports/executor.ts';
+import type { ServiceClients } from './ports/networks.ts';
 import type { Probe, ProbeAnswer } from './probe-handler.ts';
 
 export interface UsagePorts extends Pick<UplinkPorts, 'nodeId' | 'bus' | 'clock'> {

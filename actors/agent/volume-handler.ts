@@ -3,7 +3,7 @@ import { volumeLeaveFrom } from '../../bus/volume-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import type { Agent } from './agent.ts';
-import type { NodeVolumes } from './ports.ts';
+import type { NodeVolumes } from './ports/volumes.ts';
 
 interface VolumeHandlerPorts {
   readonly volumes: NodeVolumes | undefined;

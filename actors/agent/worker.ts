@@ -13,13 +13,8 @@ import { Supervisor } from '../../supervisors/supervisor.ts';
 import { type TraceSpan, tracer } from '../../lib/tracer.ts';
 import { EngineCalls } from './engine-calls.ts';
 import type { TaskHooks } from './hooks/task-hooks.ts';
-import {
-  abortedError,
-  type AgentPartPorts,
-  type Controller,
-  type Executor,
-  type StatusReporter,
-} from './ports.ts';
+import type { AgentPartPorts, StatusReporter } from './ports/agent.ts';
+import { abortedError, type Controller, type Executor } from './ports/executor.ts';
 import { endStatus, isRetryable, shortErrorText } from './task-status.ts';
 import { desireEvent, type TaskEngine, taskLogic } from './task.machine.ts';
 import { TaskTemplates } from './templates.ts';

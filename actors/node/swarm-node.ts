@@ -15,7 +15,7 @@ import { ActorChild } from '../../supervisors/child.ts';
 import { timeoutOn } from '../../lib/clock.ts';
 import { reasonOf } from '../../supervisors/restart-policy.ts';
 import type { Supervisor } from '../../supervisors/supervisor.ts';
-import type { ContainerPlace } from '../agent/ports.ts';
+import type { ContainerPlace } from '../agent/ports/networks.ts';
 import { treeOf } from '../agent/tree-handler.ts';
 import type { ByteStream } from '../byte-stream.ts';
 import type { Reach } from '../mailboxes.ts';

@@ -1,5 +1,5 @@
+import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { EngineReply } from '../../engine/docker-errors.ts';
-import { EngineError } from '../../actors/agent/ports.ts';
 import { errorText, Fault, type FaultCode } from '../../domain/errors.ts';
 
 /** An error with an HTTP status that Swarm's codes cannot express. */

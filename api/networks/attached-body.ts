@@ -1,4 +1,4 @@
-import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports.ts';
+import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import { attachmentLabel } from '../../domain/network/stand-in.ts';
 import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';

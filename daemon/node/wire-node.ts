@@ -1,4 +1,5 @@
-import type { Executor, StandInNetworks } from '../../actors/agent/ports.ts';
+import type { Executor } from '../../actors/agent/ports/executor.ts';
+import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import type { AgentPorts } from '../../actors/node/agent/agent-part.ts';
 import { isManager } from '../../actors/node/identity.ts';
 import type { NodePorts, SwarmEntrances } from '../../actors/node/ports.ts';

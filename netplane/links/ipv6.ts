@@ -1,4 +1,5 @@
-import { EngineError, type StandInNetwork } from '../../actors/agent/ports.ts';
+import { EngineError } from '../../actors/agent/ports/executor.ts';
+import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
 import { blocksOverlap, ipBlock } from '../../domain/network/ip.ts';
 import type { Way } from '../ports.ts';
 

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import type { StandInNetwork } from '../../actors/agent/ports.ts';
+import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
 import type { DeviceNames } from './names.ts';

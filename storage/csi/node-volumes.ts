@@ -1,12 +1,8 @@
 import { join, relative } from 'node:path';
+import type { StoredList } from '../../actors/agent/ports/agent.ts';
+import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
+import type { MountedVolume, NodeVolumes } from '../../actors/agent/ports/volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import {
-  abortedError,
-  EngineError,
-  type MountedVolume,
-  type NodeVolumes,
-  type StoredList,
-} from '../../actors/agent/ports.ts';
 import type { NodeVolume } from '../../domain/assign/node-volume.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';

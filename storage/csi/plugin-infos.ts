@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import type { NodeVolumes } from '../../actors/agent/ports/volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import type { NodeVolumes } from '../../actors/agent/ports.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { NodeCsiInfo } from '../../domain/model/csi.ts';

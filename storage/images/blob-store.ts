@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { EngineError } from '../../actors/agent/ports.ts';
+import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { limits } from '../../domain/limits.ts';
 import { spaceOf } from '../disk-space.ts';
 import { Blob } from './blob.ts';

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
+import { EngineError } from '../../actors/agent/ports/executor.ts';
+import type { ImageProgress } from '../../actors/agent/ports/images.ts';
 import { type EngineClient, linesOf } from '../../engine/engine-client.ts';
-import { EngineError, type ImageProgress } from '../../actors/agent/ports.ts';
 import { limits } from '../../domain/limits.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';

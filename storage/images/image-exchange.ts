@@ -1,12 +1,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
+import type { ImageExchange, ImageProgress } from '../../actors/agent/ports/images.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import {
-  abortedError,
-  EngineError,
-  type ImageExchange,
-  type ImageProgress,
-} from '../../actors/agent/ports.ts';
 import type { ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import {

@@ -1,4 +1,4 @@
-import { EngineError } from '../../actors/agent/ports.ts';
+import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ImageSource } from '../../domain/images/offer.ts';

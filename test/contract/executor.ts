@@ -5,7 +5,7 @@ import {
   type LogChunk,
   type LogOptions,
   NoContainer,
-} from '../../actors/agent/ports.ts';
+} from '../../actors/agent/ports/executor.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
 

@@ -12,7 +12,7 @@ import {
 } from '@grpc/grpc-js';
 import { fromJSON } from '@grpc/proto-loader';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import type { MountedVolume } from '../../actors/agent/ports.ts';
+import type { MountedVolume } from '../../actors/agent/ports/volumes.ts';
 import { csiProtocol } from '../../storage/csi/csi-protocol.ts';
 import { nodeVolumes } from '../../storage/csi/node-volumes.ts';
 import { volumeControllers } from '../../storage/csi/volume-controllers.ts';

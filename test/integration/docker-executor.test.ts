@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { Executor } from '../../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../../engine/docker-executor.ts';
-import type { Executor } from '../../actors/agent/ports.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec, Healthcheck } from '../../domain/model/spec.ts';
 import { type Behaviour, type ExecutorHarness, executorContract } from '../contract/executor.ts';

@@ -1,4 +1,4 @@
-import type { Controller, Executor } from '../../actors/agent/ports.ts';
+import type { Controller, Executor } from '../../actors/agent/ports/executor.ts';
 import { TermGate } from '../../actors/agent/term-gate.ts';
 import {
   type Committed,

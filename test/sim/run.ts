@@ -1,5 +1,5 @@
 import process from 'node:process';
-import type { Executor } from '../../actors/agent/ports.ts';
+import type { Executor } from '../../actors/agent/ports/executor.ts';
 import type { StateLog } from '../../bus/ports.ts';
 import { AcknowledgedCheck } from './check/acknowledged.ts';
 import { checkAddresses } from './check/addresses.ts';

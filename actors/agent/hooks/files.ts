@@ -5,7 +5,8 @@ import type { FileTarget } from '../../../domain/model/spec.ts';
 import { pathOf, type Reference, referencesOf } from '../../../domain/spec/dependency.ts';
 import { expandFile } from '../../../domain/spec/expand-file.ts';
 import { templateDataOf, type TemplateNode } from '../../../domain/spec/template/data.ts';
-import { EngineError, type FileStore, type TaskHook } from '../ports.ts';
+import { EngineError } from '../ports/executor.ts';
+import type { FileStore, TaskHook } from '../ports/hooks.ts';
 import { fetchDependency, type RequestPorts } from '../uplink.ts';
 
 type Answers = ReadonlyMap<string, DependencyAnswer>;

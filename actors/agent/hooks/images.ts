@@ -3,13 +3,9 @@ import { subjects } from '../../../bus/subjects.ts';
 import { errorText } from '../../../domain/errors.ts';
 import type { ImageSource } from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import {
-  abortedError,
-  EngineError,
-  type ImageExchange,
-  type ImageProgress,
-  type TaskHook,
-} from '../ports.ts';
+import { abortedError, EngineError } from '../ports/executor.ts';
+import type { TaskHook } from '../ports/hooks.ts';
+import type { ImageExchange, ImageProgress } from '../ports/images.ts';
 import type { RequestPorts } from '../uplink.ts';
 
 interface ImagesHookPorts extends RequestPorts {

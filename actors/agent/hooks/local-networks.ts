@@ -1,13 +1,8 @@
 import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { localNetworks, pluginAddressOn } from '../../../domain/spec/networks.ts';
-import type {
-  ContainerHost,
-  ContainerParts,
-  LocalEndpoint,
-  LocalNetworks,
-  TaskHook,
-} from '../ports.ts';
+import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
+import type { LocalEndpoint, LocalNetworks } from '../ports/networks.ts';
 import { type RequestPorts, fetchDependency } from '../uplink.ts';
 
 /** Makes networks of other drivers than overlay in the node's engine, as long as tasks here use them. */

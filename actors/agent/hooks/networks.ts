@@ -4,13 +4,9 @@ import type { Task } from '../../../domain/model/objects.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { pause } from '../../../lib/clock.ts';
 import { inScope } from '../../../lib/scopes.ts';
-import {
-  abortedError,
-  type ContainerHost,
-  type ContainerParts,
-  type Netplane,
-  type TaskHook,
-} from '../ports.ts';
+import { abortedError } from '../ports/executor.ts';
+import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
+import type { Netplane } from '../ports/networks.ts';
 import { type RequestPorts, refusalOf } from '../uplink.ts';
 
 interface NetworksHookPorts extends RequestPorts {

@@ -5,11 +5,11 @@ import type {
   ContainerParts,
   ControllerHooks,
   FileStore,
-  ImageExchange,
-  Netplane,
-  NodeVolumes,
   TaskHook,
-} from '../ports.ts';
+} from '../ports/hooks.ts';
+import type { ImageExchange } from '../ports/images.ts';
+import type { Netplane } from '../ports/networks.ts';
+import type { NodeVolumes } from '../ports/volumes.ts';
 import { shortErrorText } from '../task-status.ts';
 import type { RequestPorts } from '../uplink.ts';
 import { filesHook } from './files.ts';

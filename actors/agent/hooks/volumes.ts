@@ -4,7 +4,9 @@ import type { VolumeAttachment } from '../../../domain/model/csi.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
-import { abortedError, type NodeVolumes, type TaskHook } from '../ports.ts';
+import { abortedError } from '../ports/executor.ts';
+import type { TaskHook } from '../ports/hooks.ts';
+import type { NodeVolumes } from '../ports/volumes.ts';
 import { fetchDependency, type RequestPorts } from '../uplink.ts';
 
 interface VolumesHookPorts extends RequestPorts {

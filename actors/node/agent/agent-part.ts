@@ -15,14 +15,12 @@ import { aborted, pause } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { Agent, type AgentOptions } from '../../agent/agent.ts';
 import { ImageHandler } from '../../agent/image-handler.ts';
+import type { Executor } from '../../agent/ports/executor.ts';
+import type { FileStore } from '../../agent/ports/hooks.ts';
+import type { NodeImages } from '../../agent/ports/images.ts';
+import type { NodeNetplane } from '../../agent/ports/networks.ts';
+import type { NodeVolumes } from '../../agent/ports/volumes.ts';
 import { type Probe, ProbeHandler } from '../../agent/probe-handler.ts';
-import type {
-  Executor,
-  FileStore,
-  NodeImages,
-  NodeNetplane,
-  NodeVolumes,
-} from '../../agent/ports.ts';
 import { unmountVolume } from '../../agent/volume-handler.ts';
 import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts';
 import { renewalAddress } from '../membership/certificate/renewal.machine.ts';

@@ -1,4 +1,4 @@
-import { EngineError, type Executor } from '../../../actors/agent/ports.ts';
+import { EngineError, type Executor } from '../../../actors/agent/ports/executor.ts';
 import { termMs } from '../../../actors/manager/leadership/quorum.ts';
 import type { StateLog } from '../../../bus/ports.ts';
 import { withIngress } from '../../../domain/allocate/ingress.ts';

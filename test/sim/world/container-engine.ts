@@ -3,7 +3,7 @@ import {
   type ContainerUsage,
   EngineError,
   type LogChunk,
-} from '../../../actors/agent/ports.ts';
+} from '../../../actors/agent/ports/executor.ts';
 import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../lib/clock.ts';

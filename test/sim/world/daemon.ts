@@ -1,5 +1,5 @@
 import { Agent } from '../../../actors/agent/agent.ts';
-import type { Executor } from '../../../actors/agent/ports.ts';
+import type { Executor } from '../../../actors/agent/ports/executor.ts';
 import type { LeaderTermStore } from '../../../actors/agent/term-gate.ts';
 import { Manager } from '../../../actors/manager/manager.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';

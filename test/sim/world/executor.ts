@@ -4,7 +4,6 @@ import {
   type ContainerRun,
   type ContainerUsage,
   type Controller,
-  type ControllerHooks,
   EngineError,
   type Executor,
   type FoundContainer,
@@ -12,8 +11,8 @@ import {
   type LogOptions,
   type LogSubject,
   NoContainer,
-  noHooks,
-} from '../../../actors/agent/ports.ts';
+} from '../../../actors/agent/ports/executor.ts';
+import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
 import { exitError } from '../../../actors/agent/task-status.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import { within } from '../../../lib/async.ts';

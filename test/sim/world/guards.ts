@@ -1,4 +1,4 @@
-import type { Controller, Executor } from '../../../actors/agent/ports.ts';
+import type { Controller, Executor } from '../../../actors/agent/ports/executor.ts';
 import type { StateLog } from '../../../bus/ports.ts';
 import type { SimProcess } from './process.ts';
 

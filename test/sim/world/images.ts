@@ -1,9 +1,5 @@
-import {
-  abortedError,
-  EngineError,
-  type ImageExchange,
-  type ImageProgress,
-} from '../../../actors/agent/ports.ts';
+import { abortedError, EngineError } from '../../../actors/agent/ports/executor.ts';
+import type { ImageExchange, ImageProgress } from '../../../actors/agent/ports/images.ts';
 import type { ImageOffer, ImageSource } from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';

@@ -1,4 +1,5 @@
-import { abortedError, type ContainerNetwork, type Netplane } from '../../../actors/agent/ports.ts';
+import { abortedError } from '../../../actors/agent/ports/executor.ts';
+import type { ContainerNetwork, Netplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { rowKey, type TableChange, type TableRow } from '../../../domain/network/rows.ts';
 import type { VirtualClock } from '../../support/virtual-clock.ts';

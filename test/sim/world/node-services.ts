@@ -1,5 +1,5 @@
 import { ImageHandler } from '../../../actors/agent/image-handler.ts';
-import type { ImageExchange } from '../../../actors/agent/ports.ts';
+import type { ImageExchange } from '../../../actors/agent/ports/images.ts';
 import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { pause } from '../../../lib/clock.ts';

@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import {
   containerBody,
   isPinned,
@@ -6,7 +7,6 @@ import {
   withParts,
   withTag,
 } from '../../../engine/docker-config.ts';
-import { EngineError } from '../../../actors/agent/ports.ts';
 import { containerName } from '../../../domain/model/objects.ts';
 import type { ContainerSpec, Mount } from '../../../domain/model/spec.ts';
 import { taskOf } from './builders.ts';

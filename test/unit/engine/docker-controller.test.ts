@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
+import { EngineError } from '../../../actors/agent/ports/executor.ts';
+import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
 import { DockerController, type Shared } from '../../../engine/docker-controller.ts';
 import { traitsOf } from '../../../engine/docker-facts.ts';
-import { type ControllerHooks, EngineError, noHooks } from '../../../actors/agent/ports.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { Queue } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';

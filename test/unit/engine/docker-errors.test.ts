@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
+import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import {
   engineError,
   hasStatus,
   isMissingImage,
   replyError,
 } from '../../../engine/docker-errors.ts';
-import { EngineError } from '../../../actors/agent/ports.ts';
 
 test('nobody there, or no longer: to be repeated', () => {
   for (const code of [

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
+import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { Images } from '../../../engine/docker-images.ts';
-import { EngineError } from '../../../actors/agent/ports.ts';
 import { limits } from '../../../domain/limits.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';

@@ -1,6 +1,10 @@
 import { expect, test } from '@jest/globals';
+import {
+  EngineError,
+  type LogChunk,
+  type LogOptions,
+} from '../../../actors/agent/ports/executor.ts';
 import { containerLog, framesOf, rawLinesOf } from '../../../engine/docker-logs.ts';
-import { EngineError, type LogChunk, type LogOptions } from '../../../actors/agent/ports.ts';
 import { limits } from '../../../domain/limits.ts';
 import { bytes, ScriptedEngine } from './builders.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
+import type { PluginUse } from '../../../actors/agent/ports/executor.ts';
 import { EngineReply } from '../../../engine/docker-errors.ts';
 import type { EngineCall } from '../../../engine/engine-client.ts';
 import { InstalledPlugins, PluginController } from '../../../engine/plugin-controller.ts';
-import type { PluginUse } from '../../../actors/agent/ports.ts';
 import type { PluginSpec } from '../../../domain/model/plugin.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { settleOn } from '../../support/virtual-time.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { NodeNetplane } from '../../../actors/agent/ports.ts';
+import type { NodeNetplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { ClusterNames as DnsNames } from '../../../domain/network/names.ts';
 import type { TableRow, TaskRow } from '../../../domain/network/rows.ts';

@@ -1,4 +1,4 @@
-import type { StandInNetwork, StandInNetworks } from '../../../actors/agent/ports.ts';
+import type { StandInNetwork, StandInNetworks } from '../../../actors/agent/ports/networks.ts';
 import type { Machine, NetworkDevice } from '../../../netplane/ports.ts';
 
 /** An engine and a machine with as much of networks as is looked at here. */

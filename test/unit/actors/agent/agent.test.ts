@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { EngineError } from '../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../actors/agent/ports/executor.ts';
+import type { NodeVolumes } from '../../../../actors/agent/ports/volumes.ts';
 import { ask } from '../../../../actors/mailboxes.ts';
 import { feedAnswerFrom } from '../../../../bus/feed-bodies.ts';
 import type { LogAsk } from '../../../../bus/log-bodies.ts';
@@ -8,7 +9,6 @@ import { Registry } from '../../../../supervisors/registry.ts';
 import { crash } from '../../../support/crash.ts';
 import { settleOn } from '../../../support/virtual-time.ts';
 import { buildTask } from './builders.ts';
-import type { NodeVolumes } from '../../../../actors/agent/ports.ts';
 import { buildAgent, runningAgent } from './harness.ts';
 import { allLines } from './log-engine.ts';
 

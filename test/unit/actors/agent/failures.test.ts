@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { removeContainers } from '../../../../actors/agent/agent.ts';
 import { Feed } from '../../../../actors/agent/feed.ts';
 import { NetworksHook } from '../../../../actors/agent/hooks/networks.ts';
-import type { Netplane } from '../../../../actors/agent/ports.ts';
+import type { Netplane } from '../../../../actors/agent/ports/networks.ts';
 import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';

@@ -3,13 +3,12 @@ import {
   type ContainerRun,
   type ContainerUsage,
   type Controller,
-  type ControllerHooks,
   EngineError,
   type Executor,
   type FoundContainer,
   type LogChunk,
-  noHooks,
-} from '../../../../actors/agent/ports.ts';
+} from '../../../../actors/agent/ports/executor.ts';
+import { type ControllerHooks, noHooks } from '../../../../actors/agent/ports/hooks.ts';
 import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
 
 interface Container {

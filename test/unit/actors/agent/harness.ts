@@ -1,5 +1,6 @@
 import { Agent } from '../../../../actors/agent/agent.ts';
-import type { Netplane, NodeVolumes } from '../../../../actors/agent/ports.ts';
+import type { Netplane } from '../../../../actors/agent/ports/networks.ts';
+import type { NodeVolumes } from '../../../../actors/agent/ports/volumes.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import type {
   Assign,

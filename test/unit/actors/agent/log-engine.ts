@@ -3,7 +3,7 @@ import {
   type LogOptions,
   type LogSubject,
   NoContainer,
-} from '../../../../actors/agent/ports.ts';
+} from '../../../../actors/agent/ports/executor.ts';
 import { logNanosOf } from '../../../../domain/logs/place.ts';
 
 /** Every line that there is. */

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { logHandler } from '../../../../actors/agent/log-handler.ts';
-import { EngineError } from '../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../actors/agent/ports/executor.ts';
 import type { FeedAnswer } from '../../../../bus/feed-bodies.ts';
 import type { LogAsk } from '../../../../bus/log-bodies.ts';
 import { limits } from '../../../../domain/limits.ts';

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { engineMachine } from '../../../../actors/agent/engine.machine.ts';
 import { feedLogic } from '../../../../actors/agent/feed.machine.ts';
 import { Feed } from '../../../../actors/agent/feed.ts';
-import { EngineError } from '../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../actors/agent/ports/executor.ts';
 import { sessionMachine } from '../../../../actors/agent/session.machine.ts';
 import { type SessionPorts, sessionActors } from '../../../../actors/agent/session-actors.ts';
 import { taskMachine } from '../../../../actors/agent/task.machine.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { EngineError, type FoundContainer } from '../../../../actors/agent/ports.ts';
+import { EngineError, type FoundContainer } from '../../../../actors/agent/ports/executor.ts';
 import {
   afterFind,
   endStatus,

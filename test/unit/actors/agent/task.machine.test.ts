@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { EngineCalls } from '../../../../actors/agent/engine-calls.ts';
-import { EngineError } from '../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../actors/agent/ports/executor.ts';
 import {
   desireEvent,
   type TaskEngine,

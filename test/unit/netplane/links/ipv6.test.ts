@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { StandInNetwork } from '../../../../actors/agent/ports.ts';
+import type { StandInNetwork } from '../../../../actors/agent/ports/networks.ts';
 import { checkIpv6 } from '../../../../netplane/links/ipv6.ts';
 
 const network: StandInNetwork = {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { StandInNetwork } from '../../../../actors/agent/ports.ts';
+import type { StandInNetwork } from '../../../../actors/agent/ports/networks.ts';
 import { macOf } from '../../../../netplane/links/names.ts';
 import {
   type LocalOverlay,

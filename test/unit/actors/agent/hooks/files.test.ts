@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { filesHook } from '../../../../../actors/agent/hooks/files.ts';
-import type { FileStore } from '../../../../../actors/agent/ports.ts';
+import type { FileStore } from '../../../../../actors/agent/ports/hooks.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import { systemClock } from '../../../../../lib/clock.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { ImagesHook } from '../../../../../actors/agent/hooks/images.ts';
-import { EngineError, type ImageExchange } from '../../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
+import type { ImageExchange } from '../../../../../actors/agent/ports/images.ts';
 import { systemClock } from '../../../../../lib/clock.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';

@@ -1,7 +1,7 @@
 // An agent whose tasks are on networks: what it requests of the leader and of the netplane.
 
 import { expect, test } from '@jest/globals';
-import type { Netplane } from '../../../../../actors/agent/ports.ts';
+import type { Netplane } from '../../../../../actors/agent/ports/networks.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import { buildTask } from '../builders.ts';

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TaskHooks } from '../../../../../actors/agent/hooks/task-hooks.ts';
-import { EngineError, type TaskHook } from '../../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
+import type { TaskHook } from '../../../../../actors/agent/ports/hooks.ts';
 import { Worker } from '../../../../../actors/agent/worker.ts';
 import type { Assign } from '../../../../../bus/protocol.ts';
 import { ownPartOf, templateOf } from '../../../../../domain/model/template.ts';

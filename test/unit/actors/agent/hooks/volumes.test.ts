@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { volumesHook } from '../../../../../actors/agent/hooks/volumes.ts';
-import { EngineError, type NodeVolumes } from '../../../../../actors/agent/ports.ts';
+import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
+import type { NodeVolumes } from '../../../../../actors/agent/ports/volumes.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { ImageHandler } from '../../../../../actors/agent/image-handler.ts';
-import type { ImageExchange } from '../../../../../actors/agent/ports.ts';
+import type { ImageExchange } from '../../../../../actors/agent/ports/images.ts';
 import { ImageNames } from '../../../../../actors/manager/remote/image-names.ts';
 import { imagesNotice } from '../../../../../bus/image-bodies.ts';
 import { subjects } from '../../../../../bus/subjects.ts';

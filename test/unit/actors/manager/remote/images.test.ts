@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { ImageHandler } from '../../../../../actors/agent/image-handler.ts';
-import type { ImageExchange, ImageProgress } from '../../../../../actors/agent/ports.ts';
+import type { ImageExchange, ImageProgress } from '../../../../../actors/agent/ports/images.ts';
 import { imagesOf, pruneImages, pushImage } from '../../../../../actors/manager/remote/images.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import { limits } from '../../../../../domain/limits.ts';

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { feedHandlerLogic } from '../../../../../actors/agent/feed-handler.ts';
 import { logHandler } from '../../../../../actors/agent/log-handler.ts';
-import type { LogOptions } from '../../../../../actors/agent/ports.ts';
+import type { LogOptions } from '../../../../../actors/agent/ports/executor.ts';
 import { receive } from '../../../../../actors/mailboxes.ts';
 import { TaskLogs } from '../../../../../actors/manager/remote/task-logs.ts';
 import type { LogAsk } from '../../../../../bus/log-bodies.ts';

@@ -1,0 +1,105 @@
+import type { LogChunk } from '../../../domain/logs/frames.ts';
+import type { LogQuery } from '../../../domain/logs/options.ts';
+import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
+import type { PortConfig } from '../../../domain/model/spec.ts';
+import type { StoredList } from './agent.ts';
+import type { ControllerHooks } from './hooks.ts';
+import type { LocalNetworks } from './networks.ts';
+
+export type { LogChunk, LogQuery as LogOptions };
+
+export type FoundContainer =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'created'; readonly container: ContainerStatus }
+  | { readonly kind: 'running'; readonly run: ContainerRun }
+  | { readonly kind: 'exited'; readonly exit: ContainerExit };
+
+export interface ContainerRun {
+  readonly container: ContainerStatus;
+  /** Published host-mode ports as the engine bound them. */
+  readonly ports: readonly PortConfig[];
+}
+/** A container's end. `reason` explains a failure beyond the exit code (unhealthy, out of memory). */
+export interface ContainerExit {
+  readonly container: ContainerStatus;
+  readonly reason?: string;
+}
+
+/**
+ * One task's container. Every method is idempotent and finds the container by its task label even if it was renamed, so a
+ * restarted agent may repeat it. Errors are `EngineError`s: `retryable` means that the engine could not be reached, and the
+ * caller repeats the call later; all others are failures of the task, in the engine's words.
+ */
+export interface Controller {
+  find(scope: AbortSignal): Promise<FoundContainer>;
+  /** Pulls the image if necessary and creates the container. */
+  prepare(scope: AbortSignal): Promise<ContainerStatus>;
+  /** Starts the container and waits until it is healthy if it has a health check. A running container is left unchanged. */
+  start(scope: AbortSignal): Promise<ContainerRun>;
+  /** Waits for the end. An unhealthy container is stopped and reported as such. */
+  wait(scope: AbortSignal): Promise<ContainerExit>;
+  /** Stops the container with the spec's signal and grace period, if it runs. */
+  shutdown(scope: AbortSignal): Promise<ContainerExit | undefined>;
+  /** Removes the container and its anonymous volumes. */
+  remove(scope: AbortSignal): Promise<void>;
+}
+
+export class EngineError extends Error {
+  override readonly name = 'EngineError';
+  readonly retryable: boolean;
+  constructor(message: string, retryable: boolean) {
+    super(message);
+    this.retryable = retryable;
+  }
+}
+
+export class NoContainer extends EngineError {
+  constructor(of: string) {
+    super(`No such container: ${of}`, false);
+  }
+}
+
+/** Created once: each task's stop aborts a call, and a new error costs more than the rest of that step. */
+const abortedCall = new EngineError('aborted', true);
+/** The error of a call whose scope was aborted. It is `retryable`, so that it does not count as the task's failure. */
+export const abortedError = (): EngineError => abortedCall;
+
+export type LogSubject = Pick<Task, 'id' | 'nodeId'>;
+
+export interface ContainerUsage {
+  /** When it was read, ms. */
+  readonly at: number;
+  /** Time of all processors together since the container's start. */
+  readonly cpuMs: number;
+  readonly memoryBytes: number;
+}
+
+export interface Executor {
+  describe(scope: AbortSignal): Promise<NodeDescription>;
+  /** @param traceparent the span that the task's calls of the engine belong to */
+  controller(task: Task, hooks?: ControllerHooks, traceparent?: string): Controller;
+  /** Without it tasks are on overlay networks only. */
+  readonly localNetworks?: LocalNetworks | undefined;
+  /** IDs of this node's tasks (label `com.docker.swarm.node.id`) that have containers, running or not. */
+  taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
+  /** Removes the container of a task that is no longer assigned. */
+  removeOrphan(taskId: string, scope: AbortSignal): Promise<void>;
+  /** Ends with the log (without `follow`) or at abort. The container must have the task's labels. */
+  logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<LogChunk>;
+  /** What a running task has used so far. Without it, services do not scale by the load of their tasks here. */
+  usage?(task: Task, scope: AbortSignal): Promise<ContainerUsage>;
+  /** Pings the engine once. Rejects with its error. A hanging engine may respond late. */
+  check(scope: AbortSignal): Promise<void>;
+  ready(scope: AbortSignal): Promise<void>;
+}
+
+/** A task that has installed a Docker plugin. */
+export interface PluginUse {
+  readonly taskId: string;
+  readonly nodeId: string;
+  readonly serviceId: string;
+  /** The plugin's name in the engine. */
+  readonly name: string;
+}
+
+export type PluginUses = StoredList<PluginUse>;

@@ -1,0 +1,85 @@
+import type { Task } from '../../../domain/model/objects.ts';
+import type { FileTarget } from '../../../domain/model/spec.ts';
+import type { TemplateNode } from '../../../domain/spec/template/data.ts';
+import type { ContainerEndpoint, LocalEndpoint } from './networks.ts';
+
+export interface ContainerFile {
+  readonly source: string;
+  /** Path in the container, where it is read-only. */
+  readonly target: string;
+  /** A mount of the user's at that path replaces it. */
+  readonly isDefault?: boolean;
+  /** A volume, which the container may change. */
+  readonly isWritable?: boolean;
+}
+
+export interface FileOwner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** Stores files for tasks' containers, never on a disk. */
+export interface FileStore {
+  /**
+   * Resolves with the file's path. Rejects with an `EngineError`.
+   * @param root owner, on this machine, of files that belong to root in the container
+   */
+  write(
+    taskId: string,
+    name: string,
+    data: Uint8Array,
+    target: FileTarget,
+    root: FileOwner,
+  ): Promise<string>;
+  remove(taskId: string): Promise<void>;
+}
+
+/** What a hook adds to a container before it is created. */
+export interface ContainerParts {
+  readonly files?: readonly ContainerFile[];
+  /** By the engine's name of the network. The first one is the container's main network. */
+  readonly endpoints?: Readonly<Record<string, ContainerEndpoint | LocalEndpoint>>;
+}
+
+/** The machine on which a container will run. */
+export interface ContainerHost {
+  readonly node: TemplateNode;
+  /** Owner, on this machine, of files that belong to root in the container. */
+  readonly root: FileOwner;
+}
+
+/** Something that tasks need besides their containers. Each step may run again after a restart of the agent. */
+export interface TaskHook {
+  /** Runs when the leader's full set names the task: first, and after each hello. Must not reject. */
+  assigned?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs before the container is created. An `EngineError` fails the task, or delays it if it is `retryable`. */
+  prepare?(task: Task, host: ContainerHost, scope: AbortSignal): Promise<ContainerParts>;
+  /** Gets an image that no registry has given. Resolves with undefined if it is here now, otherwise with the reason. */
+  image?(task: Task, scope: AbortSignal): Promise<string | undefined>;
+  /**
+   * Runs when no registry has given the task's image, although the engine may have one of that name: it replaces one that is not meant.
+   * Rejects with an `EngineError`.
+   */
+  imageMeant?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs before the container is started, however long ago it was created. A rejection fails the task. */
+  starting?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs when the container has started and is healthy. The task is `running` afterwards; a rejection fails it. */
+  started?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs before the container is stopped. A rejection is logged, and the container is stopped all the same. */
+  stopping?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs when the container is removed, also for tasks of an earlier agent. It is repeated after a rejection. */
+  removed?(taskId: string): Promise<void>;
+}
+
+/** The steps of all hooks together, as a controller calls them. */
+export type ControllerHooks = Required<
+  Pick<TaskHook, 'prepare' | 'image' | 'imageMeant' | 'starting' | 'started' | 'stopping'>
+>;
+export const noHooks: ControllerHooks = {
+  prepare: async () => ({}),
+  image: async () => '',
+  imageMeant: async () => undefined,
+  starting: async () => undefined,
+  started: async () => undefined,
+  stopping: async () => undefined,
+};

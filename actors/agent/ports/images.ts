@@ -1,0 +1,43 @@
+import type { ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
+import type { ImageOffer, ImageSource } from '../../../domain/images/offer.ts';
+
+export interface ImageProgress {
+  /** Names of the nodes that it comes from. */
+  readonly from: readonly string[];
+  readonly percent: number;
+}
+
+export interface ImageExchange {
+  /** The images of this node's engine that have names. */
+  list(): Promise<ImageList['images']>;
+  /** The names and IDs of those that other nodes can get from here. */
+  names(): Promise<ImageNamesReply['names']>;
+  /** Those of them that came from other nodes, with the space that only they take. */
+  fetched(): Promise<ImageList['images']>;
+  /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
+  remove(image: string): Promise<void>;
+  /** Whether the engine has this very image under the name. */
+  has(image: string, key: string): Promise<boolean>;
+  /** Resolves with undefined if the engine does not have the image, or this node may not give it away. */
+  offer(image: string): Promise<ImageOffer | undefined>;
+  /**
+   * Brings an image from other nodes into the engine. Rejects with an `EngineError`.
+   * @param sources asks again which nodes have it; called from time to time
+   * @param isNewer whether it takes the name of another image that the engine has
+   */
+  fetch(
+    image: string,
+    sources: () => Promise<readonly ImageSource[]>,
+    onProgress: (progress: ImageProgress) => void,
+    scope: AbortSignal,
+    isNewer?: boolean,
+  ): Promise<void>;
+}
+
+/** The interface for the node, which also maintains it. */
+export interface NodeImages extends ImageExchange {
+  /** Serves images to other nodes as long as the agent runs. Never rejects. */
+  serve(): Promise<void>;
+  /** Calls `onChange` after each change of the engine's images, and when some may have been missed. Ends with the agent; never rejects. */
+  watch(onChange: () => void): Promise<void>;
+}
