@@ -1,8 +1,9 @@
-import { request } from 'node:http';
+import { get, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
 import { limits } from '../domain/limits.ts';
+import { readAtMost } from '../domain/read-at-most.ts';
 import type { ProbeUrl } from '../domain/spec/probe-url.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { connectFrom, connectToTask } from './task-network.ts';
@@ -40,27 +41,20 @@ export async function probeTask(
 }
 
 /** Sends one GET request. Reads no more of the answer than may be of use. */
-function answerOn(
+async function answerOn(
   socket: Duplex,
   { host, path }: { readonly host: string; readonly path: string },
   signal: AbortSignal,
 ): Promise<ProbeAnswer> {
   const headers = { host, 'user-agent': 'natswarm', accept: '*/*', connection: 'close' };
-  return new Promise<ProbeAnswer>((resolve, reject) => {
-    const asked = request({ createConnection: () => socket, path, headers, signal });
-    asked.on('error', reject);
-    asked.on('response', (answer) => {
-      const chunks: Buffer[] = [];
-      let length = 0;
-      const end = (): void =>
-        resolve({ status: answer.statusCode ?? 0, text: Buffer.concat(chunks).toString() });
-      answer.on('error', reject).on('end', end);
-      answer.on('data', (chunk: Buffer) => {
-        length += chunk.length;
-        if (length <= limits.probeBytesMax) chunks.push(chunk);
-        else reject(new Error(`the answer has more than ${limits.probeBytesMax} bytes`));
-      });
+  try {
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      get({ createConnection: () => socket, path, headers, signal }, resolve).on('error', reject);
     });
-    asked.end();
-  }).finally(() => socket.destroy());
+    const tooLarge = new Error(`the answer has more than ${limits.probeBytesMax} bytes`);
+    const body = await readAtMost(answer, limits.probeBytesMax, tooLarge);
+    return { status: answer.statusCode ?? 0, text: body.toString() };
+  } finally {
+    socket.destroy();
+  }
 }

@@ -1,19 +1,13 @@
 import { networkInterfaces } from 'node:os';
+import { type ApiContainer, filtered, type ApiNetwork } from '../domain/model/docker-api.ts';
 import { timeoutSignal } from '../lib/clock.ts';
-import { askJson, filtered, socketHost } from '../cmd/client/ask-daemon.ts';
-import { isLocal } from '../daemon/node/addresses.ts';
-
-interface Network {
-  readonly IPAM?: {
-    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
-  };
-}
+import { EngineClient } from './engine-client.ts';
 
 /** What the daemon needs to know of its engine. Rejects if it does not answer. */
 export async function engineFacts(socketPath: string, signal: AbortSignal) {
   const [info, networks] = await Promise.all([
     get<{ Swarm?: { LocalNodeState?: string } }>(socketPath, '/info', signal),
-    get<readonly Network[]>(socketPath, '/networks', signal),
+    get<readonly ApiNetwork[]>(socketPath, '/networks', signal),
   ]);
   return {
     /** `LocalNodeState` of the engine's own swarm mode. */
@@ -22,15 +16,6 @@ export async function engineFacts(socketPath: string, signal: AbortSignal) {
   };
 }
 export type EngineFacts = Awaited<ReturnType<typeof engineFacts>>;
-
-interface Container {
-  readonly Id: string;
-  readonly NetworkSettings: {
-    readonly Networks?: Readonly<
-      Record<string, { readonly IPAddress: string; readonly NetworkID: string }>
-    > | null;
-  };
-}
 
 /** The container of one of this machine's tasks, and the gateway's address, which alone reaches the cluster's networks. */
 export async function taskPlace(
@@ -42,9 +27,11 @@ export async function taskPlace(
   const networks = Object.values(container?.NetworkSettings.Networks ?? {});
   const place = networks.find(({ IPAddress }) => IPAddress !== '');
   if (place === undefined) throw new Error(`the container of task ${taskId} has no address`);
-  const { IPAM } = await get<Network>(socketPath, `/networks/${place.NetworkID}`, signal);
+  const { IPAM } = await get<ApiNetwork>(socketPath, `/networks/${place.NetworkID}`, signal);
   const gateway = IPAM?.Config?.[0]?.Gateway ?? '';
-  const isOwn = isLocal(gateway, networkInterfaces());
+  const isOwn = Object.values(networkInterfaces())
+    .flat()
+    .some((one) => one?.address === gateway);
   return { host: place.IPAddress, ...(isOwn && { localAddress: gateway }) };
 }
 const addressLimitMs = 5_000;
@@ -53,9 +40,9 @@ async function containerOf(
   socketPath: string,
   taskId: string,
   signal: AbortSignal,
-): Promise<Container | undefined> {
+): Promise<ApiContainer | undefined> {
   const path = filtered('/containers/json', { label: [`com.docker.swarm.task.id=${taskId}`] });
-  return (await get<readonly Container[]>(socketPath, path, signal))[0];
+  return (await get<readonly ApiContainer[]>(socketPath, path, signal))[0];
 }
 
 interface InspectedContainer {
@@ -83,5 +70,7 @@ export async function taskSandbox(
   return { namespace, resolvConf: mount?.Source ?? found.ResolvConfPath };
 }
 
-const get = <T>(socketPath: string, path: string, signal: AbortSignal): Promise<T> =>
-  askJson(socketHost(socketPath), { method: 'GET', path, signal });
+function get<T>(socketPath: string, path: string, signal: AbortSignal): Promise<T> {
+  const engine = new EngineClient(socketPath);
+  return engine.json(path, signal).finally(() => engine.close()) as Promise<T>;
+}

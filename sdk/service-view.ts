@@ -1,3 +1,5 @@
+import { convergenceOf, isUpdatePaused, taskCounts } from '../domain/model/convergence.ts';
+import type { ApiService } from '../domain/model/docker-api.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, gap } from './events.ts';
 import type { BusAnswer } from './link.ts';
@@ -40,7 +42,7 @@ export async function lookAt(
 ): Promise<Look | undefined> {
   try {
     const { result, index } = await swarm.askUntil('service.get', { id }, signal);
-    const shown = result as ShownService;
+    const shown = result as ApiService;
     return { view: viewOf(shown), name: shown.Spec.Name, index };
   } catch (error) {
     if (error instanceof SwarmError && error.code === 'NotFound') return undefined;
@@ -57,43 +59,19 @@ export function isAbout(name: string, { data }: ChangeEvent): boolean {
   return (owner?.name ?? own ?? name) === name;
 }
 
-/** The fields that are used of a service in Docker's API. */
-interface ShownService {
-  readonly Spec: {
-    readonly Name: string;
-    readonly Mode: {
-      readonly ReplicatedJob?: { readonly TotalCompletions: number };
-      readonly GlobalJob?: object;
-    };
-  };
-  readonly ServiceStatus: Readonly<
-    Record<'RunningTasks' | 'DesiredTasks' | 'CompletedTasks', number>
-  >;
-  readonly UpdateStatus?: { readonly State: string };
-  readonly Reasons?: readonly string[];
-}
-
-function viewOf({ Spec, ServiceStatus, UpdateStatus, Reasons = [] }: ShownService): ServiceView {
-  const { RunningTasks, DesiredTasks, CompletedTasks } = ServiceStatus;
-  const { ReplicatedJob, GlobalJob } = Spec.Mode;
-  const isJob = ReplicatedJob !== undefined || GlobalJob !== undefined;
-  return {
-    running: isJob ? CompletedTasks : RunningTasks,
-    desired:
-      ReplicatedJob?.TotalCompletions ??
-      (GlobalJob === undefined ? DesiredTasks : CompletedTasks + DesiredTasks),
-    ...(UpdateStatus !== undefined && { update: UpdateStatus.State }),
-    reasons: Reasons,
-  };
-}
+const viewOf = (service: ApiService): ServiceView => ({
+  ...taskCounts(service),
+  ...(service.UpdateStatus && { update: service.UpdateStatus.State }),
+  reasons: service.Reasons ?? [],
+});
 
 /** The service matches its spec, and nothing more will change by itself. */
 export const isSettled = ({ running, desired, update, reasons }: ServiceView): boolean =>
-  running === desired &&
-  reasons.length === 0 &&
-  (update === undefined || update.endsWith('completed'));
+  ['converged', 'rolled back'].includes(
+    convergenceOf(update, running === desired && reasons.length === 0),
+  );
 /** Whether the update waits for a decision. */
-export const isStopped = ({ update }: ServiceView): boolean => update?.endsWith('paused') === true;
+export const isStopped = ({ update }: ServiceView): boolean => isUpdatePaused(update);
 
 /** The state of the service, and again after each change; ends when it is removed, and with the signal. */
 export async function* followService(

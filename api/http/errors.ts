@@ -1,16 +1,9 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { EngineReply } from '../../engine/docker-errors.ts';
 import { errorText, Fault, type FaultCode } from '../../domain/errors.ts';
+import { HttpError } from '../../lib/http-error.ts';
 
-/** An error with an HTTP status that Swarm's codes cannot express. */
-export class HttpError extends Error {
-  override readonly name = 'HttpError';
-  readonly status: number;
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
+export { HttpError };
 
 /** swarm-compat §2.2. */
 const statusOf: Readonly<Record<FaultCode, number>> = {

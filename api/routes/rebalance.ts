@@ -8,6 +8,10 @@ import { type Deps, ok, type Routes, senderIn } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
 import { getService } from '../resolve.ts';
 
+export interface Rebalanced {
+  readonly Moves: readonly { readonly Task: string; readonly From: string; readonly To: string }[];
+  readonly Refused: readonly { readonly Service: string; readonly Reason: string }[];
+}
 interface Asked {
   /** IDs or names; all services where there are none. */
   readonly Services?: readonly string[];
@@ -27,8 +31,8 @@ export const rebalanceRoutes = ({ swarm, turns, wallNow }: Deps): Routes => ({
     const services =
       words.length > 0 ? words.map((word) => getService(view, word)) : [...view.list('service')];
     const balance = new Balance(view, wallNow(), swarm.realUse());
-    const moves: object[] = [];
-    const refused: object[] = [];
+    const moves: Rebalanced['Moves'][number][] = [];
+    const refused: Rebalanced['Refused'][number][] = [];
     for (const service of services) {
       const found: Move[] = [];
       let looks = 0;

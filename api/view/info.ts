@@ -94,3 +94,12 @@ export function mergeInfo(
     Warnings: [...(Array.isArray(before) ? before : []), ...warnings],
   };
 }
+
+/** The fields of `GET /info` that natswarm's commands read. */
+export interface ApiInfo {
+  readonly Name: string;
+  readonly ServerVersion?: string;
+  readonly LiveRestoreEnabled?: boolean;
+  readonly ContainersRunning?: number;
+  readonly Swarm: ReturnType<typeof swarmInfo>;
+}

@@ -1,3 +1,4 @@
+import { isUpdateActive } from '../../domain/model/convergence.ts';
 import { isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
@@ -107,16 +108,13 @@ export function serviceView(
   };
 }
 
-/** States of an update for which Swarm's message is "in progress". */
-const underWay: ReadonlySet<string> = new Set(['updating', 'rollback_started']);
-
 /** With the reasons why the service differs from its spec; the CLI shows those of an update in its message. */
 export function explainedService(
   shown: ReturnType<typeof serviceView>,
   reasons: readonly string[],
 ) {
   const { UpdateStatus: status } = shown;
-  const isExplained = status !== undefined && reasons.length > 0 && underWay.has(status.State);
+  const isExplained = status !== undefined && reasons.length > 0 && isUpdateActive(status.State);
   return {
     ...shown,
     ...(isExplained && {

@@ -1,3 +1,5 @@
+import type { UpdateState } from '../../domain/model/objects.ts';
+
 /** The lines of `GET /natswarm/watch`. Times are ms since 1970, by the manager's clock; sizes are bytes. */
 
 /** The values of `CellColumns.state`. */
@@ -110,13 +112,7 @@ export interface PageService {
 }
 
 export interface UpdateRow {
-  readonly state:
-    | 'updating'
-    | 'paused'
-    | 'completed'
-    | 'rollback_started'
-    | 'rollback_paused'
-    | 'rollback_completed';
+  readonly state: UpdateState;
   readonly startedAt?: number;
   readonly completedAt?: number;
   /** The previous image, if it differs. */

@@ -1,15 +1,17 @@
-import { type IncomingMessage, request } from 'node:http';
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
-import type { swarmInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
 
-/** Limit for silence of the daemon, ms. */
-const silenceMs = 60_000;
+/** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
+const deadlineMs = 600_000;
 
 export interface DaemonRequest {
   readonly method: string;
   readonly path: string;
+  readonly headers?: OutgoingHttpHeaders;
   /** Sent as JSON. */
   readonly body?: object | undefined;
   readonly signal?: AbortSignal;
@@ -20,38 +22,35 @@ export const socketHost = (path: string): DaemonHost => ({
   from: 'its socket',
 });
 
-/** The path of a list of Docker's API with these filters. */
-export const filtered = (path: string, filters: Readonly<Record<string, readonly string[]>>) =>
-  `${path}?filters=${encodeURIComponent(JSON.stringify(filters))}`;
-
-/** `Swarm` in `GET /info`. */
-export type SwarmInfo = ReturnType<typeof swarmInfo>;
+/** Resolves with the head of the response. After status 101, its `socket` is the upgraded connection. */
+export function openRequest(
+  host: DaemonHost,
+  { body, ...options }: DaemonRequest,
+): Promise<IncomingMessage> {
+  const headers = {
+    host: 'natswarm',
+    ...(body && { 'content-type': 'application/json' }),
+    ...options.headers,
+  };
+  return new Promise((resolve, reject) => {
+    const sent = request({ ...options, headers, createConnection: () => connectTo(host) }, resolve);
+    sent.on('upgrade', (response, socket, head) => {
+      if (head.length > 0) socket.unshift(head);
+      resolve(response);
+    });
+    sent.on('error', reject).end(body && JSON.stringify(body));
+  });
+}
 
 /** Sends one request and resolves with its whole answer. Rejects if there is none, or only a part of it. */
 export async function askHost(
   host: DaemonHost,
-  { method, path, body, signal }: DaemonRequest,
+  asked: DaemonRequest,
 ): Promise<{ readonly status: number; readonly body: Buffer }> {
-  const headers = { host: 'natswarm', ...(body && { 'content-type': 'application/json' }) };
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-    const createConnection = () => connectTo(host);
-    const asked = request({
-      method,
-      path,
-      headers,
-      signal,
-      createConnection,
-      timeout: silenceMs,
-    });
-    asked.on('timeout', () =>
-      asked.destroy(new Error(`no response within ${silenceMs / 1_000} s`)),
-    );
-    asked.on('response', resolve).on('error', reject);
-    asked.end(body === undefined ? undefined : JSON.stringify(body));
-  }).catch((error: unknown) => {
-    throw new Error(
-      `cannot reach the daemon at ${pathIn(host.url)} (${host.from}): ${errorText(error)}`,
-    );
+  const { signal = timeoutSignal(deadlineMs) } = asked;
+  const answer = await openRequest(host, { ...asked, signal }).catch((error: unknown) => {
+    const why = signal.aborted ? 'no response in time' : errorText(error);
+    throw new Error(`cannot reach the daemon at ${pathIn(host.url)} (${host.from}): ${why}`);
   });
   const whole = await buffer(answer).catch(() => {
     throw new Error('the connection to the daemon was lost during its response');
@@ -59,19 +58,10 @@ export async function askHost(
   return { status: answer.statusCode ?? 0, body: whole };
 }
 
-export class Refusal extends Error {
-  override readonly name = 'Refusal';
-  readonly status: number;
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
-
-/** Resolves with the JSON of the answer. Rejects with a `Refusal`, and if there is no answer. */
+/** Resolves with the JSON of the answer. Rejects with an `HttpError`, and if there is no answer. */
 export async function askJson<T>(host: DaemonHost, asked: DaemonRequest): Promise<T> {
   const { status, body } = await askHost(host, asked);
-  if (status >= 300) throw new Refusal(status, messageIn(body));
+  if (status >= 300) throw new HttpError(status, messageIn(body));
   const text = body.toString().trim();
   return (text === '' ? {} : JSON.parse(text)) as T;
 }

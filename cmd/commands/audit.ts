@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { PastPage } from '../../api/watch/past.ts';
 import { kinds } from '../../domain/kinds/table.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
 import { askDaemonJson } from '../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
@@ -105,13 +106,8 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
 /** The first node of a new swarm is ready within this time, which is a change, ms. */
 const beginMs = 60_000;
 
-interface PageNode {
-  readonly ID: string;
-  readonly Description?: { readonly Hostname?: string };
-}
-
 async function hostnamesOf(host: string | undefined): Promise<ReadonlyMap<string, string>> {
-  const nodes = await askDaemonJson<readonly PageNode[]>(host, '/nodes', 'GET');
+  const nodes = await askDaemonJson<readonly ApiNode[]>(host, '/nodes', 'GET');
   return new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname ?? '']));
 }
 

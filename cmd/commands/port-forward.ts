@@ -1,12 +1,11 @@
 import { once } from 'node:events';
-import { request } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
-import { askHost, findHost, messageIn } from '../client/ask-daemon.ts';
-import { connectTo, type DaemonHost, hostFlag } from '../client/host.ts';
+import { askHost, findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
+import { type DaemonHost, hostFlag } from '../client/host.ts';
 
 export function addPortForwardCommand(program: Command): void {
   program
@@ -78,19 +77,10 @@ async function listen(
 }
 
 /** Rejects with the daemon's error. */
-function connectTask(daemon: DaemonHost, task: string, port: number): Promise<Socket> {
+async function connectTask(daemon: DaemonHost, task: string, port: number): Promise<Socket> {
   const path = `${pathOf(task)}?port=${port}`;
-  const headers = { host: 'natswarm', connection: 'Upgrade', upgrade: 'tcp' };
-  const createConnection = () => connectTo(daemon);
-  return new Promise((resolve, reject) => {
-    const asked = request({ createConnection, method: 'POST', path, headers });
-    asked.on('upgrade', (_, socket, head) => {
-      if (head.length > 0) socket.unshift(head);
-      resolve(socket as Socket);
-    });
-    asked.on('response', (answer) => {
-      buffer(answer).then((body) => reject(new Error(messageIn(body))), reject);
-    });
-    asked.on('error', reject).end();
-  });
+  const headers = { connection: 'Upgrade', upgrade: 'tcp' };
+  const response = await openRequest(daemon, { method: 'POST', path, headers });
+  if (response.statusCode !== 101) throw new Error(messageIn(await buffer(response)));
+  return response.socket;
 }

@@ -1,13 +1,10 @@
 import type { Command } from 'commander';
+import type { Rebalanced } from '../../api/routes/rebalance.ts';
 import { askDaemonJson } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
 
-export interface Rebalanced {
-  readonly Moves: readonly { readonly Task: string; readonly From: string; readonly To: string }[];
-  readonly Refused: readonly { readonly Service: string; readonly Reason: string }[];
-}
 interface Options {
   readonly host?: string;
   readonly dryRun?: boolean;

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
+import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
 import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
@@ -10,10 +11,6 @@ import { reporting } from '../reporting.ts';
 interface LabelOptions {
   readonly host?: string;
   readonly rm?: readonly string[];
-}
-interface SwarmObject {
-  readonly Version: { readonly Index: number };
-  readonly Spec: { readonly Labels?: Labels | null };
 }
 
 /** How often a change is sent again if the swarm was changed at the same time. */
@@ -32,7 +29,7 @@ export function addSwarmLabelCommand(program: Command): void {
 
 async function label(set: readonly string[], { host, rm = [] }: LabelOptions): Promise<string> {
   for (let tries = 1; ; tries++) {
-    const swarm = await askDaemonJson<SwarmObject>(host, '/swarm', 'GET');
+    const swarm = await askDaemonJson<ApiCluster>(host, '/swarm', 'GET');
     const before = swarm.Spec.Labels ?? {};
     if (set.length === 0 && rm.length === 0) return listed(before);
     const Labels = changedLabels(before, set, rm);

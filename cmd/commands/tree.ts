@@ -12,7 +12,6 @@ interface TreeOptions {
   readonly json?: boolean;
 }
 
-export type { TreeOfNode };
 export type ActorRow = TreeOfNode['Actors'][number];
 
 export function addTreeCommand(program: Command): void {

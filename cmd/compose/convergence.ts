@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import { type ServiceProgress, progressOf, type ShownService, type ShownTask } from './progress.ts';
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { type ServiceProgress, progressOf } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
 
 const everyMs = 500;
@@ -57,8 +58,8 @@ type Named = readonly [name: string, ServiceProgress];
 async function progress(api: StackApi): Promise<readonly Named[]> {
   try {
     const [services, tasks] = await Promise.all([
-      api.list<ShownService>('services'),
-      api.list<ShownTask>('tasks'),
+      api.list<ApiService>('services'),
+      api.list<ApiTask>('tasks'),
     ]);
     return services.map((service) => [
       service.Spec.Name,

@@ -1,6 +1,6 @@
+import type { ApiService } from '../../domain/model/docker-api.ts';
 import { jobBefore } from '../../domain/spec/release-labels.ts';
 import type { Fields } from './kept-fields.ts';
-import type { ShownService } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
 
 interface Labelled {
@@ -30,7 +30,7 @@ export async function pruneServices(
   say: (line: string) => void,
 ): Promise<void> {
   const kept = new Set(servicesOf(stack).map(([name]) => `${api.stack}_${name}`));
-  for (const { ID, Spec } of await api.list<ShownService>('services')) {
+  for (const { ID, Spec } of await api.list<ApiService>('services')) {
     if (kept.has(Spec.Name)) continue;
     say(`Removing service ${Spec.Name}`);
     await api.send('DELETE', `/services/${ID}`);

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
 import { sameData } from '../../domain/same-data.ts';
-import type { ShownService } from './progress.ts';
 import type { ShownObject, StackApi } from './stack-api.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
@@ -10,13 +10,13 @@ const nameOf = ({ Name, Spec }: ShownObject): string => Spec?.Name ?? Name ?? ''
 
 /** What a stack consisted of. */
 export interface StackBefore {
-  readonly services: readonly ShownService[];
+  readonly services: readonly ApiService[];
   /** Names of its secrets, configs and networks. */
   readonly others: ReadonlySet<string>;
 }
 
 export async function stackBefore(api: StackApi): Promise<StackBefore> {
-  const services = await api.list<ShownService>('services');
+  const services = await api.list<ApiService>('services');
   const lists = await Promise.all(
     contents.map(async (noun) =>
       (await api.list<ShownObject>(noun)).map((one) => `${noun}/${nameOf(one)}`),
@@ -28,7 +28,7 @@ export async function stackBefore(api: StackApi): Promise<StackBefore> {
 /** Gives the services of a stack their earlier specs, and removes what is new. Resolves with what it did. */
 export async function rollBack(api: StackApi, before: StackBefore): Promise<readonly string[]> {
   const done: string[] = [];
-  const now = await api.list<ShownService>('services');
+  const now = await api.list<ApiService>('services');
   const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
   // new ones first: they may hold ports of those that come back
   for (const { ID, Spec } of now.filter((service) => !old.has(service.ID))) {

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
+import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
-import { askDaemonJson, findHost, type SwarmInfo } from '../client/ask-daemon.ts';
+import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { type Finding, renderFindings } from './finding.ts';
 import { machineFindings } from './machine.ts';
@@ -16,17 +17,10 @@ export interface DoctorOptions {
   readonly json?: boolean;
 }
 
-/** Fields of `GET /info`. */
-interface Info {
-  readonly ServerVersion?: string;
-  readonly LiveRestoreEnabled?: boolean;
-  readonly Swarm: SwarmInfo;
-}
-
 /** `natswarm doctor`. */
 export async function examine({ host, stateDir, runDir, json }: DoctorOptions): Promise<string> {
   const findings: Finding[] = [];
-  const info = await askDaemonJson<Info>(host, '/info', 'GET').catch((error: unknown) => {
+  const info = await askDaemonJson<ApiInfo>(host, '/info', 'GET').catch((error: unknown) => {
     findings.push(away(errorText(error)));
   });
   if (info !== undefined) findings.push(...daemonFindings(info));
@@ -67,7 +61,7 @@ function daemonFindings({
   ServerVersion = '',
   LiveRestoreEnabled,
   Swarm,
-}: Info): readonly Finding[] {
+}: ApiInfo): readonly Finding[] {
   const { LocalNodeState: state, Error: complaint } = Swarm;
   const engine = `Docker Engine ${ServerVersion}`;
   return [

@@ -1,4 +1,6 @@
+import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { ApiContainer } from '../../domain/model/docker-api.ts';
 import {
   dockerSocket,
   engineConfigPath,
@@ -109,17 +111,6 @@ async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof mo
   };
 }
 
-interface Info {
-  readonly LiveRestoreEnabled?: boolean;
-  readonly ContainersRunning?: number;
-  readonly Swarm?: { readonly LocalNodeState?: string };
-}
-interface Container {
-  readonly Names: readonly string[];
-  readonly Labels?: Readonly<Record<string, string>>;
-  readonly Mounts?: readonly { readonly Source?: string }[];
-}
-
 /** Asks before containers stop. Returns commands that restart those that keep the old socket mounted. */
 async function prepareRestart(
   machine: ServiceMachine,
@@ -129,7 +120,7 @@ async function prepareRestart(
     LiveRestoreEnabled,
     ContainersRunning = 0,
     Swarm,
-  } = (await machine.get(socket, '/info')) as Info;
+  } = (await machine.get(socket, '/info')) as ApiInfo;
   const swarm = Swarm?.LocalNodeState ?? 'inactive';
   if (socket === dockerSocket && swarm !== 'inactive')
     throw new Error(
@@ -143,14 +134,14 @@ async function prepareRestart(
     if (!isAgreed) throw new Error('stopped; nothing has changed');
   }
   if (LiveRestoreEnabled !== true) return new Set();
-  const containers = (await machine.get(socket, '/containers/json')) as readonly Container[];
+  const containers = (await machine.get(socket, '/containers/json')) as readonly ApiContainer[];
   return new Set(containers.filter(hasSocket).map(restartOf));
 }
 
-const hasSocket = ({ Mounts = [] }: Container): boolean =>
+const hasSocket = ({ Mounts = [] }: ApiContainer): boolean =>
   Mounts.some(({ Source = '' }) => /^(?:\/var)?\/run\/docker\.sock$/.test(Source));
 
-function restartOf({ Names, Labels = {} }: Container): string {
+function restartOf({ Names, Labels = {} }: ApiContainer): string {
   const service = Labels['com.docker.swarm.service.name'];
   return service === undefined
     ? `docker restart ${Names[0]?.slice(1)}`

@@ -3,7 +3,9 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import type { Command } from 'commander';
-import { askHost, askJson, filtered, type SwarmInfo, socketHost } from '../client/ask-daemon.ts';
+import type { ApiInfo } from '../../api/view/info.ts';
+import { filtered } from '../../domain/model/docker-api.ts';
+import { askHost, askJson, socketHost } from '../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { unitFile } from './take-socket.ts';
@@ -96,7 +98,7 @@ const get = <T>(socketPath: string, path: string): Promise<T> =>
 /** Undefined if no engine answers. Tasks of the engine's own swarm mode have the same labels, but are not natswarm's. */
 async function tasks(engine: string): Promise<readonly string[] | undefined> {
   if (!(await answers(engine))) return undefined;
-  const { Swarm } = await get<{ readonly Swarm: SwarmInfo }>(engine, '/info');
+  const { Swarm } = await get<ApiInfo>(engine, '/info');
   if (Swarm.LocalNodeState !== 'inactive') return [];
   const path = `${filtered('/containers/json', { label: ['com.docker.swarm.task.id'] })}&all=true`;
   return (await get<readonly { readonly Id: string }[]>(engine, path)).map(({ Id }) => Id);

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import { askJson, type SwarmInfo } from '../client/ask-daemon.ts';
+import { askJson } from '../client/ask-daemon.ts';
 import { type DaemonHost, defaultHost, hostFrom } from '../client/host.ts';
 
-/** Sends one request to Docker's API and resolves with its JSON. Rejects with a `Refusal`. */
+/** Sends one request to Docker's API and resolves with its JSON. Rejects with an `HttpError`. */
 export type Ask = <T>(
   method: 'GET' | 'POST' | 'PUT' | 'DELETE',
   path: string,
@@ -35,12 +35,6 @@ export const newHostFlag = [
 /** natswarm on the same node: `DOCKER_HOST` is the engine's here. */
 export const newHost = (flag: string | undefined): DaemonHost =>
   hostFrom(flag, { NATSWARM_HOST: process.env['NATSWARM_HOST'], DOCKER_CONTEXT: 'default' });
-
-/** Fields of `GET /info`. */
-export interface Info {
-  readonly Name: string;
-  readonly Swarm: SwarmInfo;
-}
 
 /** Writes progress to stderr; the command's result goes to stdout. */
 export const progress = (text: string): boolean => process.stderr.write(`${text}\n`);

@@ -1,14 +1,10 @@
 import type { Node } from '../../domain/model/objects.ts';
 import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
-import type {
-  FoundMount,
-  FoundNode,
-  FoundService,
-  FoundSwarm,
-} from '../../domain/model/docker-api.ts';
+import type { ApiMount, ApiNode, ApiService } from '../../domain/model/docker-api.ts';
+import type { FoundSwarm } from './found.ts';
 
 export interface ServiceHold {
-  readonly service: FoundService;
+  readonly service: ApiService;
   /** Hostnames of the nodes where it runs. */
   readonly nodes: readonly string[];
   readonly constraints: readonly string[];
@@ -42,28 +38,25 @@ export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readon
 }
 
 /** The nodes that its constraints allow. */
-export function fittingNodes(
-  { Spec }: FoundService,
-  nodes: readonly FoundNode[],
-): readonly FoundNode[] {
+export function fittingNodes({ Spec }: ApiService, nodes: readonly ApiNode[]): readonly ApiNode[] {
   const wanted = parseConstraints(Spec.TaskTemplate.Placement?.Constraints ?? []);
   return nodes.filter((node) => isPresent(node) && nodeMatches(wanted, asNode(node)));
 }
 
 /** A node that has left or was lost stays in the list until it is removed. */
-export const isPresent = ({ Status }: FoundNode): boolean => Status.State !== 'down';
+export const isPresent = ({ Status }: ApiNode): boolean => Status.State !== 'down';
 
-export const hostnameOf = ({ Description }: FoundNode): string => Description.Hostname;
+export const hostnameOf = ({ Description }: ApiNode): string => Description.Hostname;
 
-export const hasData = ({ TaskTemplate }: FoundService['Spec']): boolean =>
+export const hasData = ({ TaskTemplate }: ApiService['Spec']): boolean =>
   (TaskTemplate.ContainerSpec?.Mounts ?? []).some(isData);
 
 /** Whether the service writes data that it needs at its next start. Sockets do not count. */
-const isData = ({ Type, Source = '', ReadOnly }: FoundMount): boolean =>
+const isData = ({ Type, Source = '', ReadOnly }: ApiMount): boolean =>
   Type !== 'tmpfs' && ReadOnly !== true && Source !== '' && !Source.endsWith('.sock');
 
 /** The node's attributes for constraints. */
-function asNode({ ID, Spec, Description, Status }: FoundNode): Node {
+function asNode({ ID, Spec, Description, Status }: ApiNode): Node {
   const { Architecture = '', OS = '' } = Description.Platform ?? {};
   return {
     id: ID,

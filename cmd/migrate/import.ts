@@ -3,12 +3,7 @@ import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
-import type {
-  FoundCluster,
-  FoundFile,
-  FoundNetwork,
-  FoundService,
-} from '../../domain/model/docker-api.ts';
+import type { ApiCluster, ApiFile, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
 import { labelNodes } from './nodes.ts';
 import { managerInfo } from './read.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
@@ -20,10 +15,7 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   const moved = readExport(dir);
   const ask = asker(host);
   await managerInfo(host);
-  const cluster = await ask<FoundCluster & { readonly Version: { readonly Index: number } }>(
-    'GET',
-    '/swarm',
-  );
+  const cluster = await ask<ApiCluster>('GET', '/swarm');
   if (cluster.ID === moved.Cluster.ID)
     throw new Error(
       `${host.url} (${host.from}) is in the swarm that was exported: name a manager of the new one with --host`,
@@ -70,7 +62,7 @@ const merged = (spec: object, given: object): object => ({
 
 async function makeNetworks(ask: Ask, { Networks }: Moved, failed: string[]): Promise<void> {
   const there = new Set(
-    (await ask<FoundNetwork[]>('GET', '/networks'))
+    (await ask<ApiNetwork[]>('GET', '/networks'))
       .filter(({ Scope }) => Scope === 'swarm')
       .map(({ Name }) => Name),
   );
@@ -105,14 +97,12 @@ async function makeFiles(
 }
 
 async function idsOf(ask: Ask, kind: 'secret' | 'config'): Promise<ReadonlyMap<string, string>> {
-  const files = await ask<FoundFile[]>('GET', `/${kind}s`);
+  const files = await ask<ApiFile[]>('GET', `/${kind}s`);
   return new Map(files.map(({ ID, Spec }) => [Spec.Name, ID]));
 }
 
 async function makeServices(ask: Ask, { Services }: Moved, failed: string[]): Promise<void> {
-  const there = new Set(
-    (await ask<FoundService[]>('GET', '/services')).map(({ Spec }) => Spec.Name),
-  );
+  const there = new Set((await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec.Name));
   const ids = { secret: await idsOf(ask, 'secret'), config: await idsOf(ask, 'config') };
   const idOf = (kind: 'secret' | 'config', name: string): string => {
     const id = ids[kind].get(name);

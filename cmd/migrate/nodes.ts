@@ -1,20 +1,19 @@
+import type { ApiInfo } from '../../api/view/info.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { type Ask, asker, type Info, progress, waitFor } from './ask.ts';
+import { type Ask, asker, progress, waitFor } from './ask.ts';
 import { readExport } from './folder.ts';
-import type { FoundNode } from '../../domain/model/docker-api.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
-
-type Versioned = FoundNode & { readonly Version: { readonly Index: number } };
 
 /** Gives nodes their labels and availability of the old swarm. Returns those that have not joined yet. */
 export async function labelNodes(
   ask: Ask,
   wanted: readonly MovedNode[],
 ): Promise<readonly MovedNode[]> {
-  const nodes = await ask<Versioned[]>('GET', '/nodes');
+  const nodes = await ask<ApiNode[]>('GET', '/nodes');
   const missing: MovedNode[] = [];
   for (const one of wanted) {
     const node = nodes.find((found) => hostnameOf(found) === one.Hostname);
@@ -52,7 +51,7 @@ export async function awaitNodes(host: DaemonHost, dir: string): Promise<void> {
   const failed: string[] = [];
   const waiting = await makeVolumes(ask, Volumes, failed);
   for (const line of [...failed, ...waiting]) progress(line);
-  const managers = (await ask<FoundNode[]>('GET', '/nodes'))
+  const managers = (await ask<ApiNode[]>('GET', '/nodes'))
     .filter(({ Spec }) => Spec.Role === 'manager')
     .map(hostnameOf);
   for (const { Hostname, Role } of Nodes)
@@ -68,7 +67,7 @@ async function showNext(
   dir: string,
   missing: readonly MovedNode[],
 ): Promise<void> {
-  const { Swarm } = await ask<Info>('GET', '/info');
+  const { Swarm } = await ask<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
   progress('Next, one node at a time; wait until services run again on the one before:');
   for (const { Hostname, Role } of missing.toSorted((a, b) => rank(a) - rank(b)))

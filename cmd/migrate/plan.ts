@@ -1,5 +1,6 @@
 import { columns } from '../columns.ts';
-import type { FoundNode, FoundService, FoundSwarm } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
+import type { FoundSwarm } from './found.ts';
 import { fittingNodes, hostnameOf, isPresent, type ServiceHold } from './hold.ts';
 import type { Translation } from './translate.ts';
 
@@ -43,14 +44,14 @@ const section = (title: string, lines: readonly string[]): readonly string[] =>
   lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
 
 /** Workers first, the leader last. */
-export const orderOf = (nodes: readonly FoundNode[]): readonly FoundNode[] =>
+export const orderOf = (nodes: readonly ApiNode[]): readonly ApiNode[] =>
   nodes
     .filter(isPresent)
     .sort((a, b) => rankOf(a) - rankOf(b) || hostnameOf(a).localeCompare(hostnameOf(b)));
-const rankOf = ({ Spec, ManagerStatus }: FoundNode): number =>
+const rankOf = ({ Spec, ManagerStatus }: ApiNode): number =>
   Spec.Role === 'worker' ? 0 : ManagerStatus?.Leader === true ? 2 : 1;
 
-function nodesOf({ ID }: FoundService, { tasks, nodes }: FoundSwarm): readonly string[] {
+function nodesOf({ ID }: ApiService, { tasks, nodes }: FoundSwarm): readonly string[] {
   const ids = new Set(
     tasks.filter(({ ServiceID }) => ServiceID === ID).map(({ NodeID }) => NodeID),
   );
@@ -60,11 +61,7 @@ function nodesOf({ ID }: FoundService, { tasks, nodes }: FoundSwarm): readonly s
     .sort();
 }
 
-function standstill(
-  service: FoundService,
-  found: FoundSwarm,
-  holds: readonly ServiceHold[],
-): string {
+function standstill(service: ApiService, found: FoundSwarm, holds: readonly ServiceHold[]): string {
   const { Mode } = service.Spec;
   const on = nodesOf(service, found);
   if (Mode.ReplicatedJob ?? Mode.GlobalJob) return 'is a job';

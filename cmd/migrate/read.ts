@@ -1,21 +1,23 @@
-import { filtered, Refusal } from '../client/ask-daemon.ts';
+import type { ApiInfo } from '../../api/view/info.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { type Ask, asker, type Info } from './ask.ts';
-import type {
-  FoundCluster,
-  FoundFile,
-  FoundNetwork,
-  FoundNode,
-  FoundService,
-  FoundSwarm,
-  FoundTask,
-  FoundVolume,
+import { type Ask, asker } from './ask.ts';
+import {
+  filtered,
+  type ApiCluster,
+  type ApiFile,
+  type ApiNetwork,
+  type ApiNode,
+  type ApiService,
+  type ApiTask,
+  type ApiVolume,
 } from '../../domain/model/docker-api.ts';
+import type { FoundSwarm } from './found.ts';
 import { helperName } from './secrets.ts';
 
 /** Rejects if the node is not a manager, with the reason. */
-export async function managerInfo(host: DaemonHost): Promise<Info> {
-  const info = await asker(host)<Info>('GET', '/info');
+export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
+  const info = await asker(host)<ApiInfo>('GET', '/info');
   const { LocalNodeState: state, ControlAvailable, Error: complaint } = info.Swarm;
   if (ControlAvailable) return info;
   const why =
@@ -30,13 +32,13 @@ export async function managerInfo(host: DaemonHost): Promise<Info> {
 export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
   const [cluster, nodes, all, tasks, networks, secrets, configs, volumes, isNatswarm] =
     await Promise.all([
-      ask<FoundCluster>('GET', '/swarm'),
-      ask<FoundNode[]>('GET', '/nodes'),
-      ask<FoundService[]>('GET', '/services?status=true'),
-      ask<FoundTask[]>('GET', filtered('/tasks', { 'desired-state': ['running'] })),
+      ask<ApiCluster>('GET', '/swarm'),
+      ask<ApiNode[]>('GET', '/nodes'),
+      ask<ApiService[]>('GET', '/services?status=true'),
+      ask<ApiTask[]>('GET', filtered('/tasks', { 'desired-state': ['running'] })),
       swarmNetworks(ask),
-      ask<FoundFile[]>('GET', '/secrets'),
-      ask<FoundFile[]>('GET', '/configs'),
+      ask<ApiFile[]>('GET', '/secrets'),
+      ask<ApiFile[]>('GET', '/configs'),
       clusterVolumes(ask),
       runsNatswarm(ask),
     ]);
@@ -51,12 +53,12 @@ export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
   return { cluster, nodes, services, tasks, networks, secrets, configs, volumes, isNatswarm };
 }
 
-export async function clusterVolumes(ask: Ask): Promise<readonly FoundVolume[]> {
-  const { Volumes } = await ask<{ readonly Volumes: readonly Partial<FoundVolume>[] | null }>(
+export async function clusterVolumes(ask: Ask): Promise<readonly ApiVolume[]> {
+  const { Volumes } = await ask<{ readonly Volumes: readonly Partial<ApiVolume>[] | null }>(
     'GET',
     '/volumes',
   );
-  return (Volumes ?? []).filter((one): one is FoundVolume => one.ClusterVolume !== undefined);
+  return (Volumes ?? []).filter((one): one is ApiVolume => one.ClusterVolume !== undefined);
 }
 
 export const runsNatswarm = (ask: Ask): Promise<boolean> =>
@@ -65,14 +67,14 @@ export const runsNatswarm = (ask: Ask): Promise<boolean> =>
     () => false,
   );
 
-async function networkOf(ask: Ask, id: string): Promise<readonly FoundNetwork[]> {
+async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {
   try {
-    return [await ask<FoundNetwork>('GET', `/networks/${encodeURIComponent(id)}`)];
+    return [await ask<ApiNetwork>('GET', `/networks/${encodeURIComponent(id)}`)];
   } catch (error) {
-    if (error instanceof Refusal && error.status === 404) return [];
+    if (error instanceof HttpError && error.status === 404) return [];
     throw error;
   }
 }
 
-export const swarmNetworks = (ask: Ask): Promise<FoundNetwork[]> =>
+export const swarmNetworks = (ask: Ask): Promise<ApiNetwork[]> =>
   ask('GET', filtered('/networks', { scope: ['swarm'] }));

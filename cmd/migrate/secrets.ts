@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
+import type { ApiInfo } from '../../api/view/info.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
-import { askHost, filtered } from '../client/ask-daemon.ts';
+import { askHost } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { type Ask, asker, type Info, waitFor } from './ask.ts';
-import type { FoundFile, FoundNode } from '../../domain/model/docker-api.ts';
+import { type Ask, asker, waitFor } from './ask.ts';
+import { filtered, type ApiFile, type ApiNode } from '../../domain/model/docker-api.ts';
 
 export const helperName = 'natswarm-migrate-secrets';
 
@@ -16,8 +17,8 @@ const programDirs = ['/usr', '/bin', '/lib', '/lib64'];
 /** The API does not return secrets, so a temporary service mounts them all, and they are read from its container. */
 export async function readSecrets(
   host: DaemonHost,
-  { Name, Swarm }: Info,
-  secrets: readonly FoundFile[],
+  { Name, Swarm }: ApiInfo,
+  secrets: readonly ApiFile[],
 ): Promise<ReadonlyMap<string, Buffer>> {
   const read = new Map<string, Buffer>();
   // containers receive the evaluated template
@@ -26,7 +27,7 @@ export async function readSecrets(
   const ask = asker(host);
   if (!host.url.startsWith('unix:'))
     throw new Error('secrets are read on the manager itself: run this there, or use --no-secrets');
-  const node = await ask<FoundNode>('GET', `/nodes/${Swarm.NodeID}`);
+  const node = await ask<ApiNode>('GET', `/nodes/${Swarm.NodeID}`);
   if (node.Spec.Availability !== 'active')
     throw new Error(
       `secrets are read by a task on this manager, and ${Name} accepts no tasks (${node.Spec.Availability}): ` +
@@ -55,7 +56,7 @@ export async function readSecrets(
   }
 }
 
-const helperSpec = (nodeId: string, Image: string, secrets: readonly FoundFile[]): object => ({
+const helperSpec = (nodeId: string, Image: string, secrets: readonly ApiFile[]): object => ({
   Name: helperName,
   Labels: {},
   Mode: { Replicated: { Replicas: 1 } },

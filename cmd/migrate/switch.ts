@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
+import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { Labels } from '../../domain/model/spec.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { type Ask, asker, during, type Info, progress, waitFor } from './ask.ts';
-import type { FoundNode } from '../../domain/model/docker-api.ts';
+import { type Ask, asker, during, progress, waitFor } from './ask.ts';
+import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
@@ -26,7 +26,7 @@ export interface Switch {
 
 /** Each step first checks whether it is done, so the same command continues after an interruption. */
 export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promise<void> {
-  const { Name, Swarm } = await asker(old)<Info>('GET', '/info');
+  const { Name, Swarm } = await asker(old)<ApiInfo>('GET', '/info');
   const state = Swarm.LocalNodeState;
   if (state !== 'inactive' && state !== 'active')
     throw new Error(`${Name} is in a swarm that does not work (${state}): ${Swarm.Error}`);
@@ -40,13 +40,13 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
   const ask = asker(natswarm);
   startDaemon();
   const info = await waitFor(`natswarm daemon at ${natswarm.url} (start it now)`, () =>
-    ask<Info>('GET', '/info').catch(() => undefined),
+    ask<ApiInfo>('GET', '/info').catch(() => undefined),
   );
   if (info.Swarm.LocalNodeState === 'inactive')
     await during('joining', enter(ask, aim, rest.advertiseAddr || Swarm.NodeAddr));
   let complaint = '';
   await waitFor(`${Name} to be in the new swarm`, async () => {
-    const { Swarm: now } = await ask<Info>('GET', '/info');
+    const { Swarm: now } = await ask<ApiInfo>('GET', '/info');
     if (now.Error !== complaint) progress((complaint = now.Error));
     return now.LocalNodeState === 'active' ? now : undefined;
   });
@@ -67,7 +67,7 @@ async function enter(ask: Ask, aim: Aim, AdvertiseAddr: string): Promise<void> {
 }
 
 /** Checks that the export is of this swarm: it may be the last copy of its objects. */
-function requireExport({ Cluster }: Info['Swarm'], aim: Aim): void {
+function requireExport({ Cluster }: ApiInfo['Swarm'], aim: Aim): void {
   if (!('begin' in aim) || Cluster === undefined || Cluster.ID === '') return;
   if (Cluster.ID !== aim.begin.Cluster.ID)
     throw new Error('the export is of another swarm than the one that this node is in');
@@ -91,7 +91,7 @@ async function requireManager(manager: string, text: string): Promise<void> {
 
 async function leave(
   old: DaemonHost,
-  { Name, Swarm }: Pick<Info, 'Name' | 'Swarm'>,
+  { Name, Swarm }: Pick<ApiInfo, 'Name' | 'Swarm'>,
   isForced: boolean,
 ): Promise<void> {
   const ask = asker(old);
@@ -121,11 +121,11 @@ export function networksLeft(ask: Ask, limitS = 30): Promise<readonly string[]> 
 /** Containers of `docker run` on a network of the swarm continue without it. */
 async function attachedContainers(ask: Ask): Promise<readonly string[]> {
   const networks = await swarmNetworks(ask);
-  const containers = await ask<Container[]>('GET', '/containers/json');
+  const containers = await ask<ApiContainer[]>('GET', '/containers/json');
   return containers
-    .filter(({ Labels }) => Labels['com.docker.swarm.task.id'] === undefined)
+    .filter(({ Labels }) => Labels?.['com.docker.swarm.task.id'] === undefined)
     .flatMap(({ Names: [name = ''], NetworkSettings }) =>
-      Object.keys(NetworkSettings.Networks)
+      Object.keys(NetworkSettings.Networks ?? {})
         .filter((network) => networks.some(({ Name }) => Name === network))
         .map(
           (network) =>
@@ -133,14 +133,8 @@ async function attachedContainers(ask: Ask): Promise<readonly string[]> {
         ),
     );
 }
-interface Container {
-  readonly Names: readonly string[];
-  readonly Labels: Labels;
-  readonly NetworkSettings: { readonly Networks: Readonly<Record<string, unknown>> };
-}
 
-type VersionedNode = FoundNode & { readonly Version: { readonly Index: number } };
-const othersOf = (nodes: readonly FoundNode[], id: string): readonly FoundNode[] =>
+const othersOf = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
   nodes.filter((node) => node.ID !== id && node.Status.State === 'ready');
 
 /** Docker shows a node that has left as ready for some 15 s. */
@@ -148,9 +142,9 @@ const leftShownS = 30;
 
 /** Refuses to leave nodes without a manager. */
 async function requireLast(ask: Ask, id: string): Promise<void> {
-  let others: readonly FoundNode[] = [];
+  let others: readonly ApiNode[] = [];
   const look = async (): Promise<true | undefined> => {
-    others = othersOf(await ask<FoundNode[]>('GET', '/nodes'), id);
+    others = othersOf(await ask<ApiNode[]>('GET', '/nodes'), id);
     return others.length === 0 ? true : undefined;
   };
   await waitFor('the old swarm to notice which nodes have left', look, leftShownS).catch(
@@ -168,7 +162,7 @@ async function requireLast(ask: Ask, id: string): Promise<void> {
 /** Returns whether the node became a worker: the other managers then keep their majority. */
 async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise<boolean> {
   const ask = asker(old);
-  const nodes = await ask<VersionedNode[]>('GET', '/nodes');
+  const nodes = await ask<ApiNode[]>('GET', '/nodes');
   const self = nodes.find((node) => node.ID === id);
   if (!othersOf(nodes, id).some(({ Spec }) => Spec.Role === 'manager')) {
     if (!isForced) await requireLast(ask, id);
@@ -182,7 +176,7 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
   await waitFor(
     'the other managers to go on without this one',
     async () => {
-      const { Swarm } = await ask<Info>('GET', '/info');
+      const { Swarm } = await ask<ApiInfo>('GET', '/info');
       return Swarm.ControlAvailable ? undefined : true;
     },
     120,

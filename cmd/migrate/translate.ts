@@ -8,14 +8,14 @@ import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { networkSpecFrom } from '../../domain/spec/network.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type {
-  FoundFile,
-  FoundNetwork,
-  FoundNode,
-  FoundService,
-  FoundSwarm,
+  ApiFile,
+  ApiNetwork,
+  ApiNode,
+  ApiService,
   Port,
   Spec,
 } from '../../domain/model/docker-api.ts';
+import type { FoundSwarm } from './found.ts';
 import { hasData, hostnameOf, isPresent } from './hold.ts';
 import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';
 
@@ -75,7 +75,7 @@ export function translate(found: FoundSwarm): Translation {
         return [];
       }
     });
-  const files = (kind: DependencyKind, all: readonly FoundFile[]): readonly MovedFile[] =>
+  const files = (kind: DependencyKind, all: readonly ApiFile[]): readonly MovedFile[] =>
     keep(
       all,
       ({ Spec }) => `${kind} ${Spec.Name}`,
@@ -110,7 +110,7 @@ export function translate(found: FoundSwarm): Translation {
 }
 
 /** A new job runs. */
-function isDone({ Spec: { Name, Mode }, ServiceStatus }: FoundService, remarks: string[]): boolean {
+function isDone({ Spec: { Name, Mode }, ServiceStatus }: ApiService, remarks: string[]): boolean {
   if (Mode.ReplicatedJob === undefined && Mode.GlobalJob === undefined) return false;
   const { RunningTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
   const isComplete =
@@ -139,7 +139,7 @@ function clusterFrom({ cluster }: FoundSwarm): Moved['Cluster'] {
 }
 
 function nodesFrom(
-  all: readonly FoundNode[],
+  all: readonly ApiNode[],
   refused: string[],
   remarks: string[],
 ): readonly MovedNode[] {
@@ -160,7 +160,7 @@ function nodesFrom(
   }));
 }
 
-function networkFrom(network: FoundNetwork): object & { readonly Name: string } {
+function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
   const { Name, Driver, Scope, EnableIPv6 = false, Internal = false, Attachable = false } = network;
   // the new swarm has other IDs for it
   const { [vniOption]: _, ...Options } = network.Options ?? {};
@@ -184,7 +184,7 @@ function networkFrom(network: FoundNetwork): object & { readonly Name: string } 
   return body;
 }
 
-function fileFrom(kind: DependencyKind, { Spec }: FoundFile): MovedFile {
+function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
   const { Name, Labels, Data, Driver, Templating } = Spec;
   dependencySpecFrom(kind, Spec, '');
   return {
@@ -197,7 +197,7 @@ function fileFrom(kind: DependencyKind, { Spec }: FoundFile): MovedFile {
 }
 
 /** Throws if natswarm would refuse the service, with the reason. */
-function serviceFrom(service: FoundService, found: FoundSwarm): Spec {
+function serviceFrom(service: ApiService, found: FoundSwarm): Spec {
   const { Networks: old, ...spec } = service.Spec;
   const { TaskTemplate } = spec;
   const { ContainerSpec, Placement, Networks = old } = TaskTemplate;
@@ -249,14 +249,14 @@ function serviceFrom(service: FoundService, found: FoundSwarm): Spec {
 }
 
 /** By ID, because an updated service keeps the name that it was given. */
-function nameIn(files: readonly FoundFile[], kind: string, id = '', name = ''): string {
+function nameIn(files: readonly ApiFile[], kind: string, id = '', name = ''): string {
   const file = files.find(({ ID }) => ID === id) ?? files.find(({ Spec }) => Spec.Name === name);
   if (file === undefined) throw new Error(`its ${kind} ${name || id} does not exist`);
   return file.Spec.Name;
 }
 
 /** A node gets a new ID and keeps its hostname. */
-function constraintsFrom(given: readonly string[], nodes: readonly FoundNode[]): readonly string[] {
+function constraintsFrom(given: readonly string[], nodes: readonly ApiNode[]): readonly string[] {
   return given.map((text) => {
     const [{ key, operator, value } = { key: '', operator: '', value: '' }] = parseConstraints([
       text,
@@ -268,7 +268,7 @@ function constraintsFrom(given: readonly string[], nodes: readonly FoundNode[]):
 }
 
 /** Ports that Swarm has chosen stay the same. */
-function portsFrom({ Spec: { EndpointSpec }, Endpoint }: FoundService): readonly Port[] {
+function portsFrom({ Spec: { EndpointSpec }, Endpoint }: ApiService): readonly Port[] {
   const chosen = [...(Endpoint?.Ports ?? [])];
   return (EndpointSpec?.Ports ?? []).map((port) => {
     if ((port.PublishedPort ?? 0) !== 0 || port.PublishMode === 'host') return port;

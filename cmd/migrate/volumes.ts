@@ -1,12 +1,7 @@
 import { volumeSpecFrom } from '../../domain/spec/volume.ts';
 import { type Ask, attempt } from './ask.ts';
-import type {
-  FoundFile,
-  FoundNode,
-  FoundService,
-  FoundSwarm,
-  FoundVolume,
-} from '../../domain/model/docker-api.ts';
+import type { ApiFile, ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
+import type { FoundSwarm } from './found.ts';
 import { hostnameOf, isPresent } from './hold.ts';
 import { clusterVolumes } from './read.ts';
 
@@ -24,16 +19,16 @@ export interface MovedVolume {
   /** Hostnames of the nodes that may write to it in the old swarm: it is created when they have all moved. */
   readonly After: readonly string[];
 }
-type Details = FoundVolume['ClusterVolume'];
+type Details = ApiVolume['ClusterVolume'];
 
 /** Whether only one node may write to it at a time. */
-const isExclusive = ({ ClusterVolume }: FoundVolume): boolean => {
+const isExclusive = ({ ClusterVolume }: ApiVolume): boolean => {
   const { Scope, Sharing } = ClusterVolume.Spec.AccessMode ?? {};
   return Scope !== 'multi' || (Sharing !== 'all' && Sharing !== 'readonly');
 };
 
 /** Throws if the volume cannot be moved safely, with what to do. */
-export function volumeFrom(volume: FoundVolume, found: FoundSwarm): MovedVolume {
+export function volumeFrom(volume: ApiVolume, found: FoundSwarm): MovedVolume {
   const { Name, Driver, Labels, Options, ClusterVolume } = volume;
   const { ID, Info, Spec } = ClusterVolume;
   const PublishStatus = (ClusterVolume.PublishStatus ?? []).map(({ NodeID, ...one }) => ({
@@ -64,24 +59,24 @@ export function volumeFrom(volume: FoundVolume, found: FoundSwarm): MovedVolume 
   return { Body, After: on.length > 0 ? on : starters(volume, found) };
 }
 
-const nameOf = (node: FoundNode | undefined): string =>
+const nameOf = (node: ApiNode | undefined): string =>
   node === undefined ? 'a removed node' : hostnameOf(node);
 
 /** Hostnames of the nodes on which the old swarm may still start a task with the volume. */
-function starters(volume: FoundVolume, { nodes, services }: FoundSwarm): readonly string[] {
+function starters(volume: ApiVolume, { nodes, services }: FoundSwarm): readonly string[] {
   const isWanted = services.some((service) =>
     sourcesOf(service).some((source) => isCalled(volume, source)),
   );
   return isWanted ? nodes.filter(isPresent).map(hostnameOf) : [];
 }
 
-const sourcesOf = ({ Spec }: FoundService): readonly string[] =>
+const sourcesOf = ({ Spec }: ApiService): readonly string[] =>
   (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Type, Source = '' }) =>
     Type === 'cluster' ? [Source] : [],
   );
 
 /** Throws if tasks of the service could use one of its volumes in both swarms at a time. */
-export function requireOnePlace(service: FoundService, volumes: readonly FoundVolume[]): void {
+export function requireOnePlace(service: ApiService, volumes: readonly ApiVolume[]): void {
   if (service.Spec.Mode.Replicated !== undefined) return;
   for (const source of sourcesOf(service)) {
     const used = volumes.find((volume) => isCalled(volume, source) && isExclusive(volume));
@@ -93,7 +88,7 @@ export function requireOnePlace(service: FoundService, volumes: readonly FoundVo
   }
 }
 
-const isCalled = ({ Name, ClusterVolume }: FoundVolume, source: string): boolean =>
+const isCalled = ({ Name, ClusterVolume }: ApiVolume, source: string): boolean =>
   source === Name || source === `group:${ClusterVolume.Spec.Group ?? ''}`;
 
 /** Creates the missing volumes that the old swarm no longer uses. Returns what to do about the others. */
@@ -105,10 +100,10 @@ export async function makeVolumes(
   if (volumes.length === 0) return [];
   const there = new Set((await clusterVolumes(ask)).map(({ Name }) => Name));
   const nodes = new Map(
-    (await ask<FoundNode[]>('GET', '/nodes')).map((node) => [hostnameOf(node), node.ID]),
+    (await ask<ApiNode[]>('GET', '/nodes')).map((node) => [hostnameOf(node), node.ID]),
   );
   const secrets = new Map(
-    (await ask<FoundFile[]>('GET', '/secrets')).map(({ ID, Spec }) => [Spec.Name, ID]),
+    (await ask<ApiFile[]>('GET', '/secrets')).map(({ ID, Spec }) => [Spec.Name, ID]),
   );
   const waiting: string[] = [];
   for (const { Body, After } of volumes.filter((one) => !there.has(one.Body.Name))) {

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { createServer, request } from 'node:http';
+import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { askHost } from '../client/ask-daemon.ts';
-import { connectTo, type DaemonHost } from '../client/host.ts';
+import { askHost, openRequest } from '../client/ask-daemon.ts';
+import type { DaemonHost } from '../client/host.ts';
 
 export type Noun = 'service' | 'network' | 'secret' | 'config';
 
@@ -72,17 +72,10 @@ export class Rehearsal {
     send(res, status, Array.isArray(found) ? [...found, ...made] : found);
   }
 
-  #forward(req: IncomingMessage, res: ServerResponse): Promise<void> {
-    const { method, url: path, headers } = req;
-    return new Promise((resolve, reject) => {
-      const createConnection = () => connectTo(this.#daemon);
-      request({ createConnection, method, path, headers }, (answer) => {
-        res.writeHead(answer.statusCode ?? 502, answer.headers);
-        answer.pipe(res).once('close', resolve);
-      })
-        .on('error', reject)
-        .end();
-    });
+  async #forward(req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const { method = 'GET', url: path = '', headers } = req;
+    const response = await openRequest(this.#daemon, { method, path, headers });
+    response.pipe(res.writeHead(response.statusCode ?? 502, response.headers));
   }
 }
 

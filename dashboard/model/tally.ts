@@ -1,5 +1,6 @@
 /** Counts and lists for several views. */
 
+import { isUpdateActive } from '../../domain/model/convergence.ts';
 import { type CellState, cellState, type PageService } from './protocol.ts';
 import type { Cells, State } from './state.ts';
 
@@ -32,8 +33,7 @@ export const cellsOf = (cells: Cells, service: number): readonly number[] =>
         (cells.slot[a] ?? 0) - (cells.slot[b] ?? 0) || (cells.node[a] ?? 0) - (cells.node[b] ?? 0),
     );
 
-export const isUpdating = ({ update }: PageService): boolean =>
-  update?.state === 'updating' || update?.state === 'rollback_started';
+export const isUpdating = ({ update }: PageService): boolean => isUpdateActive(update?.state);
 
 export const isJob = ({ mode }: PageService): boolean =>
   mode === 'replicated-job' || mode === 'global-job';

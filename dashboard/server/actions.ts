@@ -1,4 +1,4 @@
-import { Refusal } from '../../cmd/client/ask-daemon.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import type { DockerNode, DockerService } from './docker.ts';
 import type { Action } from '../model/protocol.ts';
 
@@ -21,10 +21,10 @@ const imageForm = /^[\w][\w.\-/:@]{0,499}$/;
 
 const id = (value: unknown): string => {
   if (typeof value === 'string' && /^\w{1,64}$/.test(value)) return value;
-  throw new Refusal(400, 'the ID is missing or malformed');
+  throw new HttpError(400, 'the ID is missing or malformed');
 };
 
-/** Throws a `Refusal` for an invalid action. */
+/** Throws an `HttpError` for an invalid action. */
 export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
   const { do: verb, replicas, image, version } = body;
   const known = Number.isSafeInteger(version) ? { version: Number(version) } : {};
@@ -32,19 +32,19 @@ export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
   if (typeof verb === 'string' && Object.hasOwn(availabilities, verb))
     return { do: verb as keyof typeof availabilities, node: id(body['node']), ...known };
   if (typeof verb !== 'string' || !serviceVerbs.includes(verb))
-    throw new Refusal(
+    throw new HttpError(
       400,
       `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance'].join(', ')}`,
     );
   const common = { do: verb as ServiceVerb, service: id(body['service']), ...known };
   if (verb === 'scale') {
     if (!Number.isSafeInteger(replicas) || Number(replicas) < 0)
-      throw new Refusal(400, '"replicas" must be a whole number');
+      throw new HttpError(400, '"replicas" must be a whole number');
     return { ...common, replicas: Number(replicas) };
   }
   if (verb !== 'image') return common;
   if (typeof image !== 'string' || !imageForm.test(image))
-    throw new Refusal(400, '"image" must be the name of an image');
+    throw new HttpError(400, '"image" must be the name of an image');
   return { ...common, image };
 }
 
@@ -91,14 +91,14 @@ function serviceChange(
   switch (verb) {
     case 'scale':
       if (Mode.Replicated === undefined)
-        throw new Refusal(400, `${Name} has one task on each node: it cannot be scaled`);
+        throw new HttpError(400, `${Name} has one task on each node: it cannot be scaled`);
       return {
         body: { ...spec, Mode: { Replicated: { Replicas: replicas } } },
         words: `docker service scale ${Name}=${replicas}`,
       };
     case 'image': {
       if (TaskTemplate.ContainerSpec === undefined)
-        throw new Refusal(400, `${Name} is a plugin: it has no image`);
+        throw new HttpError(400, `${Name} is a plugin: it has no image`);
       const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: image };
       return {
         body: { ...spec, TaskTemplate: { ...TaskTemplate, ContainerSpec } },

@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { constants, createGzip, type Gzip, gzip } from 'node:zlib';
 import { readAtMost } from '../../domain/read-at-most.ts';
 import { Lag } from '../../api/watch/lag.ts';
-import { Refusal } from '../../cmd/client/ask-daemon.ts';
+import { HttpError } from '../../lib/http-error.ts';
 
 const pack = promisify(gzip);
 /** Shorter bodies are not worth compressing, bytes. */
@@ -38,11 +38,11 @@ export const sendJson = (
   body: object,
 ): Promise<void> => send(req, res, status, 'application/json', JSON.stringify(body));
 
-/** The JSON object in the body. Rejects with a `Refusal`. */
+/** The JSON object in the body. Rejects with an `HttpError`. */
 export async function readBody(req: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
   if (!/^application\/json\b/.test(req.headers['content-type'] ?? ''))
-    throw new Refusal(415, 'the body must be application/json');
-  const tooLarge = new Refusal(413, `the body is larger than ${bodyBytesMax} bytes`);
+    throw new HttpError(415, 'the body must be application/json');
+  const tooLarge = new HttpError(413, `the body is larger than ${bodyBytesMax} bytes`);
   const body = await readAtMost(req, bodyBytesMax, tooLarge);
   try {
     const value: unknown = JSON.parse(body.toString());
@@ -51,7 +51,7 @@ export async function readBody(req: IncomingMessage): Promise<Readonly<Record<st
   } catch {
     // refused below
   }
-  throw new Refusal(400, 'the body must be a JSON object');
+  throw new HttpError(400, 'the body must be a JSON object');
 }
 
 /** Limits for a page that is behind. */

@@ -1,8 +1,8 @@
+import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/printable.ts';
-import type { TreeOfNode } from '../../cmd/commands/tree.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
 import type {
   FileRow,

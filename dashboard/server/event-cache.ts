@@ -1,5 +1,5 @@
 import type { PastPage } from '../../api/watch/past.ts';
-import type { Daemon } from '../../cmd/client/daemon.ts';
+import type { DaemonApi } from './ports.ts';
 
 type Event = PastPage['events'][number];
 
@@ -24,13 +24,13 @@ interface Known extends Newest {
 
 /** Caches the newest events of the last hours for all pages; only newer ones are requested from the daemon. */
 export class EventCache {
-  readonly #daemon: Pick<Daemon, 'get'>;
+  readonly #daemon: Pick<DaemonApi, 'get'>;
   readonly #now: () => number;
   /** By `only`. Each update waits for the previous one. */
   readonly #known = new Map<string, Promise<Known | undefined>>();
 
   /** @param now ms; never goes back */
-  constructor(daemon: Pick<Daemon, 'get'>, now: () => number) {
+  constructor(daemon: Pick<DaemonApi, 'get'>, now: () => number) {
     this.#daemon = daemon;
     this.#now = now;
   }

@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LineStream } from './answer.ts';
-import type { Daemon } from '../../cmd/client/daemon.ts';
 import type { DockerService, DockerTask } from './docker.ts';
 import { logLine, rawLines, taskIn } from './logs.ts';
+import type { DaemonApi } from './ports.ts';
 
 interface AskedLogs {
   readonly kind: string;
@@ -16,7 +16,7 @@ const tailDefault = 100;
 
 /** Sends the log of a service or task, as fast as the page reads. */
 export async function sendLogs(
-  daemon: Daemon,
+  daemon: DaemonApi,
   { kind, id, query }: AskedLogs,
   req: IncomingMessage,
   res: ServerResponse,
@@ -44,7 +44,7 @@ export async function sendLogs(
 }
 
 /** Returns a function that finds the name of a task by its ID. Each object is requested once; a removed one keeps its ID as its name. */
-function taskNames(daemon: Daemon): (id: string) => Promise<string> {
+function taskNames(daemon: DaemonApi): (id: string) => Promise<string> {
   const known = new Map<string, Promise<string>>();
   const nameOf = (id: string, ask: () => Promise<string>): Promise<string> => {
     const name = known.get(id) ?? ask().catch(() => id);

@@ -1,13 +1,13 @@
 import { type Place, RecentLines } from '../../api/watch/recent-lines.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
-import type { Daemon } from '../../cmd/client/daemon.ts';
 import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
 import type { Changes, Status, Whole } from '../model/protocol.ts';
+import type { DaemonApi } from './ports.ts';
 
 export interface RelayPorts {
-  readonly daemon: Pick<Daemon, 'watch' | 'explain'>;
+  readonly daemon: Pick<DaemonApi, 'watch' | 'explain'>;
   /** False: texts that may quote errors of tasks are left out. */
   readonly hasLogs: boolean;
   readonly log: Report;

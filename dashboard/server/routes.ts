@@ -1,9 +1,9 @@
+import type { Rebalanced } from '../../api/routes/rebalance.ts';
+import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { PastPage } from '../../api/watch/past.ts';
-import { filtered, Refusal } from '../../cmd/client/ask-daemon.ts';
-import type { Rebalanced } from '../../cmd/commands/rebalance.ts';
-import type { TreeOfNode } from '../../cmd/commands/tree.ts';
+import { filtered } from '../../domain/model/docker-api.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
-import type { Daemon } from '../../cmd/client/daemon.ts';
 import {
   fileRows,
   networkDetails,
@@ -16,6 +16,7 @@ import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask }
 import { EventCache } from './event-cache.ts';
 import { newestEvents, pastEvents } from './past-events.ts';
 import type { Action, Outcome, Preview, Why } from '../model/protocol.ts';
+import type { DaemonApi } from './ports.ts';
 
 export interface Asked {
   /** The value of `ID` in the path. */
@@ -23,11 +24,11 @@ export interface Asked {
   readonly query: URLSearchParams;
 }
 
-/** Returns the JSON of the response. Rejects with a `Refusal`. */
+/** Returns the JSON of the response. Rejects with an `HttpError`. */
 type Answer = (asked: Asked) => Promise<object>;
 
 /** The GET routes, by their paths below `/api/`. */
-export function readRoutes(daemon: Daemon, texts: Texts): Readonly<Record<string, Answer>> {
+export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, Answer>> {
   const cache = new EventCache(daemon, () => performance.now());
   const tasksOf = (kind: 'service' | 'node', id: string): Promise<readonly DockerTask[]> =>
     daemon.get(`${filtered('/tasks', { [kind]: [id] })}&natswarm-limit=${tasksMax + 1}`);
@@ -76,7 +77,7 @@ export function readRoutes(daemon: Daemon, texts: Texts): Readonly<Record<string
 type Write = (body: Readonly<Record<string, unknown>>) => Promise<object>;
 
 export function writeRoutes(
-  daemon: Daemon,
+  daemon: DaemonApi,
   { mayWrite }: { readonly mayWrite: boolean },
 ): Readonly<Record<string, Write>> {
   const stepOf = async (action: Exclude<Action, { do: 'rebalance' }>): Promise<Step> =>
@@ -98,7 +99,10 @@ export function writeRoutes(
     },
     actions: async (body) => {
       if (!mayWrite)
-        throw new Refusal(403, 'this page is read-only: start it with natswarm dashboard --write');
+        throw new HttpError(
+          403,
+          'this page is read-only: start it with natswarm dashboard --write',
+        );
       const action = actionFrom(body);
       if (action.do === 'rebalance') {
         await daemon.ask({ method: 'POST', path: '/natswarm/rebalance', body: {} });
@@ -106,14 +110,14 @@ export function writeRoutes(
       }
       const step = await stepOf(action);
       if (action.version !== step.version)
-        throw new Refusal(409, 'it has been changed meanwhile: see the new preview');
+        throw new HttpError(409, 'it has been changed meanwhile: see the new preview');
       await daemon.ask({ method: 'POST', path: step.path, body: step.body });
       return {};
     },
   };
 }
 
-async function rebalancing(daemon: Daemon): Promise<Preview> {
+async function rebalancing(daemon: DaemonApi): Promise<Preview> {
   const [{ Moves, Refused }, nodes] = await Promise.all([
     daemon.ask<Rebalanced>({ method: 'POST', path: '/natswarm/rebalance', body: { DryRun: true } }),
     daemon.get<readonly DockerNode[]>('/nodes'),

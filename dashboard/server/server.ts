@@ -1,19 +1,19 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { errorText } from '../../domain/errors.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import type { Report } from '../../lib/report.ts';
 import { LineStream, readBody, send, sendJson } from './answer.ts';
-import { Refusal } from '../../cmd/client/ask-daemon.ts';
-import type { Daemon } from '../../cmd/client/daemon.ts';
 import { hasToken, isKnownHost, safeHeaders } from './guard.ts';
 import { sendLogs } from './log-route.ts';
 import type { PageFile } from './page-files.ts';
 import type { Access, Line } from '../model/protocol.ts';
+import type { DaemonApi } from './ports.ts';
 import { Relay } from './relay.ts';
 import { readRoutes, writeRoutes } from './routes.ts';
 
 export interface DashboardOptions {
-  readonly daemon: Daemon;
+  readonly daemon: DaemonApi;
   readonly files: ReadonlyMap<string, PageFile>;
   readonly token: string;
   /** Names of this server, besides those of this machine for itself. */
@@ -41,7 +41,7 @@ export function createDashboard(options: DashboardOptions): Server {
     for (const [name, value] of Object.entries(safeHeaders)) res.setHeader(name, value);
     respond(options, api, req, res).catch((error: unknown) => {
       if (res.headersSent) return res.destroy();
-      const status = error instanceof Refusal ? error.status : 500;
+      const status = error instanceof HttpError ? error.status : 500;
       if (status === 500) log('dashboard_request_failed', { error: errorText(error) }, 'warn');
       return sendJson(req, res, status, { message: errorText(error) }).catch(() => res.destroy());
     });
@@ -65,19 +65,19 @@ async function respond(
   res: ServerResponse,
 ): Promise<void> {
   if (!isKnownHost(req.headers.host, names))
-    throw new Refusal(421, 'unknown host name: start the dashboard with --name NAME');
+    throw new HttpError(421, 'unknown host name: start the dashboard with --name NAME');
   const path = (req.url ?? '').split('?', 1)[0] ?? '';
   if (path.startsWith('/api/')) {
     if (!hasToken(req.headers, token))
-      throw new Refusal(
+      throw new HttpError(
         401,
         'the token is missing or wrong: open the address that the dashboard printed',
       );
     return api(req, res, path.slice('/api/'.length));
   }
   const file = files.get(path);
-  if (file === undefined) throw new Refusal(404, 'page not found');
-  if (req.method !== 'GET' && req.method !== 'HEAD') throw new Refusal(405, 'GET only');
+  if (file === undefined) throw new HttpError(404, 'page not found');
+  if (req.method !== 'GET' && req.method !== 'HEAD') throw new HttpError(405, 'GET only');
   return send(req, res, 200, file.type, file.content);
 }
 
@@ -87,7 +87,7 @@ function apiOf({ daemon, mayWrite, hasLogs }: DashboardOptions, relay: Relay): R
   const access: Access = { kind: 'access', mayWrite, hasLogs };
   let streams = 0;
   const stream = async (res: ServerResponse, run: () => Promise<void>): Promise<void> => {
-    if (streams >= streamsMax) throw new Refusal(429, `${streamsMax} streams are open already`);
+    if (streams >= streamsMax) throw new HttpError(429, `${streamsMax} streams are open already`);
     streams += 1;
     res.once('close', () => (streams -= 1));
     await run();
@@ -98,17 +98,17 @@ function apiOf({ daemon, mayWrite, hasLogs }: DashboardOptions, relay: Relay): R
     const route = id === '' ? noun : `${noun}/ID${verb}`;
     if (req.method === 'POST') {
       const write = rowOf(writes, route);
-      if (write === undefined) throw new Refusal(404, 'page not found');
+      if (write === undefined) throw new HttpError(404, 'page not found');
       return sendJson(req, res, 200, await write(await readBody(req)));
     }
-    if (req.method !== 'GET') throw new Refusal(405, 'GET and POST only');
+    if (req.method !== 'GET') throw new HttpError(405, 'GET and POST only');
     if (route === 'watch') return stream(res, async () => watch(relay, access, query, req, res));
     if (route === 'services/ID/logs' || route === 'tasks/ID/logs') {
-      if (!hasLogs) throw new Refusal(403, 'the dashboard was started with --no-logs');
+      if (!hasLogs) throw new HttpError(403, 'the dashboard was started with --no-logs');
       return stream(res, () => sendLogs(daemon, { kind: noun, id, query }, req, res));
     }
     const read = rowOf(reads, route);
-    if (read === undefined) throw new Refusal(404, 'page not found');
+    if (read === undefined) throw new HttpError(404, 'page not found');
     return sendJson(req, res, 200, await read({ id, query }));
   };
 }

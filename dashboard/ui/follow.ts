@@ -1,7 +1,8 @@
 /** Follows the state while the page is visible, and reconnects when the stream ends. */
 
+import { HttpError } from '../../lib/http-error.ts';
 import type { Access, Line } from '../model/protocol.ts';
-import { Refusal, type Server } from './server.ts';
+import type { Server } from './server.ts';
 import { fromWhole, type State, withChanges } from '../model/state.ts';
 import type { Connection } from '../model/verdict.ts';
 
@@ -45,12 +46,12 @@ export async function follow(
         state = take(line, state, seen);
       }
     } catch (error) {
-      if (error instanceof Refusal && (error.status === 401 || error.status === 403)) {
+      if (error instanceof HttpError && (error.status === 401 || error.status === 403)) {
         seen.connection({ kind: 'refused', message: error.message });
         return state;
       }
       // invalid data: start with the whole state again
-      if (error instanceof Refusal || error instanceof SyntaxError) state = undefined;
+      if (error instanceof HttpError || error instanceof SyntaxError) state = undefined;
     } finally {
       timer.abort();
     }

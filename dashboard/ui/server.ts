@@ -1,13 +1,5 @@
+import { HttpError } from '../../lib/http-error.ts';
 import { linesOf, parse, piecesOf } from './lines.ts';
-
-export class Refusal extends Error {
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
 
 export interface Server {
   get<Answer>(path: string, signal?: AbortSignal): Promise<Answer>;
@@ -21,7 +13,7 @@ export function serverAt(token: string, request: typeof fetch): Server {
     const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
     const response = await request(`/api/${path}`, { ...init, headers });
     if (response.ok) return response;
-    throw new Refusal(response.status, await messageOf(response));
+    throw new HttpError(response.status, await messageOf(response));
   };
   return {
     get: async <Answer>(path: string, signal?: AbortSignal) =>

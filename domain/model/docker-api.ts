@@ -1,8 +1,13 @@
-/** A swarm in the field names of Docker's API, as far as a migration needs it. */
+// Objects of the Docker Engine API as clients receive them from natswarm or dockerd: the fields that natswarm reads.
+
 import type { Labels } from './spec.ts';
 
-export interface FoundNode {
+interface Versioned {
   readonly ID: string;
+  readonly Version: { readonly Index: number };
+}
+
+export interface ApiNode extends Versioned {
   readonly Spec: {
     readonly Role: 'manager' | 'worker';
     readonly Availability: string;
@@ -17,7 +22,7 @@ export interface FoundNode {
   readonly ManagerStatus?: { readonly Leader?: boolean };
 }
 
-export interface FoundMount {
+export interface ApiMount {
   readonly Type?: string;
   readonly Source?: string;
   readonly Target?: string;
@@ -50,10 +55,11 @@ export interface Spec {
   readonly TaskTemplate: {
     readonly ContainerSpec?: {
       readonly Image?: string;
-      readonly Mounts?: readonly FoundMount[] | null;
+      readonly Mounts?: readonly ApiMount[] | null;
       readonly Secrets?: readonly Reference[] | null | undefined;
       readonly Configs?: readonly Reference[] | null | undefined;
     };
+    readonly RestartPolicy?: { readonly Condition?: string };
     readonly Placement?: { readonly Constraints?: readonly string[] | null };
     readonly Networks?: readonly Attachment[] | null;
   };
@@ -61,20 +67,30 @@ export interface Spec {
   readonly Networks?: readonly Attachment[] | null;
   readonly EndpointSpec?: { readonly Mode?: string; readonly Ports?: readonly Port[] | null };
 }
-export interface FoundService {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
+export interface ApiService extends Versioned {
   readonly Spec: Spec;
   readonly Endpoint?: { readonly Ports?: readonly Port[] | null };
-  readonly ServiceStatus?: { readonly RunningTasks: number; readonly CompletedTasks?: number };
+  readonly ServiceStatus?: {
+    readonly RunningTasks: number;
+    readonly DesiredTasks: number;
+    readonly CompletedTasks?: number;
+  };
+  readonly JobStatus?: Pick<ApiTask, 'JobIteration'>;
+  readonly UpdateStatus?: { readonly State: string; readonly Message?: string };
+  /** natswarm only: why the service differs from its spec. */
+  readonly Reasons?: readonly string[];
 }
 
-export interface FoundTask {
+export interface ApiTask {
   readonly ServiceID: string;
+  readonly Slot?: number;
+  readonly CreatedAt: string;
+  readonly JobIteration?: { readonly Index?: number };
+  readonly Status: { readonly State: string; readonly Message?: string; readonly Err?: string };
   readonly NodeID?: string;
 }
 
-export interface FoundNetwork {
+export interface ApiNetwork {
   readonly Id: string;
   readonly Name: string;
   readonly Driver: string;
@@ -83,7 +99,7 @@ export interface FoundNetwork {
   readonly IPAM?: {
     readonly Driver?: string;
     readonly Options?: Labels | null;
-    readonly Config?: readonly object[] | null;
+    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
   };
   readonly Internal?: boolean;
   readonly Attachable?: boolean;
@@ -93,7 +109,7 @@ export interface FoundNetwork {
   readonly Labels?: Labels | null;
 }
 
-export interface FoundFile {
+export interface ApiFile {
   readonly ID: string;
   readonly Spec: {
     readonly Name: string;
@@ -105,14 +121,12 @@ export interface FoundFile {
 }
 
 /** A volume of the cluster, which a CSI plugin provides. */
-export interface FoundVolume {
+export interface ApiVolume {
   readonly Name: string;
   readonly Driver: string;
   readonly Options?: Labels | null;
   readonly Labels?: Labels | null;
-  readonly ClusterVolume: {
-    readonly ID: string;
-    readonly Version: { readonly Index: number };
+  readonly ClusterVolume: Versioned & {
     readonly Spec: {
       readonly Group?: string;
       readonly AccessMode?: { readonly Scope?: string; readonly Sharing?: string };
@@ -127,8 +141,7 @@ export interface FoundVolume {
   };
 }
 
-export interface FoundCluster {
-  readonly ID: string;
+export interface ApiCluster extends Versioned {
   readonly Spec: {
     readonly Labels?: Labels | null;
     readonly Orchestration?: object;
@@ -140,16 +153,16 @@ export interface FoundCluster {
   readonly SubnetSize?: number;
 }
 
-export interface FoundSwarm {
-  readonly cluster: FoundCluster;
-  readonly nodes: readonly FoundNode[];
-  readonly services: readonly FoundService[];
-  /** Tasks whose desired state is running. */
-  readonly tasks: readonly FoundTask[];
-  readonly networks: readonly FoundNetwork[];
-  readonly secrets: readonly FoundFile[];
-  readonly configs: readonly FoundFile[];
-  readonly volumes: readonly FoundVolume[];
-  /** It is natswarm's, and moves to Docker Swarm. */
-  readonly isNatswarm: boolean;
+export interface ApiContainer {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly Labels?: Labels;
+  readonly Mounts?: readonly { readonly Source?: string }[];
+  readonly NetworkSettings: {
+    readonly Networks?: Readonly<Record<string, Record<'IPAddress' | 'NetworkID', string>>> | null;
+  };
 }
+
+/** The path of a list of Docker's API with these filters. */
+export const filtered = (path: string, filters: Readonly<Record<string, readonly string[]>>) =>
+  `${path}?filters=${encodeURIComponent(JSON.stringify(filters))}`;

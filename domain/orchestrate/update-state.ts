@@ -1,3 +1,4 @@
+import { isUpdateActive, isUpdatePaused } from '../model/convergence.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { updateWindowsOf } from '../spec/window-labels.ts';
 
@@ -39,11 +40,9 @@ const stateOf = (service: Service) => service.updateStatus?.state;
 export const isRollback = (service: Service): boolean =>
   stateOf(service)?.startsWith('rollback') === true;
 
-export const isActive = (service: Service): boolean =>
-  stateOf(service) === 'updating' || stateOf(service) === 'rollback_started';
+export const isActive = (service: Service): boolean => isUpdateActive(stateOf(service));
 
-export const isPaused = (service: Service): boolean =>
-  stateOf(service) === 'paused' || stateOf(service) === 'rollback_paused';
+export const isPaused = (service: Service): boolean => isUpdatePaused(stateOf(service));
 
 /** Whether the service's update windows allow replacing tasks now. They do not apply to moves of tasks. */
 export function isWindowOpen(

@@ -1,6 +1,5 @@
 import type { TLSSocket } from 'node:tls';
 import { cachedRoots, pemEncode, readCertificate, verifyNodeCertificate } from '../../pki/mod.ts';
-import type { NodeFiles } from '../../daemon/node/node-files.ts';
 
 type Connection = Pick<TLSSocket, 'getPeerCertificate'>;
 
@@ -11,7 +10,7 @@ export type MemberOf = (connection: Connection) => string | undefined;
 const verifiedMs = 5_000;
 
 export function memberReader(
-  files: Pick<NodeFiles, 'certificate'>,
+  files: { certificate(name: 'root' | 'node'): string },
   now: () => number = Date.now,
 ): MemberOf {
   const roots = cachedRoots(() => files.certificate('root'));

@@ -1,6 +1,6 @@
 import { join as path } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ShownTask } from '../../cmd/compose/progress.ts';
+import type { ApiTask } from '../../domain/model/docker-api.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, startHosts } from '../support/hosts.ts';
 import { join, swarmOfManagers, write } from '../support/swarm-hosts.ts';
@@ -56,7 +56,7 @@ async function measure(
   await first.mustDocker(...create, '--mode=global', 'big:1');
   let shown = '';
   const isDone = async (): Promise<boolean> => {
-    const tasks = (await first.daemon.api('GET', '/v1.51/tasks')).body as readonly ShownTask[];
+    const tasks = (await first.daemon.api('GET', '/v1.51/tasks')).body as readonly ApiTask[];
     const running = tasks.filter(({ Status }) => Status.State === 'running').length;
     const tenths = tasks.map(({ Status }) =>
       Math.floor(Number(/(\d+) %/.exec(Status.Err ?? '')?.[1] ?? 0) / 9.9),

@@ -61,7 +61,7 @@ const all: LogOptions = {
   tail: 'all',
 };
 
-/** What `actors/agent/ports.ts` promises of an `Executor`, the same for the real and the simulated one. */
+/** What `actors/agent/ports/executor.ts` promises of an `Executor`, the same for the real and the simulated one. */
 export function executorContract(name: string, start: () => Promise<ExecutorHarness>): void {
   describe(name, () => {
     let h: ExecutorHarness;

@@ -5,8 +5,9 @@ import { serviceStatus, serviceView } from '../../api/view/service.ts';
 import { taskView } from '../../api/view/task.ts';
 import type { Fields } from '../../cmd/compose/kept-fields.ts';
 import { partsOf } from '../../cmd/compose/parts.ts';
-import { progressOf, type ShownService, type ShownTask } from '../../cmd/compose/progress.ts';
+import { progressOf } from '../../cmd/compose/progress.ts';
 import { type ComposeProject, stackFile } from '../../cmd/compose/stack-file.ts';
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RecordCheck } from './check/audit.ts';
 import { ScalingCheck } from './check/scaling.ts';
@@ -116,8 +117,8 @@ describe('a compose project', () => {
     return [...store.list('service')].map((service) => {
       const tasks = [...store.tasksOfService(service.id)];
       const shown = { ...serviceView(service), ServiceStatus: serviceStatus(service, tasks) };
-      const ofApi = tasks.map((task) => taskView(task) as ShownTask);
-      return progressOf(shown as ShownService, ofApi).state;
+      const ofApi = tasks.map((task) => taskView(task) as ApiTask);
+      return progressOf(shown as ApiService, ofApi).state;
     });
   }
 

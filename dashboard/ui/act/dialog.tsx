@@ -1,10 +1,10 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { errorText } from '../../../domain/errors.ts';
+import { HttpError } from '../../../lib/http-error.ts';
 import type { Action, PageNode, PageService, Preview } from '../../model/protocol.ts';
 import { useModal } from '../modal.ts';
 import { access, nodeName, server } from '../model.ts';
-import { Refusal } from '../server.ts';
 import { shortName } from '../../model/tally.ts';
 import { buttonOf, stepsOf } from './steps.ts';
 
@@ -69,7 +69,7 @@ function usePreview(action: Action | undefined, close: () => void) {
     } catch (reason) {
       error.value = errorText(reason);
       // another user has changed the object: the preview is outdated
-      if (reason instanceof Refusal && reason.status === 409)
+      if (reason instanceof HttpError && reason.status === 409)
         await show().catch((again: unknown) => {
           error.value = errorText(again);
         });

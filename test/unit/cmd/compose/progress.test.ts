@@ -1,25 +1,26 @@
 import { expect, test } from '@jest/globals';
-import { progressOf, type ShownService, type ShownTask } from '../../../../cmd/compose/progress.ts';
+import { progressOf } from '../../../../cmd/compose/progress.ts';
+import type { ApiService, ApiTask } from '../../../../domain/model/docker-api.ts';
 
 const service = (
   RunningTasks: number,
   condition = 'any',
-  more: Partial<ShownService> = {},
-): ShownService => ({
+  more: Partial<ApiService> = {},
+): ApiService => ({
   ID: 's',
   Version: { Index: 1 },
-  Spec: { Name: 'web', TaskTemplate: { RestartPolicy: { Condition: condition } } },
+  Spec: { Name: 'web', Mode: {}, TaskTemplate: { RestartPolicy: { Condition: condition } } },
   ServiceStatus: { RunningTasks, DesiredTasks: 2 },
   ...more,
 });
-const task = (Slot: number, State: string, CreatedAt = '1', Err = ''): ShownTask => ({
+const task = (Slot: number, State: string, CreatedAt = '1', Err = ''): ApiTask => ({
   ServiceID: 's',
   Slot,
   CreatedAt,
   Status: { State, Err },
 });
 
-test.each<[string, ShownService, readonly ShownTask[], object]>([
+test.each<[string, ApiService, readonly ApiTask[], object]>([
   ['all run', service(2), [], { state: 'done', text: '2/2 running' }],
   [
     'one fails and is tried again',
@@ -68,7 +69,7 @@ test.each<[string, ShownService, readonly ShownTask[], object]>([
 
 test('a job has not failed because its last run but one failed on another node', () => {
   const plain = service(0, 'none');
-  const job = (Index: number, CompletedTasks: number): ShownService => ({
+  const job = (Index: number, CompletedTasks: number): ApiService => ({
     ...plain,
     Spec: { ...plain.Spec, Mode: { ReplicatedJob: {} } },
     JobStatus: { JobIteration: { Index } },

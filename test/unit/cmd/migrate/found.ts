@@ -1,12 +1,9 @@
-import type {
-  FoundNode,
-  FoundService,
-  FoundSwarm,
-  Spec,
-} from '../../../../domain/model/docker-api.ts';
+import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { ApiNode, ApiService, Spec } from '../../../../domain/model/docker-api.ts';
 
-export const node = (name: string, more: Partial<FoundNode> = {}): FoundNode => ({
+export const node = (name: string, more: Partial<ApiNode> = {}): ApiNode => ({
   ID: `id-${name}`,
+  Version: { Index: 1 },
   Spec: { Role: 'worker', Availability: 'active', Labels: {} },
   Description: { Hostname: name, Platform: { Architecture: 'x86_64', OS: 'linux' } },
   Status: { State: 'ready', Addr: '10.0.0.1' },
@@ -19,7 +16,7 @@ export const service = (
   container: Container = {},
   spec: Partial<Spec> = {},
   template: Partial<Spec['TaskTemplate']> = {},
-): FoundService => ({
+): ApiService => ({
   ID: `id-${Name}`,
   Version: { Index: 7 },
   Spec: {
@@ -33,7 +30,7 @@ export const service = (
 
 /** A swarm of h1, h2 and h3 with what is given. */
 export const swarm = (given: Partial<FoundSwarm> = {}): FoundSwarm => ({
-  cluster: { ID: 'old', Spec: {} },
+  cluster: { ID: 'old', Version: { Index: 1 }, Spec: {} },
   nodes: [node('h1'), node('h2'), node('h3')],
   services: [],
   tasks: [],

@@ -1,11 +1,12 @@
 import { expect, test } from '@jest/globals';
-import type { FoundMount, FoundService, FoundSwarm } from '../../../../domain/model/docker-api.ts';
+import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { ApiMount, ApiService } from '../../../../domain/model/docker-api.ts';
 import { holdsOf } from '../../../../cmd/migrate/hold.ts';
 import { node, service, swarm } from './found.ts';
 
-const volume: FoundMount = { Type: 'volume', Source: 'db', Target: '/data' };
+const volume: ApiMount = { Type: 'volume', Source: 'db', Target: '/data' };
 const on = (
-  one: FoundService,
+  one: ApiService,
   names: readonly string[],
   given: Partial<FoundSwarm> = {},
 ): FoundSwarm =>
@@ -17,7 +18,7 @@ const on = (
 const constraints = (found: FoundSwarm, once?: readonly string[]) =>
   holdsOf(found, once).map((hold) => hold.constraints);
 
-test.each<[string, FoundMount, boolean]>([
+test.each<[string, ApiMount, boolean]>([
   ['a volume', volume, true],
   ['a volume without a type', { Source: 'db', Target: '/data' }, true],
   ['a folder of the host', { Type: 'bind', Source: '/srv/db', Target: '/data' }, true],

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { FoundSwarm } from '../../../../domain/model/docker-api.ts';
+import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
 import { holdsOf } from '../../../../cmd/migrate/hold.ts';
 import { planLines } from '../../../../cmd/migrate/plan.ts';
 import { translate } from '../../../../cmd/migrate/translate.ts';

@@ -1,20 +1,17 @@
 import { expect, test } from '@jest/globals';
-import type {
-  FoundNetwork,
-  FoundService,
-  FoundSwarm,
-} from '../../../../domain/model/docker-api.ts';
+import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { ApiNetwork, ApiService } from '../../../../domain/model/docker-api.ts';
 import { translate, withIds } from '../../../../cmd/migrate/translate.ts';
 import { node, service, swarm } from './found.ts';
 
-const network = (Name: string, more: Partial<FoundNetwork> = {}): FoundNetwork => ({
+const network = (Name: string, more: Partial<ApiNetwork> = {}): ApiNetwork => ({
   Id: `id-${Name}`,
   Name,
   Driver: 'overlay',
   Scope: 'swarm',
   ...more,
 });
-const only = (one: FoundService, given: Partial<FoundSwarm> = {}) => {
+const only = (one: ApiService, given: Partial<FoundSwarm> = {}) => {
   const { moved, refused, remarks } = translate(swarm({ services: [one], ...given }));
   return { spec: moved.Services[0], refused, remarks };
 };
@@ -122,7 +119,7 @@ test('a port that Swarm has chosen stays; one of a host is chosen there', () => 
 test.each([
   ['complete', 0, 3, undefined, 'is complete and left out'],
   ['not complete', 1, 2, 'import', 'starts again'],
-])('a job that is %s', (_, RunningTasks, CompletedTasks, name, remark) => {
+])('a job that is %s', (_, RunningTasks, DesiredTasks: 0, CompletedTasks, name, remark) => {
   const Mode = { ReplicatedJob: { TotalCompletions: 3, MaxConcurrent: 1 } };
   const job = service('import', {}, { Mode });
   const { spec, remarks } = only({ ...job, ServiceStatus: { RunningTasks, CompletedTasks } });
@@ -157,7 +154,9 @@ test('remarks on what is left to the user', () => {
     service('db', { Image: 'library/db:1' }),
   ];
   const Spec = { EncryptionConfig: { AutoLockManagers: true } };
-  const { remarks } = translate(swarm({ services, cluster: { ID: 'old', Spec } }));
+  const { remarks } = translate(
+    swarm({ services, cluster: { ID: 'old', Version: { Index: 1 }, Spec } }),
+  );
   expect(remarks).toEqual([
     expect.stringMatching(/^proxy: .*docker\.sock/),
     expect.stringMatching(/^web: .*--with-registry-auth/),

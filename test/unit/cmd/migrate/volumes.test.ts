@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { Ask } from '../../../../cmd/migrate/ask.ts';
-import type { FoundSwarm, FoundVolume } from '../../../../domain/model/docker-api.ts';
+import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { ApiVolume } from '../../../../domain/model/docker-api.ts';
 import { translate } from '../../../../cmd/migrate/translate.ts';
 import { makeVolumes } from '../../../../cmd/migrate/volumes.ts';
 import { node, service, swarm } from './found.ts';
@@ -9,7 +10,7 @@ const volume = (
   Name: string,
   on: readonly string[] = [],
   mode: object = { Scope: 'single', Sharing: 'none' },
-): FoundVolume => ({
+): ApiVolume => ({
   Name,
   Driver: 'csi',
   Options: { tier: 'fast' },
@@ -71,12 +72,12 @@ test('what would use a volume in both swarms at a time is refused, with what to 
 
 test('a volume is created when the nodes that have it have moved, and is known to be on them', async () => {
   const nodes = [node('h1')];
-  const made: FoundVolume[] = [];
+  const made: ApiVolume[] = [];
   const ask = (async (_: string, path: string, body?: object) => {
     if (path === '/nodes') return nodes;
     if (path === '/secrets') return [{ ID: 'new-id', Spec: { Name: 'hush' } }];
     if (path === '/volumes') return { Volumes: made };
-    made.push(body as FoundVolume);
+    made.push(body as ApiVolume);
     return undefined;
   }) as Ask;
   const { Volumes = [] } = moved({ volumes: [volume('disk', ['h2'])] }).moved;

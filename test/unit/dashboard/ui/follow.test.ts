@@ -1,9 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { follow, SILENCE_MS } from '../../../../dashboard/ui/follow.ts';
 import { linesOf } from '../../../../dashboard/ui/lines.ts';
-import { Refusal, type Server, serverAt } from '../../../../dashboard/ui/server.ts';
+import { type Server, serverAt } from '../../../../dashboard/ui/server.ts';
 import type { State } from '../../../../dashboard/model/state.ts';
 import type { Line } from '../../../../dashboard/model/protocol.ts';
+import { HttpError } from '../../../../lib/http-error.ts';
 import { small } from '../../../support/page/scenes.ts';
 import { noon, wholeOf } from '../../../support/page/swarm.ts';
 
@@ -73,7 +74,7 @@ test('a connection without a line for too long is given up', async () => {
 });
 
 test('with a wrong token it does not try again', async () => {
-  const { ended, paths, heard } = play([new Refusal(401, 'the token is missing or wrong')]);
+  const { ended, paths, heard } = play([new HttpError(401, 'the token is missing or wrong')]);
   await ended;
   expect([paths.length, heard]).toEqual([1, ['refused']]);
 });

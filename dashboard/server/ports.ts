@@ -1,0 +1,14 @@
+import type { IncomingMessage } from 'node:http';
+import type { Place } from '../../api/watch/recent-lines.ts';
+import type { Status } from '../model/protocol.ts';
+
+/** The daemon's API. Requests reject with an `HttpError`. */
+export interface DaemonApi {
+  ask<T>(request: { method: string; path: string; body?: object | undefined }): Promise<T>;
+  get<T>(path: string): Promise<T>;
+  /** A streaming response, which ends with the scope. */
+  stream(path: string, scope: AbortSignal): Promise<IncomingMessage>;
+  watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string>;
+  /** Returns why there is no state. Never rejects. */
+  explain(error: unknown): Promise<Pick<Status, 'state' | 'message'>>;
+}
