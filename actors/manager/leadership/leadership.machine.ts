@@ -1,10 +1,10 @@
 import { type ActorRefFrom, assign, fromCallback, fromPromise, setup } from 'xstate';
 import type { Report } from '../../../lib/report.ts';
 import { inScope } from '../../../lib/scopes.ts';
+import { provided, providedCallback, providedStep } from '../../../supervisors/provided.ts';
 import { termMs } from './quorum.ts';
 
-export interface LeadershipInput {
-  readonly scope: AbortSignal;
+export interface LeadershipSteps {
   /** 0 ≤ x < 1; spreads the attempts of several followers. */
   readonly random: () => number;
   /** Time since the last heartbeat of a leader, or since this manager began, ms. */
@@ -31,11 +31,12 @@ export type LeadershipEvent =
   | { readonly type: 'heartbeat' }
   /** The leader has stepped down. The manager that it has named claims at once; it needs the record `index` for that. */
   | { readonly type: 'released'; readonly next: 'self' | 'other' | 'any'; readonly index: number };
-type Context = LeadershipInput & {
+interface Context {
+  readonly scope: AbortSignal;
   readonly failures: number;
   /** The last record of a leader that has named this manager. */
   readonly lastIndex: number;
-};
+}
 
 /** Random pauses, ms: up to `hurryMsMax` after a leader has stepped down, and `retryMs` between two attempts to lead. */
 const hurryMsMax = 30;
@@ -46,61 +47,43 @@ const retryMs = { least: 200, spread: 400 } as const;
 const failuresBeforeWarning = 3;
 
 /** The rest of the time of silence. One that ended before this manager followed the log does not count. */
-function silenceLeft({ silenceMs }: Context): number {
-  const silent = silenceMs();
-  return silent < termMs.silence ? termMs.silence - silent : termMs.silence;
-}
+const silenceLeft = (silentMs: number): number =>
+  silentMs < termMs.silence ? termMs.silence - silentMs : termMs.silence;
+
+const errorOf = ({ event }: { event: { error: unknown } }): string => String(event.error);
+const recordFailure = ['countFailure', { type: 'reportFailure', params: errorOf }] as const;
 
 /** A step that ends with its state, or with the manager. */
-const step = <T>(work: (input: Context, scope: AbortSignal) => Promise<T>) =>
-  fromPromise<T, Context>(({ input, signal }) =>
-    inScope([signal, input.scope], (scope) => work(input, scope)),
-  );
+const step = <T>(work: (scope: AbortSignal) => Promise<T>) =>
+  fromPromise<T, Context>(({ input, signal }) => inScope([signal, input.scope], work));
 
 /**
  * Leadership of the log: catch up, follow while a leader sends heartbeats, otherwise claim the next epoch, lead. The claim is a record
  * like any other, so the log's compare-and-swap lets one manager win. A single manager claims at once.
  */
 export const leadershipMachine = setup({
-  types: { context: {} as Context, events: {} as LeadershipEvent, input: {} as LeadershipInput },
+  types: { context: {} as Context, events: {} as LeadershipEvent, input: {} as AbortSignal },
   actors: {
-    catchUp: step((input, scope) => input.catchUp(scope)),
-    follow: fromCallback<LeadershipEvent, Context>(({ input }) => input.follow()),
-    preVote: step(async (input, scope) => {
-      await input.catchUp(scope);
-      return input.preVote(scope);
-    }),
-    reach: fromPromise<void, Context>(({ input }) => input.reach(input.lastIndex)),
-    claim: step((input, scope) => input.claim(scope)),
-    lead: fromCallback<LeadershipEvent, Context>(({ input, sendBack }) =>
-      input.lead(() => sendBack({ type: 'deposed' })),
-    ),
+    catchUp: providedStep<void, Context>(),
+    follow: providedCallback<LeadershipEvent>(),
+    preVote: providedStep<boolean, Context>(),
+    reach: providedStep<void, Context>(),
+    claim: providedStep<void, Context>(),
+    lead: providedCallback<LeadershipEvent>(),
   },
   actions: {
-    recordFailure: assign(({ context }, params: { error: unknown }) => {
-      const failures = context.failures + 1;
-      const fields = { error: String(params.error) };
-      if (failures < failuresBeforeWarning) context.report('leadership_delayed', fields);
-      else context.report('leadership_failed', fields, 'warn');
-      return { failures };
-    }),
+    countFailure: assign({ failures: ({ context }) => context.failures + 1 }),
+    reportFailure: provided<string>(),
   },
   guards: {
-    isAlone: ({ context }) => context.isAlone(),
-    isWanted: (_, wanted: boolean) => wanted,
     isNext: ({ event }, who: 'self' | 'other') => event.type === 'released' && event.next === who,
-    hears: ({ context }) => context.silenceMs() < termMs.silence,
+    isAlone: () => false,
+    hears: () => false,
   },
-  delays: {
-    backoff: ({ context }) => Math.min(2_000, 50 * 2 ** Math.min(context.failures, 6)),
-    silence: ({ context }) => silenceLeft(context) + context.random() * termMs.silenceJitter,
-    hurry: ({ context }) => context.random() * hurryMsMax,
-    succession: ({ context }) => successionMs + context.random() * hurryMsMax,
-    retry: ({ context }) => retryMs.least + context.random() * retryMs.spread,
-  },
+  delays: { backoff: 0, silence: 0, hurry: 0, succession: 0, retry: 0 },
 }).createMachine({
   id: 'leadership',
-  context: ({ input }) => ({ ...input, failures: 0, lastIndex: 0 }),
+  context: ({ input }) => ({ scope: input, failures: 0, lastIndex: 0 }),
   initial: 'catchingUp',
   states: {
     catchingUp: {
@@ -108,14 +91,11 @@ export const leadershipMachine = setup({
         src: 'catchUp',
         input: ({ context }) => context,
         onDone: [{ guard: 'isAlone', target: 'claiming' }, { target: 'following' }],
-        onError: {
-          target: 'resting',
-          actions: { type: 'recordFailure', params: ({ event }) => ({ error: event.error }) },
-        },
+        onError: { target: 'resting', actions: recordFailure },
       },
     },
     following: {
-      invoke: { src: 'follow', input: ({ context }) => context },
+      invoke: { src: 'follow' },
       initial: 'listening',
       on: {
         heartbeat: '.listening',
@@ -155,10 +135,7 @@ export const leadershipMachine = setup({
             src: 'preVote',
             input: ({ context }) => context,
             onDone: [
-              {
-                guard: { type: 'isWanted', params: ({ event }) => event.output },
-                target: '#leadership.claiming',
-              },
+              { guard: ({ event }) => event.output, target: '#leadership.claiming' },
               { target: 'pausing' },
             ],
             // the log is unreachable, or this manager is disconnected: it tries again unless a leader appears
@@ -174,26 +151,45 @@ export const leadershipMachine = setup({
         input: ({ context }) => context,
         onDone: 'leading',
         onError: [
-          {
-            guard: 'isAlone',
-            target: 'resting',
-            actions: { type: 'recordFailure', params: ({ event }) => ({ error: event.error }) },
-          },
-          {
-            target: 'following.pausing',
-            actions: { type: 'recordFailure', params: ({ event }) => ({ error: event.error }) },
-          },
+          { guard: 'isAlone', target: 'resting', actions: recordFailure },
+          { target: 'following.pausing', actions: recordFailure },
         ],
       },
     },
     leading: {
       entry: assign({ failures: 0 }),
-      invoke: { src: 'lead', input: ({ context }) => context },
+      invoke: { src: 'lead' },
       on: { deposed: 'catchingUp' },
     },
     resting: { after: { backoff: 'catchingUp' } },
   },
 });
+
+export const leadershipLogic = (steps: LeadershipSteps): typeof leadershipMachine =>
+  leadershipMachine.provide({
+    actors: {
+      catchUp: step(steps.catchUp),
+      follow: fromCallback(steps.follow),
+      preVote: step((scope) => steps.catchUp(scope).then(() => steps.preVote(scope))),
+      reach: fromPromise(({ input }) => steps.reach(input.lastIndex)),
+      claim: step(steps.claim),
+      lead: fromCallback(({ sendBack }) => steps.lead(() => sendBack({ type: 'deposed' }))),
+    },
+    actions: {
+      reportFailure: ({ context }, error) => {
+        if (context.failures < failuresBeforeWarning) steps.report('leadership_delayed', { error });
+        else steps.report('leadership_failed', { error }, 'warn');
+      },
+    },
+    guards: { isAlone: steps.isAlone, hears: () => steps.silenceMs() < termMs.silence },
+    delays: {
+      backoff: ({ context }) => Math.min(2_000, 50 * 2 ** Math.min(context.failures, 6)),
+      silence: () => silenceLeft(steps.silenceMs()) + steps.random() * termMs.silenceJitter,
+      hurry: () => steps.random() * hurryMsMax,
+      succession: () => successionMs + steps.random() * hurryMsMax,
+      retry: () => retryMs.least + steps.random() * retryMs.spread,
+    },
+  });
 
 /** Notifies the machine of a leader's heartbeat. A follower that listens needs no event: it checks `silenceMs` after the silence. */
 export function noteLeader(actor: ActorRefFrom<typeof leadershipMachine>): void {

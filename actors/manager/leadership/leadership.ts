@@ -22,7 +22,7 @@ import { Peers } from '../remote/peers.ts';
 import type { ContradictionGuard } from '../replica/contradiction-guard.ts';
 import { LogTail } from '../replica/log-tail.ts';
 import { LogContradiction, type Replica } from '../replica/replica.ts';
-import { type LeadershipInput, leadershipMachine, noteLeader } from './leadership.machine.ts';
+import { leadershipLogic, type LeadershipSteps, noteLeader } from './leadership.machine.ts';
 import { LeaseGrant } from './lease-grant.ts';
 import { isAlone, isMajority, termMs } from './quorum.ts';
 
@@ -45,7 +45,7 @@ const reachMs = 500;
 export class Leadership {
   readonly #ports: LeadershipPorts;
   readonly #grant: LeaseGrant;
-  readonly #child: ActorChild<typeof leadershipMachine>;
+  readonly #child: ActorChild<ReturnType<typeof leadershipLogic>>;
   #peers: Peers | undefined;
   #committer: Committer | undefined;
   #leader: Leader | undefined;
@@ -59,16 +59,15 @@ export class Leadership {
     this.#ports = ports;
     this.#grant = new LeaseGrant(generation, clock.now());
     this.#child = new ActorChild(
-      { id: 'leadership', logic: leadershipMachine, input: (scope) => this.#input(scope) },
+      { id: 'leadership', logic: leadershipLogic(this.#steps()), input: (scope) => scope },
       { clock, report, address: 'manager', registry },
       (exit) => this.#crash(reasonOf(exit)),
     );
   }
 
-  #input(scope: AbortSignal): LeadershipInput {
+  #steps(): LeadershipSteps {
     const { clock, managers, nodeId, random, report } = this.#ports;
     return {
-      scope,
       random,
       silenceMs: () => this.#grant.silenceMs(clock.now()),
       isAlone: () => isAlone(managers(), nodeId),

@@ -3,10 +3,10 @@ import type { HeartbeatReply } from '../../../bus/bodies.ts';
 import type { Room } from '../../../domain/disk-room.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
+import { provided, providedCallback } from '../../../supervisors/provided.ts';
 import { isAlone, leaseEnd, termMs } from './quorum.ts';
 
-export interface LeaseInput {
-  readonly scope: AbortSignal;
+export interface LeaseMachinePorts {
   readonly clock: Clock;
   readonly nodeId: string;
   readonly epoch: number;
@@ -29,7 +29,8 @@ export type LeaseEvent =
   | { readonly type: 'lost' }
   /** A manager knows of a newer epoch. */
   | { readonly type: 'surpassed' };
-interface Context extends LeaseInput {
+interface Context {
+  readonly scope: AbortSignal;
   /** When the newest heartbeat was sent that a manager has acknowledged. Written without a transition, as most heartbeats need none. */
   readonly sentAt: Map<string, number>;
   /** The last record on each other manager's disk, likewise. */
@@ -39,67 +40,66 @@ interface Context extends LeaseInput {
 }
 
 /** Whether the lease holds at this moment, even if the machine has not noticed a change yet. */
-export function holdsLease(context: Context): boolean {
-  const { clock, managers, nodeId, ownFrom, sentAt } = context;
+export function holdsLease(ports: LeaseMachinePorts, { sentAt }: Context): boolean {
+  const { clock, managers, nodeId, ownFrom } = ports;
   const ids = managers();
   const now = clock.now();
   return isAlone(ids, nodeId) || (now >= ownFrom && now < leaseEnd(ids, nodeId, sentAt));
 }
 
 /** Sends heartbeats to all other managers periodically, and checks the lease with each round and each reply. */
-const heartbeats = fromCallback<LeaseEvent, Context>(({ input, sendBack }) => {
-  const { clock, scope, listeners, nodeId, heartbeat, epoch, sentAt, kept, rooms } = input;
-  let timer: number | undefined;
-  let open = true;
-  let held = false;
-  const close = (): void => {
-    open = false;
-    clock.clearTimeout(timer);
-  };
-  const look = (): void => {
-    const before = held;
-    held = holdsLease(input);
-    if (held !== before) sendBack({ type: held ? 'acquired' : 'lost' });
-  };
-  const tell = async (manager: string): Promise<void> => {
-    const at = clock.now();
-    const reply = await heartbeat(manager);
-    if (!open || reply === undefined) return;
-    if (reply.epoch > epoch) return sendBack({ type: 'surpassed' });
-    rooms.set(manager, reply.room ?? 'enough');
-    if (!reply.ok) return;
-    // a manager in another generation replies with the records of that one
-    kept.set(manager, reply.kept);
-    sentAt.set(manager, Math.max(at, sentAt.get(manager) ?? at));
-    look();
-  };
-  const round = (): void => {
-    if (scope.aborted) return;
-    timer = clock.setTimeout(round, termMs.heartbeatEvery);
-    for (const id of listeners())
-      if (id !== nodeId) background(tell(id), input.report, 'heartbeat_failed');
-    look();
-  };
-  scope.addEventListener('abort', close, { once: true });
-  round();
-  return close;
-});
+const heartbeats = (ports: LeaseMachinePorts) =>
+  fromCallback<LeaseEvent, Context>(({ input, sendBack }) => {
+    const { clock, listeners, nodeId, heartbeat, epoch, report } = ports;
+    const { scope, sentAt, kept, rooms } = input;
+    let timer: number | undefined;
+    let open = true;
+    let held = false;
+    const close = (): void => {
+      open = false;
+      clock.clearTimeout(timer);
+    };
+    const look = (): void => {
+      const before = held;
+      held = holdsLease(ports, input);
+      if (held !== before) sendBack({ type: held ? 'acquired' : 'lost' });
+    };
+    const tell = async (manager: string): Promise<void> => {
+      const at = clock.now();
+      const reply = await heartbeat(manager);
+      if (!open || reply === undefined) return;
+      if (reply.epoch > epoch) return sendBack({ type: 'surpassed' });
+      rooms.set(manager, reply.room ?? 'enough');
+      if (!reply.ok) return;
+      // a manager in another generation replies with the records of that one
+      kept.set(manager, reply.kept);
+      sentAt.set(manager, Math.max(at, sentAt.get(manager) ?? at));
+      look();
+    };
+    const round = (): void => {
+      if (scope.aborted) return;
+      timer = clock.setTimeout(round, termMs.heartbeatEvery);
+      for (const id of listeners())
+        if (id !== nodeId) background(tell(id), report, 'heartbeat_failed');
+      look();
+    };
+    scope.addEventListener('abort', close, { once: true });
+    round();
+    return close;
+  });
 
 /**
  * The leader's lease: while a majority of the managers acknowledges its heartbeats, the leader may answer for the cluster. Without the
  * lease it answers no requests but keeps leading, because there may be no other leader; after `stepDown` it gives up.
  */
 export const leaseMachine = setup({
-  types: { context: {} as Context, events: {} as LeaseEvent, input: {} as LeaseInput },
-  actors: { heartbeats },
-  actions: {
-    tell: ({ context }, held: boolean) => context.onLease(held),
-    end: ({ context }, why: 'newer epoch' | 'no majority') => context.onEnd(why),
-  },
+  types: { context: {} as Context, events: {} as LeaseEvent, input: {} as AbortSignal },
+  actors: { heartbeats: providedCallback<LeaseEvent, Context>() },
+  actions: { tell: provided<boolean>(), end: provided<'newer epoch' | 'no majority'>() },
   delays: { stepDown: termMs.stepDown },
 }).createMachine({
   id: 'lease',
-  context: ({ input }) => ({ ...input, sentAt: new Map(), kept: new Map(), rooms: new Map() }),
+  context: ({ input }) => ({ scope: input, sentAt: new Map(), kept: new Map(), rooms: new Map() }),
   initial: 'withoutLease',
   invoke: { src: 'heartbeats', input: ({ context }) => context },
   on: { surpassed: '.deposed' },
@@ -117,3 +117,9 @@ export const leaseMachine = setup({
     abandoned: { entry: { type: 'end', params: 'no majority' } },
   },
 });
+
+export const leaseLogic = (ports: LeaseMachinePorts): typeof leaseMachine =>
+  leaseMachine.provide({
+    actors: { heartbeats: heartbeats(ports) },
+    actions: { tell: (_, held) => ports.onLease(held), end: (_, why) => ports.onEnd(why) },
+  });

@@ -11,7 +11,7 @@ import { ActorChild } from '../../../supervisors/child.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';
 import type { TermPorts } from '../leader/ports.ts';
 import type { Replica } from '../replica/replica.ts';
-import { holdsLease, type LeaseInput, leaseMachine } from './lease.machine.ts';
+import { holdsLease, leaseLogic, type LeaseMachinePorts } from './lease.machine.ts';
 import { isSupportPending, keptByAll, listenersOf, termMs } from './quorum.ts';
 
 export interface LeasePorts
@@ -36,7 +36,8 @@ export type LeaseChange =
 /** The lease of one term, and what the answers to its heartbeats say about the other managers. */
 export class Lease {
   readonly #ports: LeasePorts;
-  readonly #child: ActorChild<typeof leaseMachine>;
+  readonly #machinePorts: LeaseMachinePorts;
+  readonly #child: ActorChild<ReturnType<typeof leaseLogic>>;
   /** Number of heartbeats without a subscriber since the manager acknowledged one. */
   readonly #undelivered = new Map<string, number>();
   readonly #silent = new Set<string>();
@@ -48,8 +49,7 @@ export class Lease {
   constructor(ports: LeasePorts) {
     const { clock, nodeId, term, managers, replica, ownFrom, report, registry, emit } = ports;
     this.#ports = ports;
-    const input = (scope: AbortSignal): LeaseInput => ({
-      scope,
+    this.#machinePorts = {
       clock,
       nodeId,
       epoch: term.epoch,
@@ -63,10 +63,10 @@ export class Lease {
         report('leadership_over', { epoch: term.epoch, why });
         emit({ type: 'over' });
       },
-    });
+    };
     // Never restarted: what it knew of the other managers is lost, and with it the right to lead.
     this.#child = new ActorChild(
-      { id: 'lease', logic: leaseMachine, input },
+      { id: 'lease', logic: leaseLogic(this.#machinePorts), input: (scope) => scope },
       { clock, report, address: 'manager/leader', registry },
       (exit) => emit({ type: 'crashed', error: reasonOf(exit) }),
     );
@@ -84,7 +84,7 @@ export class Lease {
 
   /** A majority of the managers supports this leader at this moment. */
   isHeld(): boolean {
-    return !this.#isOver && holdsLease(this.#answers);
+    return !this.#isOver && holdsLease(this.#machinePorts, this.#answers);
   }
 
   /** When the last heartbeat was sent that this manager has acknowledged; undefined for none. */

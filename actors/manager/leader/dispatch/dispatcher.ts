@@ -33,8 +33,8 @@ import {
   checkHeartbeats,
   handleHeartbeat,
   isSilent,
-  type NodeInput,
-  nodeMachine,
+  nodeLogic,
+  type SessionPorts,
 } from './node.machine.ts';
 
 export interface DispatcherPorts
@@ -55,6 +55,8 @@ const renewals = { burst: limits.sessionRenewalsPerS, perS: limits.sessionRenewa
 /** The leader's sessions with nodes: an actor for each, and what they share. */
 export class Dispatcher {
   readonly #ports: DispatcherPorts;
+  readonly #sessions: SessionPorts;
+  readonly #logic: ReturnType<typeof nodeLogic>;
   readonly #nodes: Supervisor;
   readonly #nodeDownBatcher: NodeDownBatcher;
   readonly #records: NodeRecords;
@@ -69,6 +71,8 @@ export class Dispatcher {
   constructor(ports: DispatcherPorts) {
     const { children, clock } = ports;
     this.#ports = ports;
+    this.#sessions = this.#sessionPorts();
+    this.#logic = nodeLogic(this.#sessions);
     this.#records = new NodeRecords(ports);
     this.#nodes = new Supervisor({
       ...children,
@@ -109,7 +113,7 @@ export class Dispatcher {
     this.#messages = new NodeMessages(ports, this.#records, (nodeId, heartbeat) => {
       this.#startNode(nodeId);
       const actor = this.#nodes.get(nodeId);
-      if (actor !== undefined) handleHeartbeat(actor, heartbeat);
+      if (actor !== undefined) handleHeartbeat(this.#sessions, actor, heartbeat);
       this.#records.describe(nodeId);
     });
     const nodes = [...replica.store.list('node')];
@@ -123,7 +127,7 @@ export class Dispatcher {
   }
 
   #look(): void {
-    for (const [, actor] of this.#nodes.list()) checkHeartbeats(actor);
+    for (const [, actor] of this.#nodes.list()) checkHeartbeats(this.#sessions, actor);
     this.#looking = this.#ports.clock.setTimeout(() => this.#look(), this.#heartbeat.everyMs / 2);
   }
 
@@ -155,30 +159,32 @@ export class Dispatcher {
       this.#nodes.send(nodeId, { type: 'changed', ids });
   }
 
-  #startNode(nodeId: string): void {
-    const { replica, bus, mayServe, term, clock } = this.#ports;
-    if (this.#nodes.has(nodeId) || replica.store.node(nodeId) === undefined) return;
-    const records = this.#records;
-    this.#pace();
-    const input = (): NodeInput => ({
-      nodeId,
+  #sessionPorts(): SessionPorts {
+    const { bus, mayServe, term, clock } = this.#ports;
+    return {
       term,
       clock,
       heartbeatPeriod: () => this.#heartbeat,
       mayRenew: () => this.#renewals.take(1, clock.now()),
       isReceiving: () => this.#isReceiving(),
-      ready: (hello) => records.ready(nodeId, hello),
-      engine: (trouble) => records.noteEngine(nodeId, trouble),
-      since: this.#ports.since,
-      isGone: (cutAt, signal) => this.#isGone(nodeId, cutAt, signal),
-      silent: (signal) => this.#nodeDownBatcher.declare(nodeId, signal),
-      left: () => records.left(nodeId),
-      parts: (hello) => this.#parts(nodeId, hello),
-      send: (assign) => {
+      ready: (nodeId, hello) => this.#records.ready(nodeId, hello),
+      engine: (nodeId, trouble) => this.#records.noteEngine(nodeId, trouble),
+      isGone: (nodeId, cutAt, signal) => this.#isGone(nodeId, cutAt, signal),
+      silent: (nodeId, signal) => this.#nodeDownBatcher.declare(nodeId, signal),
+      left: (nodeId) => this.#records.left(nodeId),
+      parts: (nodeId, hello) => this.#parts(nodeId, hello),
+      send: (nodeId, assign) => {
         if (mayServe()) bus.publish(subjects.node(nodeId, 'assign'), withTraces(assign, nodeId));
       },
-    });
-    this.#nodes.start(nodeId, nodeMachine, input, {
+    };
+  }
+
+  #startNode(nodeId: string): void {
+    const { replica, since } = this.#ports;
+    if (this.#nodes.has(nodeId) || replica.store.node(nodeId) === undefined) return;
+    this.#pace();
+    const input = () => ({ nodeId, period: this.#heartbeat, cutAt: since });
+    this.#nodes.start(nodeId, this.#logic, input, {
       phase: () => nodePhase(replica.store, nodeId, isSilent(this.#nodes.get(nodeId))),
     });
   }

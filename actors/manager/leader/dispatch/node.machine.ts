@@ -1,13 +1,14 @@
-import { assign, fromPromise, type SnapshotFrom, setup } from 'xstate';
+import { assertEvent, assign, fromPromise, setup, type SnapshotFrom } from 'xstate';
 import type { Assign, Hello, HelloReply, LeaderTerm } from '../../../../bus/protocol.ts';
 import { wireFault } from '../../../../bus/wire-fault.ts';
 import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
 import type { Clock } from '../../../../lib/clock.ts';
+import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';
 
-export interface NodeInput {
-  readonly nodeId: string;
+/** Shared by the actors of all nodes. */
+export interface SessionPorts {
   readonly term: LeaderTerm;
   readonly clock: Pick<Clock, 'now'>;
   /** The same object until the period changes. */
@@ -17,19 +18,17 @@ export interface NodeInput {
   /** Whether this leader is connected and has the lease: only then can a node's silence mean that the node is lost. */
   readonly isReceiving: () => boolean;
   /** Commits the hello; resolves when the node is ready in the store. */
-  readonly ready: (hello: Hello) => Promise<void>;
+  readonly ready: (nodeId: string, hello: Hello) => Promise<void>;
   /** Receives with each heartbeat of the session why the node's engine is down, or undefined. */
-  readonly engine: (trouble: EngineTrouble | undefined) => void;
-  /** When this leader began, on the clock, ms. */
-  readonly since: number;
+  readonly engine: (nodeId: string, trouble: EngineTrouble | undefined) => void;
   /** Resolves when the node is lost: neither is this leader slow nor does the node search for a server since `cutAt`. */
-  readonly isGone: (cutAt: number | undefined, scope: AbortSignal) => Promise<void>;
+  readonly isGone: (nodeId: string, cutAt: number | undefined, scope: AbortSignal) => Promise<void>;
   /** Commits that the node is down, unless it is heard again before that is proposed. */
-  readonly silent: (scope: AbortSignal) => Promise<void>;
-  readonly left: () => Promise<void>;
+  readonly silent: (nodeId: string, scope: AbortSignal) => Promise<void>;
+  readonly left: (nodeId: string) => Promise<void>;
   /** The assignments of the session that this hello opens, beginning with the full set. */
-  readonly parts: (hello: Hello) => Parts;
-  readonly send: (assign: Assign) => void;
+  readonly parts: (nodeId: string, hello: Hello) => Parts;
+  readonly send: (nodeId: string, assign: Assign) => void;
 }
 export type NodeEvent =
   | { readonly type: 'hello'; readonly hello: Hello; readonly reply: (reply: HelloReply) => void }
@@ -48,7 +47,8 @@ export type NodeEvent =
   /** This leader's own connection to the bus was lost or is back. */
   | { readonly type: 'bus'; readonly connected: boolean };
 
-interface NodeContext extends NodeInput {
+interface NodeContext {
+  readonly nodeId: string;
   readonly period: HeartbeatPeriod;
   /** When the last heartbeat arrived, on the clock, ms. Written without a transition, because most heartbeats change nothing else. */
   readonly lastHeartbeat: { at: number };
@@ -57,8 +57,9 @@ interface NodeContext extends NodeInput {
   readonly session: string;
   /** The session's assignments, once its hello is committed. */
   readonly feed: AssignmentFeed | undefined;
-  readonly pending: Extract<NodeEvent, { type: 'hello' }> | undefined;
 }
+type NodeInput = Pick<NodeContext, 'nodeId' | 'period' | 'cutAt'>;
+type HelloEvent = Extract<NodeEvent, { type: 'hello' }>;
 type HeartbeatEvent = Extract<NodeEvent, { type: 'heartbeat' }>;
 const heartbeatOf = ({ event }: { event: HeartbeatEvent }) => event;
 const changed = {
@@ -110,55 +111,26 @@ const awaitReturn = {
 export const nodeMachine = setup({
   types: { context: {} as NodeContext, events: {} as NodeEvent, input: {} as NodeInput },
   actors: {
-    register: fromPromise<void, NodeContext>(async ({ input }) => {
-      if (input.pending !== undefined) await input.ready(input.pending.hello);
-    }),
-    isGone: fromPromise<void, NodeContext>(({ input, signal }) =>
-      input.isGone(cutOf(input), signal),
-    ),
-    declareSilent: fromPromise<void, NodeContext>(({ input, signal }) => input.silent(signal)),
-    declareLeft: fromPromise<void, Pick<NodeContext, 'left'> & { readonly event: NodeEvent }>(
-      async ({ input: { left, event } }) => {
-        await left();
-        if (event.type === 'leave') event.reply?.();
-      },
-    ),
+    register: providedStep<HelloEvent, [nodeId: string, NodeEvent]>(),
+    isGone: providedStep<void, NodeContext>(),
+    declareSilent: providedStep<void, NodeContext>(),
+    declareLeft: providedStep<void, [nodeId: string, NodeEvent]>(),
   },
   actions: {
-    take: assign(({ context }, params: { event: Extract<NodeEvent, { type: 'hello' }> }) => ({
-      period: context.heartbeatPeriod(),
-      pending: params.event,
-      session: params.event.hello.session,
-      feed: undefined,
-    })),
-    welcome: ({ context: { pending, term, period } }) =>
-      pending?.reply({ ok: true, ...term, heartbeatMs: period.everyMs }),
-    open: assign(({ context: { pending, term, session, parts, send } }) =>
-      pending === undefined
-        ? {}
-        : { feed: new AssignmentFeed({ term, session, parts: parts(pending.hello), send }) },
-    ),
-    begin: ({ context }) => context.feed?.begin(),
-    refuse: ({ context }, params: { error: unknown }) =>
-      context.pending?.reply({ ok: false, error: wireFault(params.error) }),
-    forgetHello: assign({ pending: undefined }),
-    // Counts from the first cut since the last heartbeat, so that repeated cuts do not hide a lost node.
-    excuse: assign({
-      cutAt: ({ context }) => cutOf(context) ?? context.clock.now(),
-    }),
-    beginAgain: assign({ cutAt: ({ context }) => context.clock.now() }),
-    // An assignment of no session: the agent sees a gap, and sends a hello.
-    prompt: ({ context }) => context.send(promptFor(context.term)),
+    take: provided<Hello>(),
+    open: provided<HelloEvent>(),
+    welcome: provided<HelloEvent>(),
+    excuse: provided(),
+    beginAgain: provided(),
+    prompt: provided(),
+    noteEngine: provided<HeartbeatEvent>(),
+    hear: provided(),
     tell: ({ context }, ids: readonly string[]) => context.feed?.add(ids),
-    noteEngine: ({ context }, { engine }: HeartbeatEvent) => context.engine(engine),
     noteHeartbeat: ({ context }, { seq }: HeartbeatEvent) =>
       context.feed?.take(seq ?? Number.MAX_SAFE_INTEGER),
-    hear: ({ context: { lastHeartbeat, clock } }) => {
-      lastHeartbeat.at = clock.now();
-    },
   },
   guards: {
-    isDeaf: ({ context }) => !context.isReceiving(),
+    isDeaf: () => false,
     offBus: (_, params: { connected: boolean }) => !params.connected,
     ownHeartbeat: ({ context }, { session }: HeartbeatEvent) => session === context.session,
     stalledHeartbeat: ({ context }, heartbeat: HeartbeatEvent) =>
@@ -167,9 +139,7 @@ export const nodeMachine = setup({
       context.feed?.isLost(heartbeat.seq) === true,
   },
   delays: {
-    // two periods: when the first of several nodes lost together is declared down, the others are late
-    silence: ({ context: { period, lastHeartbeat, clock } }) =>
-      lastHeartbeat.at + period.silenceMs - clock.now(),
+    silence: 0,
     grace: ({ context }) => context.period.graceMs,
     // leaves time to handle heartbeats that arrived while this process was busy
     lastCall: ({ context }) => context.period.everyMs / 2,
@@ -178,18 +148,15 @@ export const nodeMachine = setup({
   id: 'node',
   context: ({ input }) => ({
     ...input,
-    period: input.heartbeatPeriod(),
     lastHeartbeat: { at: Number.NEGATIVE_INFINITY },
-    cutAt: input.since,
     session: '',
     feed: undefined,
-    pending: undefined,
   }),
   initial: 'unseen',
   on: {
     hello: {
       target: '.registering',
-      actions: { type: 'take', params: ({ event }) => ({ event }) },
+      actions: { type: 'take', params: ({ event }) => event.hello },
     },
     leave: '.leaving',
     excuse: { actions: 'excuse' },
@@ -219,15 +186,16 @@ export const nodeMachine = setup({
     registering: {
       invoke: {
         src: 'register',
-        input: ({ context }) => context,
-        onDone: { target: 'active', actions: ['welcome', 'open', 'begin', 'forgetHello', 'hear'] },
-        onError: {
-          target: 'unseen',
+        input: ({ context, event }) => [context.nodeId, event],
+        onDone: {
+          target: 'active',
           actions: [
-            { type: 'refuse', params: ({ event }) => ({ error: event.error }) },
-            'forgetHello',
+            { type: 'open', params: ({ event }) => event.output },
+            { type: 'welcome', params: ({ event }) => event.output },
+            'hear',
           ],
         },
+        onError: 'unseen',
       },
     },
     active: {
@@ -258,7 +226,7 @@ export const nodeMachine = setup({
     leaving: {
       invoke: {
         src: 'declareLeft',
-        input: ({ context: { left }, event }) => ({ left, event }),
+        input: ({ context, event }) => [context.nodeId, event],
         onDone: 'down',
         onError: 'unseen',
       },
@@ -266,6 +234,60 @@ export const nodeMachine = setup({
     down: { on: { heartbeat: { actions: 'prompt' } } },
   },
 });
+
+export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
+  const { term, clock } = ports;
+  return nodeMachine.provide({
+    actors: {
+      register: fromPromise(async ({ input: [nodeId, event], signal }) => {
+        assertEvent(event, 'hello');
+        try {
+          await ports.ready(nodeId, event.hello);
+          return event;
+        } catch (error) {
+          if (!signal.aborted) event.reply({ ok: false, error: wireFault(error) });
+          throw error;
+        }
+      }),
+      isGone: fromPromise(({ input, signal }) => ports.isGone(input.nodeId, cutOf(input), signal)),
+      declareSilent: fromPromise(({ input, signal }) => ports.silent(input.nodeId, signal)),
+      declareLeft: fromPromise(async ({ input: [nodeId, event] }) => {
+        await ports.left(nodeId);
+        if (event.type === 'leave') event.reply?.();
+      }),
+    },
+    actions: {
+      take: assign((_, { session }) => ({
+        period: ports.heartbeatPeriod(),
+        session,
+        feed: undefined,
+      })),
+      open: assign(({ context: { nodeId, session } }, { hello }) => {
+        const parts = ports.parts(nodeId, hello);
+        const send = (message: Assign): void => ports.send(nodeId, message);
+        return { feed: new AssignmentFeed({ term, session, parts, send }) };
+      }),
+      welcome: ({ context: { period, feed } }, { reply }) => {
+        reply({ ok: true, ...term, heartbeatMs: period.everyMs });
+        feed?.begin();
+      },
+      // Counts from the first cut since the last heartbeat, so that repeated cuts do not hide a lost node.
+      excuse: assign({ cutAt: ({ context }) => cutOf(context) ?? clock.now() }),
+      beginAgain: assign({ cutAt: () => clock.now() }),
+      // An assignment of no session: the agent sees a gap, and sends a hello.
+      prompt: ({ context }) => ports.send(context.nodeId, promptFor(term)),
+      noteEngine: ({ context }, { engine }) => ports.engine(context.nodeId, engine),
+      hear: ({ context: { lastHeartbeat } }) => {
+        lastHeartbeat.at = clock.now();
+      },
+    },
+    guards: { isDeaf: () => !ports.isReceiving() },
+    delays: {
+      // two periods: when the first of several nodes lost together is declared down, the others are late
+      silence: ({ context }) => context.lastHeartbeat.at + context.period.silenceMs - clock.now(),
+    },
+  });
+}
 
 export const nodeAddress = (nodeId: string): string => `manager/leader/nodes/${nodeId}`;
 
@@ -279,22 +301,26 @@ const snapshotOf = (actor: NodeActor) => actor.getSnapshot() as SnapshotFrom<typ
  * Handles a heartbeat. In a steady session it only stores the time, without a transition of the machine, because an idle large cluster
  * does nothing else. A node with an outdated heartbeat period is asked for a new session.
  */
-export function handleHeartbeat(actor: NodeActor, heartbeat: Omit<HeartbeatEvent, 'type'>): void {
+export function handleHeartbeat(
+  ports: SessionPorts,
+  actor: NodeActor,
+  heartbeat: Omit<HeartbeatEvent, 'type'>,
+): void {
   const { value, context } = snapshotOf(actor);
   const isSteady =
     value === 'active' && heartbeat.session === context.session && heartbeat.engine === undefined;
   if (!isSteady || context.feed?.isSettled(heartbeat.seq) !== true)
     return actor.send({ type: 'heartbeat', ...heartbeat });
-  context.lastHeartbeat.at = context.clock.now();
-  context.engine(undefined);
-  if (context.period !== context.heartbeatPeriod() && context.mayRenew())
-    context.send(promptFor(context.term));
+  context.lastHeartbeat.at = ports.clock.now();
+  ports.engine(context.nodeId, undefined);
+  if (context.period !== ports.heartbeatPeriod() && ports.mayRenew())
+    ports.send(context.nodeId, promptFor(ports.term));
 }
 
 /** Notifies a node's actor of missing heartbeats. Called twice a period from one timer for all nodes. */
-export function checkHeartbeats(actor: NodeActor): void {
+export function checkHeartbeats({ clock }: SessionPorts, actor: NodeActor): void {
   const { value, context } = snapshotOf(actor);
-  const { lastHeartbeat, period, clock } = context;
+  const { lastHeartbeat, period } = context;
   if (value === 'active' && clock.now() - lastHeartbeat.at >= period.everyMs * lateHeartbeats)
     actor.send({ type: 'overdue' });
 }

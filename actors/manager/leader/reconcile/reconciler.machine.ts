@@ -1,6 +1,7 @@
 import { assign, fromPromise, setup } from 'xstate';
 import { isSameReason, type Reason } from '../../../../domain/model/reason.ts';
 import { backoffMs } from '../../../../lib/async.ts';
+import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import type { ChildActor } from '../../../../supervisors/registry.ts';
 
 export interface PlanOutcome {
@@ -21,14 +22,16 @@ export interface PlanPacing {
   readonly retryMs: { readonly first: number; readonly last: number };
 }
 
-export interface ReconcilerInput extends PlanPacing {
-  readonly plan: () => Promise<PlanOutcome>;
+export interface Planner extends PlanPacing {
+  readonly plan: (key: string) => Promise<PlanOutcome>;
   /** The log's time, ms. */
   readonly now: () => number;
   /** Receives the reasons for pending work, whenever they change. */
-  readonly onReasons: (reasons: readonly Reason[]) => void;
+  readonly onReasons: (reasons: readonly Reason[], key: string) => void;
 }
-interface ReconcilerContext extends ReconcilerInput {
+interface ReconcilerContext {
+  /** What is reconciled: an object's ID, or the name of a cluster-wide reconciler. */
+  readonly key: string;
   readonly dirty: boolean;
   readonly wakeAt: number | undefined;
   readonly idle: boolean;
@@ -41,36 +44,18 @@ const timerMsMax = 2_000_000_000;
 
 /** The loop of every reconciler: plans when something changed or a deadline passed, one plan at a time. */
 export const reconcilerMachine = setup({
-  types: {
-    context: {} as ReconcilerContext,
-    events: {} as ReconcilerEvent,
-    input: {} as ReconcilerInput,
-  },
-  actors: {
-    plan: fromPromise<PlanOutcome, ReconcilerContext>(({ input }) => input.plan()),
-  },
-  actions: {
-    markDirty: assign({ dirty: true }),
-    noteReasons: ({ context }, reasons: readonly Reason[]) => {
-      if (!areSame(reasons, context.reasons)) context.onReasons(reasons);
-    },
-  },
+  types: { context: {} as ReconcilerContext, events: {} as ReconcilerEvent, input: '' as string },
+  actors: { plan: providedStep<PlanOutcome, string>() },
+  actions: { markDirty: assign({ dirty: true }), noteReasons: provided<readonly Reason[]>() },
   guards: {
     isDirty: ({ context }) => context.dirty,
     hasDeadline: ({ context }) => context.wakeAt !== undefined,
   },
-  delays: {
-    settle: ({ context: { idle, settleMs } }) =>
-      idle ? settleMs.afterNothing : settleMs.afterChange,
-    untilWake: ({ context }) =>
-      Math.min(timerMsMax, Math.max(1, (context.wakeAt ?? 0) - context.now())),
-    backoff: ({ context: { failures, retryMs } }) =>
-      backoffMs({ firstMs: retryMs.first, maxMs: retryMs.last }, failures),
-  },
+  delays: { settle: 0, untilWake: 0, backoff: 0 },
 }).createMachine({
   id: 'reconciler',
   context: ({ input }) => ({
-    ...input,
+    key: input,
     dirty: false,
     wakeAt: undefined,
     idle: false,
@@ -84,7 +69,7 @@ export const reconcilerMachine = setup({
       entry: assign({ dirty: false }),
       invoke: {
         src: 'plan',
-        input: ({ context }) => context,
+        input: ({ context }) => context.key,
         onDone: [
           // a change since then may have brought it back
           { guard: ({ context, event }) => event.output.gone && !context.dirty, target: 'gone' },
@@ -121,10 +106,35 @@ export const reconcilerMachine = setup({
   },
 });
 
+/** `provide` copies the machine, so all actors of one kind share the result. */
+export const reconcilerLogic = ({ plan, now, onReasons, settleMs, retryMs }: Planner) =>
+  reconcilerMachine.provide({
+    actors: { plan: fromPromise(({ input }) => plan(input)) },
+    actions: {
+      noteReasons: ({ context }, reasons) => {
+        if (!areSame(reasons, context.reasons)) onReasons(reasons, context.key);
+      },
+    },
+    delays: {
+      settle: ({ context }) => (context.idle ? settleMs.afterNothing : settleMs.afterChange),
+      untilWake: ({ context }) => Math.min(timerMsMax, Math.max(1, (context.wakeAt ?? 0) - now())),
+      backoff: ({ context }) =>
+        backoffMs({ firstMs: retryMs.first, maxMs: retryMs.last }, context.failures),
+    },
+  });
+
+const contextOf = (reconciler: ChildActor): ReconcilerContext | undefined =>
+  (reconciler.getSnapshot() as { readonly context?: ReconcilerContext }).context;
+
+/** Whether the last plan changed nothing and left nothing undone. */
+export function isSettled(reconciler: ChildActor | undefined): boolean {
+  const context = reconciler && contextOf(reconciler);
+  return context?.idle === true && context.reasons.length === 0;
+}
+
 /** Makes a reconciler plan again. One that is already marked gets no event, because every command wakes some. */
 export function wake(reconciler: ChildActor): void {
-  const { context } = reconciler.getSnapshot() as { readonly context?: ReconcilerContext };
-  if (context?.dirty !== true) reconciler.send({ type: 'dirty' });
+  if (contextOf(reconciler)?.dirty !== true) reconciler.send({ type: 'dirty' });
 }
 
 /** Ignores counts, which change with every step of a long update. */

@@ -13,10 +13,11 @@ import { tracer } from '../../../../lib/tracer.ts';
 import { isLostLeadership, isNoLeader } from '../../faults.ts';
 import type { Committed, Decide, Origin } from '../committer.ts';
 import {
+  isSettled,
+  type Planner,
   type PlanOutcome,
   type PlanPacing,
-  type ReconcilerInput,
-  reconcilerMachine,
+  reconcilerLogic,
   wake,
 } from './reconciler.machine.ts';
 
@@ -114,6 +115,7 @@ export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'cloc
 
 interface Row {
   readonly reconciler: ObjectReconciler;
+  readonly logic: ActorSpec['logic'];
   readonly actors: Supervisor;
 }
 
@@ -127,6 +129,7 @@ export class Reconcilers {
     this.#options = options;
     this.#rows = options.objects.map((reconciler) => ({
       reconciler,
+      logic: this.#logic(commonPace, reconciler.field, (key) => this.#plan(reconciler, key)),
       actors: new Supervisor(options.supervision(reconciler.name)),
     }));
   }
@@ -135,8 +138,7 @@ export class Reconcilers {
   children(): readonly ActorSpec[] {
     return this.#options.cluster.map(({ name, pace = commonPace, plan }) => {
       const timed = () => stopwatches.plan.time(this.#options.clock, plan, name);
-      const input = { ...pace, plan: timed, ...this.#common({ part: name }) };
-      return { id: name, logic: reconcilerMachine, input: () => input };
+      return { id: name, logic: this.#logic(pace, 'part', timed), input: () => name };
     });
   }
 
@@ -172,44 +174,35 @@ export class Reconcilers {
     await Promise.all(this.#rows.map(({ actors }) => actors.stopAll()));
   }
 
-  #wake({ reconciler, actors }: Row, key: string): void {
+  #wake({ reconciler, logic, actors }: Row, key: string): void {
     if (actors.has(key)) {
       const actor = actors.get(key);
       if (actor !== undefined) wake(actor);
       return;
     }
     const { view } = this.#options;
-    const { needsActor, plan, phase, isGone, field } = reconciler;
+    const { needsActor, phase } = reconciler;
     if (needsActor?.(view, key) === false) return;
-    const about = { [field]: key };
-    const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => plan(state, key, ctx);
-    let isSettled = false;
-    const input: ReconcilerInput = {
-      ...commonPace,
-      plan: async () => {
-        const span = tracer.begin('plan', tracer.originOf(key), about);
-        const { traceparent } = span ?? {};
-        const outcome = await stopwatches.plan.time(
-          this.#options.clock,
-          () =>
-            commitPlan(this.#options, about, decide, (state) => isGone(state, key), traceparent),
-          reconciler.name,
-        );
-        if (!outcome.idle) span?.end();
-        isSettled = outcome.idle && (outcome.reasons ?? []).length === 0;
-        return outcome;
-      },
-      ...this.#common(about),
-    };
-    const shown = phase && { phase: () => phase(view, key, isSettled) };
-    actors.start(key, reconcilerMachine, () => input, shown);
+    const shown = phase && { phase: () => phase(view, key, isSettled(actors.get(key))) };
+    actors.start(key, logic, () => key, shown);
   }
 
-  #common(about: object): Pick<ReconcilerInput, 'now' | 'onReasons'> {
+  async #plan({ name, field, plan, isGone }: ObjectReconciler, key: string): Promise<PlanOutcome> {
+    const about = { [field]: key };
+    const span = tracer.begin('plan', tracer.originOf(key), about);
+    const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => plan(state, key, ctx);
+    const commit = (): Promise<PlanOutcome> =>
+      commitPlan(this.#options, about, decide, (state) => isGone(state, key), span?.traceparent);
+    const outcome = await stopwatches.plan.time(this.#options.clock, commit, name);
+    if (!outcome.idle) span?.end();
+    return outcome;
+  }
+
+  /** @param field the name of an actor's key in log lines */
+  #logic(pace: PlanPacing, field: string, plan: Planner['plan']): ActorSpec['logic'] {
     const { now, report } = this.#options;
-    return {
-      now,
-      onReasons: (reasons) => report('plan_waits', { ...about, reasons: reasons.map(reasonText) }),
-    };
+    const onReasons: Planner['onReasons'] = (reasons, key) =>
+      report('plan_waits', { [field]: key, reasons: reasons.map(reasonText) });
+    return reconcilerLogic({ ...pace, plan, now, onReasons });
   }
 }

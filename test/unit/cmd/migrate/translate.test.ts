@@ -119,10 +119,13 @@ test('a port that Swarm has chosen stays; one of a host is chosen there', () => 
 test.each([
   ['complete', 0, 3, undefined, 'is complete and left out'],
   ['not complete', 1, 2, 'import', 'starts again'],
-])('a job that is %s', (_, RunningTasks, DesiredTasks: 0, CompletedTasks, name, remark) => {
+])('a job that is %s', (_, RunningTasks, CompletedTasks, name, remark) => {
   const Mode = { ReplicatedJob: { TotalCompletions: 3, MaxConcurrent: 1 } };
   const job = service('import', {}, { Mode });
-  const { spec, remarks } = only({ ...job, ServiceStatus: { RunningTasks, CompletedTasks } });
+  const { spec, remarks } = only({
+    ...job,
+    ServiceStatus: { RunningTasks, DesiredTasks: 0, CompletedTasks },
+  });
   expect(spec?.Name).toBe(name);
   expect(remarks).toEqual([expect.stringContaining(remark)]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
-import { reconcilerMachine } from '../../../../actors/manager/leader/reconcile/reconciler.machine.ts';
+import { reconcilerLogic } from '../../../../actors/manager/leader/reconcile/reconciler.machine.ts';
 import { commonPace } from '../../../../actors/manager/leader/reconcile/reconciler.ts';
 import { planRotation, type RotationPlan } from '../../../../domain/ca/plan-rotation.ts';
 import type { Cluster, Node } from '../../../../domain/model/objects.ts';
@@ -97,18 +97,16 @@ test('the log tells of a rotation that waits once, not with each node that has r
   const clock = new VirtualClock();
   let left = 5;
   const told: (readonly Reason[])[] = [];
-  const actor = createActor(reconcilerMachine, {
-    clock,
-    input: {
-      ...commonPace,
-      now: () => clock.now(),
-      onReasons: (reasons) => told.push(reasons),
-      plan: async () => {
-        const nodes = ids(0, left--).map((id) => nodeOf(id, firstRoot.certPem));
-        return { ...plan(storeOf(rotating, nodes)), wakeAt: clock.now(), idle: true, gone: false };
-      },
+  const logic = reconcilerLogic({
+    ...commonPace,
+    now: () => clock.now(),
+    onReasons: (reasons) => told.push(reasons),
+    plan: async () => {
+      const nodes = ids(0, left--).map((id) => nodeOf(id, firstRoot.certPem));
+      return { ...plan(storeOf(rotating, nodes)), wakeAt: clock.now(), idle: true, gone: false };
     },
   });
+  const actor = createActor(logic, { clock, input: 'ca' });
   actor.start();
   await settleOn(clock, pauseOn(clock, 150));
   actor.stop();

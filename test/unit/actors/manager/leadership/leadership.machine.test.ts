@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import {
-  leadershipMachine,
+  leadershipLogic,
   noteLeader,
 } from '../../../../../actors/manager/leadership/leadership.machine.ts';
 import { termMs } from '../../../../../actors/manager/leadership/quorum.ts';
@@ -19,29 +19,26 @@ async function buildManager({ alone = false } = {}) {
     return world.fails === name ? Promise.reject(new Error('planted')) : Promise.resolve();
   };
   let depose = (): void => undefined;
-  const actor = createActor(leadershipMachine, {
-    clock,
-    input: {
-      scope: new AbortController().signal,
-      random: () => 0,
-      silenceMs: () => clock.now() - world.heardAt,
-      isAlone: () => alone,
-      catchUp: () => step('catch up'),
-      follow: () => () => undefined,
-      preVote: async () => {
-        await step('preVote');
-        return world.majority;
-      },
-      reach: (index) => step(`reach ${index}`),
-      claim: () => step('claim'),
-      lead: (deposed) => {
-        depose = deposed;
-        steps.push('lead');
-        return () => steps.push('stop');
-      },
-      report: (event, _fields, level = 'info') => told.push(`${level} ${event}`),
+  const logic = leadershipLogic({
+    random: () => 0,
+    silenceMs: () => clock.now() - world.heardAt,
+    isAlone: () => alone,
+    catchUp: () => step('catch up'),
+    follow: () => () => undefined,
+    preVote: async () => {
+      await step('preVote');
+      return world.majority;
     },
+    reach: (index) => step(`reach ${index}`),
+    claim: () => step('claim'),
+    lead: (deposed) => {
+      depose = deposed;
+      steps.push('lead');
+      return () => steps.push('stop');
+    },
+    report: (event, _fields, level = 'info') => told.push(`${level} ${event}`),
   });
+  const actor = createActor(logic, { clock, input: new AbortController().signal });
   actor.start();
   await settle();
   const go = async (ms: number): Promise<void> => {

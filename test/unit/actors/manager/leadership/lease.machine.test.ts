@@ -2,7 +2,8 @@ import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import {
   holdsLease,
-  leaseMachine,
+  leaseLogic,
+  type LeaseMachinePorts,
 } from '../../../../../actors/manager/leadership/lease.machine.ts';
 import type { HeartbeatReply } from '../../../../../bus/bodies.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
@@ -17,26 +18,23 @@ function buildLease(managers: readonly string[], ownFrom = 0) {
   const heartbeatOf: string[] = [];
   const events: string[] = [];
   const broken = new Set<string>();
-  const actor = createActor(leaseMachine, {
+  const ports: LeaseMachinePorts = {
     clock,
-    input: {
-      scope: scope.signal,
-      clock,
-      nodeId: 'a',
-      epoch: 3,
-      managers: () => ids.now,
-      listeners: () => ids.now,
-      ownFrom,
-      heartbeat: (manager) => {
-        heartbeatOf.push(manager);
-        if (broken.has(manager)) return Promise.reject(new Error('bug'));
-        return Promise.resolve(replies.get(manager));
-      },
-      report: (event) => void events.push(event),
-      onLease: (is) => void held.push(is),
-      onEnd: (why) => void ends.push(why),
+    nodeId: 'a',
+    epoch: 3,
+    managers: () => ids.now,
+    listeners: () => ids.now,
+    ownFrom,
+    heartbeat: (manager) => {
+      heartbeatOf.push(manager);
+      if (broken.has(manager)) return Promise.reject(new Error('bug'));
+      return Promise.resolve(replies.get(manager));
     },
-  });
+    report: (event) => void events.push(event),
+    onLease: (is) => void held.push(is),
+    onEnd: (why) => void ends.push(why),
+  };
+  const actor = createActor(leaseLogic(ports), { clock, input: scope.signal });
   actor.start();
   const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   const go = async (ms: number): Promise<void> => {
@@ -47,7 +45,7 @@ function buildLease(managers: readonly string[], ownFrom = 0) {
   };
   const answer = (manager: string, reply: Partial<HeartbeatReply> = {}): void =>
     void replies.set(manager, { ok: true, epoch: 3, kept: 0, ...reply });
-  const holds = (): boolean => holdsLease(actor.getSnapshot().context);
+  const holds = (): boolean => holdsLease(ports, actor.getSnapshot().context);
   return { actor, broken, events, scope, replies, ids, held, ends, heartbeatOf, go, answer, holds };
 }
 

@@ -4,7 +4,8 @@ import {
   checkHeartbeats,
   handleHeartbeat,
   isSilent,
-  nodeMachine,
+  nodeLogic,
+  type SessionPorts,
 } from '../../../../../../actors/manager/leader/dispatch/node.machine.ts';
 import type { Assign, HelloReply } from '../../../../../../bus/protocol.ts';
 import { heartbeatPeriodOf } from '../../../../../../domain/assign/heartbeat.ts';
@@ -45,34 +46,31 @@ function buildNode(
   const heard: string[] = [];
   const cuts: (number | undefined)[] = [];
   const at = { heartbeat: heartbeatPeriodOf(5e9, 3), renewals: 1 };
-  const actor = createActor(nodeMachine, {
+  const ports: SessionPorts = {
+    term: { generation: 1, epoch: 1 },
     clock,
-    input: {
-      nodeId: 'n1',
-      term: { generation: 1, epoch: 1 },
-      clock,
-      heartbeatPeriod: () => at.heartbeat,
-      mayRenew: () => at.renewals-- > 0,
-      isReceiving: () => true,
-      ready: () => Promise.resolve(),
-      engine: (trouble) => void heard.push(trouble?.error ?? 'well'),
-      since: 0,
-      isGone: (cutAt) => {
-        cuts.push(cutAt);
-        return caughtUp;
-      },
-      silent: (scope) => silent(downs, scope),
-      left: () => Promise.resolve(void downs.push('left')),
-      parts: () => {
-        isFirst = true;
-        return parts;
-      },
-      send: (assign) => void sent.push(assign),
+    heartbeatPeriod: () => at.heartbeat,
+    mayRenew: () => at.renewals-- > 0,
+    isReceiving: () => true,
+    ready: () => Promise.resolve(),
+    engine: (_, trouble) => void heard.push(trouble?.error ?? 'well'),
+    isGone: (_, cutAt) => {
+      cuts.push(cutAt);
+      return caughtUp;
     },
-  });
+    silent: (_, scope) => silent(downs, scope),
+    left: () => Promise.resolve(void downs.push('left')),
+    parts: () => {
+      isFirst = true;
+      return parts;
+    },
+    send: (_, assign) => void sent.push(assign),
+  };
+  const input = { nodeId: 'n1', period: at.heartbeat, cutAt: 0 };
+  const actor = createActor(nodeLogic(ports), { clock, input });
   actor.start();
   const look = (): void => {
-    checkHeartbeats(actor);
+    checkHeartbeats(ports, actor);
     clock.setTimeout(look, at.heartbeat.everyMs / 2);
   };
   look();
@@ -91,7 +89,7 @@ function buildNode(
     await settle();
   };
   const heartbeat = (session: string, seq: number): void =>
-    handleHeartbeat(actor, { session, seq });
+    handleHeartbeat(ports, actor, { session, seq });
   const now = (): number => clock.now();
   return { at, actor, cuts, now, sent, downs, replies, heard, go, hello, heartbeat };
 }

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import {
   type PlanOutcome,
-  reconcilerMachine,
+  reconcilerLogic,
   wake,
 } from '../../../../../../actors/manager/leader/reconcile/reconciler.machine.ts';
 import type { Reason } from '../../../../../../domain/model/reason.ts';
@@ -17,7 +17,7 @@ function start(plan: (at: number) => Promise<PlanOutcome>) {
   const clock = new VirtualClock();
   const plans: number[] = [];
   const heard: (readonly Reason[])[] = [];
-  const input = {
+  const planner = {
     plan: () => {
       plans.push(clock.now());
       return plan(clock.now());
@@ -27,7 +27,7 @@ function start(plan: (at: number) => Promise<PlanOutcome>) {
     retryMs: { first: 10, last: 1_000 },
     onReasons: (reasons: readonly Reason[]) => heard.push(reasons),
   };
-  const actor = createActor(reconcilerMachine, { clock, input });
+  const actor = createActor(reconcilerLogic(planner), { clock, input: 'web' });
   actor.start();
   const go = async (ms: number): Promise<void> => {
     await settled();
