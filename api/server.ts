@@ -1,8 +1,8 @@
-import { setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Server as NetServer, Socket } from 'node:net';
 import { EngineClient } from '../engine/engine-client.ts';
 import { limits } from '../domain/limits.ts';
+import { sharedScope } from '../lib/scopes.ts';
 import type { Deps, Routes } from './call.ts';
 import { Recorder } from './events/recorder.ts';
 import { FrontRequest, takeOver } from './proxy/hijack.ts';
@@ -75,9 +75,7 @@ const engineAt = (path: string): EngineClient =>
 
 export function createApi(options: ApiOptions): Api {
   const { swarm, runDir, signClient, wallNow, log, metrics, open = [] } = options;
-  const closing = new AbortController();
-  // every open stream listens to it
-  setMaxListeners(0, closing.signal);
+  const closing = sharedScope();
   const deps: Deps = {
     swarm,
     engine: engineAt(options.engineSocket),

@@ -7,7 +7,6 @@ const id = name(limits.descriptionNameMax);
 
 /** The leader asks a node to unmount a volume that none of its tasks uses. */
 const volumeLeave = v.object({ id, volumeId: name(limits.statusTextLengthMax), driver: id });
-export type VolumeLeave = Readonly<v.InferOutput<typeof volumeLeave>>;
 export const volumeLeaveFrom = reader(volumeLeave);
 
 export const volumeReplyFrom = reader(v.union([v.object({ ok: v.literal(true) }), refusalBody]));

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import { setPriority } from 'node:os';
 import type { Executor } from '../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
@@ -6,6 +5,7 @@ import { dockerNetworks } from '../engine/docker-networks.ts';
 import { SwarmNode } from '../actors/node/swarm-node.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';
+import { sharedScope } from '../lib/scopes.ts';
 import { Registry } from '../supervisors/registry.ts';
 import type { Report } from '../lib/report.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
@@ -41,14 +41,12 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   const logger = createLogger(config.logLevel);
   // its reader may have ended
   process.stderr.on('error', () => undefined);
-  // many tasks and requests wait for one signal; from the eleventh on, Node.js 20 would write of a leak into the log
-  setMaxListeners(0);
   try {
     setPriority(niceness);
   } catch {
     // a container may lack the permission: the daemon runs with the normal priority
   }
-  const scope = new AbortController();
+  const scope = sharedScope();
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.once(signal, () => {
       logger.info({ signal }, 'stopping');

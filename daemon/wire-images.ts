@@ -4,14 +4,14 @@ import type { NodeImages } from '../actors/agent/ports/images.ts';
 import { EngineClient } from '../engine/engine-client.ts';
 import type { NodeIdentity } from '../actors/node/identity.ts';
 import { errorText } from '../domain/errors.ts';
-import { aborted, pause, systemClock } from '../lib/clock.ts';
+import { pause, systemClock } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
+import { storedList } from '../storage/stored-list.ts';
 import type { Config } from './config.ts';
 import { listenHost, tlsOf } from './wiring.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { BlobStore } from '../storage/images/blob-store.ts';
 import { followImages } from '../storage/images/engine-changes.ts';
-import { FetchedImages } from '../storage/images/fetched-images.ts';
 import { EngineImages } from '../storage/images/image-exchange.ts';
 import { type ImageListener, listenForImages } from '../storage/images/image-listener.ts';
 import { memberReader } from '../storage/images/member.ts';
@@ -37,11 +37,10 @@ export function nodeImages(
   let listener: ImageListener | undefined;
   const engine = new EngineClient(config.engineSocket);
   const port = (): number | undefined => listener?.port;
-  const fetched = new FetchedImages(join(config.stateDir, 'fetched-images.json'));
   const images = new EngineImages({
     engine,
     store,
-    fetched,
+    fetched: storedList(files.path('fetched-images.json')),
     port,
     nodeId,
     tls,
@@ -66,20 +65,26 @@ export function nodeImages(
       report('images_not_served', { error: errorText(error), todo }, 'warn');
     }
   };
-  const serve = async (): Promise<void> => {
+  const serve = async (serving: AbortSignal): Promise<void> => {
     await listen();
     const takeCertificate = (): void => listener?.renew();
     const forget = files.onCertificates(takeCertificate);
-    // it may have changed since the listener began
-    takeCertificate();
-    for (; !scope.aborted; await pause(systemClock, sweepEveryMs, scope))
-      await store.sweep().catch((error: unknown) => report('image_parts_left', { error }, 'warn'));
-    await aborted(scope);
-    forget();
-    await listener?.close();
-    engine.close();
-    await rm(dir, { recursive: true, force: true });
+    try {
+      // it may have changed since the listener began
+      takeCertificate();
+      for (; !serving.aborted; await pause(systemClock, sweepEveryMs, serving))
+        await store
+          .sweep()
+          .catch((error: unknown) => report('image_parts_left', { error }, 'warn'));
+    } finally {
+      forget();
+      await listener?.close();
+      listener = undefined;
+    }
   };
-  const watch = (onChange: () => void) => followImages(engine, onChange, scope);
-  return Object.assign(images, { serve, watch });
+  const close = (): Promise<void> => {
+    engine.close();
+    return rm(dir, { recursive: true, force: true });
+  };
+  return Object.assign(images, { serve, watch: followImages.bind(undefined, engine), close });
 }

@@ -8,10 +8,9 @@ import {
   type PluginUse,
   type PluginUses,
 } from '../actors/agent/ports/executor.ts';
-import { entryIn } from '../domain/maps.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { PluginSpec } from '../domain/model/plugin.ts';
-import { Queue } from '../lib/async.ts';
+import { KeyedQueue } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { hasStatus } from './docker-errors.ts';
 import { type EngineClient, linesOf } from './engine-client.ts';
@@ -30,7 +29,7 @@ export class InstalledPlugins {
   readonly engine: Pick<EngineClient, 'send'>;
   readonly clock: Clock;
   readonly #file: PluginUses;
-  readonly #queues = new Map<string, Queue>();
+  readonly #queues = new KeyedQueue(1, abortedError);
   #uses: readonly PluginUse[] | undefined;
 
   constructor(engine: Pick<EngineClient, 'send'>, clock: Clock, file: PluginUses) {
@@ -76,7 +75,7 @@ export class InstalledPlugins {
   }
 
   inOrder<T>(name: string, scope: AbortSignal, work: () => Promise<T>): Promise<T> {
-    return entryIn(this.#queues, name, () => new Queue(1, abortedError)).run(work, scope);
+    return this.#queues.run(name, work, scope);
   }
 
   #write(uses: readonly PluginUse[]): void {

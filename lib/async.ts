@@ -55,6 +55,25 @@ export class Queue {
   }
 }
 
+/** A separate `Queue` for each key that has work. */
+export class KeyedQueue {
+  readonly #queues = new Map<string, { readonly queue: Queue; users: number }>();
+  readonly #options: ConstructorParameters<typeof Queue>;
+
+  constructor(...options: ConstructorParameters<typeof Queue>) {
+    this.#options = options;
+  }
+
+  run<T>(key: string, work: () => Promise<T>, scope?: AbortSignal): Promise<T> {
+    const entry = this.#queues.get(key) ?? { queue: new Queue(...this.#options), users: 0 };
+    this.#queues.set(key, entry);
+    entry.users += 1;
+    return entry.queue.run(work, scope).finally(() => {
+      if (--entry.users === 0) this.#queues.delete(key);
+    });
+  }
+}
+
 /**
  * Acts on the first `size` items at once, and on as many more each millisecond, so that timers and messages are handled in between.
  * Returns a function that leaves out the rest.

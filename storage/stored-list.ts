@@ -1,9 +1,17 @@
 import { existsSync, readFileSync } from 'node:fs';
-import type { StoredList } from '../actors/agent/ports/agent.ts';
+import * as v from 'valibot';
 import writeFileAtomic from 'write-file-atomic';
+import type { StoredList } from '../actors/agent/ports/agent.ts';
 
-/** Keeps in a file what the engine does not remember. */
+const listSchema = v.pipe(v.string(), v.parseJson(), v.array(v.record(v.string(), v.string())));
+
+/** Records of strings in a JSON file. A missing file is empty; reading a damaged one throws. */
 export const storedList = <T>(file: string): StoredList<T> => ({
-  read: () => (existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as T[]) : []),
+  read() {
+    if (!existsSync(file)) return [];
+    const { success, output } = v.safeParse(listSchema, readFileSync(file, 'utf8'));
+    if (!success) throw new Error(`${file} is damaged: repair or remove it`);
+    return output as T[];
+  },
   write: (items) => writeFileAtomic.sync(file, `${JSON.stringify(items)}\n`, { mode: 0o600 }),
 });

@@ -1,5 +1,6 @@
 import { type Actor, type AnyActorLogic, createActor } from 'xstate';
 import { type Clock, scopeOver } from '../lib/clock.ts';
+import { sharedScope } from '../lib/scopes.ts';
 import type { ChildActor, Registry } from './registry.ts';
 import { background, type Report } from '../lib/report.ts';
 import type { ChildExit } from './restart-policy.ts';
@@ -44,7 +45,7 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
   readonly #address: string;
   readonly #ports: ChildPorts;
   readonly #spec: ActorSpec<T>;
-  readonly #scope = new AbortController();
+  readonly #scope = sharedScope();
   readonly #closing: Promise<unknown>[] = [];
   #over = false;
 

@@ -45,6 +45,8 @@ export const trees = {
   agent: {
     flags: singleRestarts,
     children: [
+      { id: 'image-server' },
+      { id: 'image-watcher' },
       { id: 'session' },
       { id: 'engine' },
       { id: 'netplane' },

@@ -61,6 +61,8 @@ export interface AgentOptions
   readonly probe?: Probe;
   /** Without it services do not scale by their connections here. */
   readonly clients?: ServiceClients;
+  /** Without them other nodes get no images from this one. */
+  readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
   /** The tree gave up: its actors have ended, the containers run on. */
   readonly onEscalate?: (reason: unknown) => void;
 }
@@ -142,6 +144,7 @@ export class Agent {
 
   start(): void {
     const parts = grow(trees.agent, {
+      ...this.#options.imageParts,
       session: this.#sessionPart(),
       engine: this.#enginePart(),
       netplane: this.#netplanePart(),

@@ -8,6 +8,7 @@ import type { View } from '../../domain/store/view.ts';
 import { pause } from '../../lib/clock.ts';
 import { readings } from '../../lib/readings.ts';
 import { background } from '../../lib/report.ts';
+import { sharedScope } from '../../lib/scopes.ts';
 import { stopwatches } from '../../lib/stopwatch.ts';
 import type { Committed, Decide } from './leader/committer.ts';
 import type { Leader } from './leader/leader.ts';
@@ -28,7 +29,7 @@ const firstRecordMs = 15_000;
 export class Manager {
   readonly #options: ManagerOptions;
   readonly #replica: Replica;
-  readonly #scope = new AbortController();
+  readonly #scope = sharedScope();
   readonly #router: LeaderRouter<Leader>;
   readonly #leadership: Leadership;
   readonly #flusher: JournalFlusher;

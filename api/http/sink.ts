@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { sharedScope } from '../../lib/scopes.ts';
 import type { Readers } from './readers.ts';
 
 /** Merges several sources into one answer, at the client's pace. */
@@ -30,7 +31,7 @@ export class Sink {
 
 /** Aborts when the client disconnects, or when `others` aborts. */
 export function hangUp(res: ServerResponse, others: AbortSignal): AbortSignal {
-  const gone = new AbortController();
+  const gone = sharedScope();
   const abort = (): void => {
     others.removeEventListener('abort', abort);
     gone.abort();

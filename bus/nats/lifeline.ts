@@ -1,8 +1,8 @@
-import { setMaxListeners } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { searchMs } from '../../domain/assign/leader-search.ts';
+import { sharedScope } from '../../lib/scopes.ts';
 
 /** How often the server gets a ping, and how long it may stay silent, ms. */
 const askEveryMs = 500;
@@ -44,9 +44,7 @@ export async function firstGreeting(
   servers: () => readonly string[],
   over: Promise<unknown>,
 ): Promise<string | undefined> {
-  const end = new AbortController();
-  // each try that is under way listens to it
-  setMaxListeners(0, end.signal);
+  const end = sharedScope();
   let greeted = (_server: string): void => undefined;
   const greeting = new Promise<string>((resolve) => {
     greeted = resolve;

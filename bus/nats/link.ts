@@ -1,4 +1,5 @@
 import type { Msg, MsgHdrs, NatsConnection, Subscription } from 'nats';
+import { sharedScope } from '../../lib/scopes.ts';
 import { BusError, type Unsubscribe } from '../ports.ts';
 import { Dialer, type DialOptions } from './dialer.ts';
 import { toBusError } from './errors.ts';
@@ -21,7 +22,7 @@ export class NatsLink {
   readonly #dialer: Dialer;
   readonly #isRemote: boolean;
   readonly #onError: (error: Error) => void;
-  readonly #end = new AbortController();
+  readonly #end = sharedScope();
   readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #interests = new Set<Interest>();
   #connection: NatsConnection | undefined;

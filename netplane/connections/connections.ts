@@ -1,5 +1,6 @@
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
 import type { Table } from '../tables/tables.ts';
+import { conntrackEntries } from './conntrack.ts';
 
 /** Marks the connections of services that are counted, so that the kernel lists no others. */
 export const countedMark = '0x4000';
@@ -25,15 +26,10 @@ export function openConnections(
   services: ReadonlyMap<string, string>,
 ): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  for (const line of text.split('\n')) {
-    // the second source is the task, which responds
-    const second = line.indexOf(' src=', line.indexOf(' src=') + 1) + ' src='.length;
-    const service = services.get(line.slice(second, line.indexOf(' ', second)));
-    if (service === undefined) continue;
-    const [protocol, , leftS, state = ''] = line.split(/\s+/, 4);
-    if (state === 'TIME_WAIT' && keptS - Number(leftS) > recentS) continue;
-    const isOpen = protocol !== 'tcp' || !closing.has(state);
-    counts.set(service, (counts.get(service) ?? 0) + (isOpen ? 1 : 0));
+  for (const { leftS, tcpState = '', responder } of conntrackEntries(text)) {
+    const service = services.get(responder);
+    if (service === undefined || (tcpState === 'TIME_WAIT' && keptS - leftS > recentS)) continue;
+    counts.set(service, (counts.get(service) ?? 0) + (closing.has(tcpState) ? 0 : 1));
   }
   return counts;
 }

@@ -44,3 +44,16 @@ export class Conntrack {
     }
   }
 }
+
+const entryPattern = /^\S+ +(\d+) (?:(\d+) )?(?:([A-Z_2]+) )?src=.*? src=(\S+)/gm;
+
+/** Parses the output of `conntrack -L`. The responder is the source address of replies. */
+export function* conntrackEntries(listing: string) {
+  for (const [, protocol, leftS, state, responder = ''] of listing.matchAll(entryPattern))
+    yield {
+      protocol,
+      leftS: Number(leftS),
+      tcpState: protocol === '6' ? state : undefined,
+      responder,
+    };
+}

@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { Rounds } from '../../lib/async.ts';
 import type { Machine } from '../ports.ts';
 import type { Problems } from '../problems.ts';
+import { conntrackEntries } from './conntrack.ts';
 
 /** Addresses of tasks that have ended, and of those that are stopping. */
 export interface Ends {
@@ -15,22 +16,17 @@ function addTo(ends: Ends, { dead, leaving }: Record<keyof Ends, Iterable<string
   for (const address of leaving) ends.leaving.add(address);
 }
 
-/**
- * Protocol, state and responder in a line of `conntrack -L`, except closed TCP connections. conntrack finds an entry and then
- * deletes by addresses and ports. In between, a client may reuse those of a closed connection, and its new one would be reset.
- */
-const openEntry = /^\S+ +(\d+) (?:\d+ )?(?:(?!TIME_WAIT|CLOSE )([A-Z_2]+) )?src=.*? src=(\S+)/gm;
-const tcp = '6';
-const attempts = (address: string): string => `-D -p ${tcp} --state SYN_SENT -r ${address}`;
+const attempts = (address: string): string => `-D -p 6 --state SYN_SENT -r ${address}`;
 
 /** Arguments of `conntrack` that end the open connections of dead tasks, and unanswered attempts to stopping ones. */
 export function deletions(listing: string, { dead, leaving }: Ends): readonly string[] {
   const lines = new Set<string>();
-  for (const [, protocol, state, address = ''] of listing.matchAll(openEntry)) {
-    const isTcp = protocol === tcp && state !== undefined;
-    if (dead.has(address))
-      lines.add(`-D -p ${protocol}${isTcp ? ` --state ${state}` : ''} -r ${address}`);
-    else if (isTcp && state === 'SYN_SENT' && leaving.has(address)) lines.add(attempts(address));
+  for (const { protocol, tcpState, responder } of conntrackEntries(listing)) {
+    // conntrack deletes by addresses and ports. A client may reuse those of a closed connection, and would be reset.
+    if (tcpState === 'TIME_WAIT' || tcpState === 'CLOSE') continue;
+    if (dead.has(responder))
+      lines.add(`-D -p ${protocol}${tcpState ? ` --state ${tcpState}` : ''} -r ${responder}`);
+    else if (tcpState === 'SYN_SENT' && leaving.has(responder)) lines.add(attempts(responder));
   }
   return [...lines];
 }

@@ -6,7 +6,7 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import type { NodeVolume } from '../../domain/assign/node-volume.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { within } from '../../lib/async.ts';
+import { KeyedQueue, within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
@@ -88,13 +88,14 @@ export function nodeVolumes(
   dirs: PluginDirs = pluginDirs,
 ): NodeVolumes {
   const { mount, unmount } = mounts({ engine, mounted, dirs });
-  const turns = new Turns();
+  // CSI allows one call at a time for each volume
+  const calls = new KeyedQueue();
   const unmounts = new Map<string, Promise<void>>();
   return {
     plugins: pluginInfos(engine, report, dirs),
     mount(volume, task) {
       // a call continues without its task, so that none overtakes it
-      const place = turns.take(volume.id, async () => {
+      const place = calls.run(volume.id, async () => {
         if (task.aborted) throw abortedError();
         return mount(volume, timeoutSignal(limits.volumeMountMs));
       });
@@ -105,7 +106,7 @@ export function nodeVolumes(
       const one = (volume: MountedVolume): Promise<void> =>
         within(
           scope,
-          turns.take(volume.id, () => unmount(volume, scope)),
+          calls.run(volume.id, () => unmount(volume, scope)),
         ).catch((error: unknown) => {
           failed[volume.id] = errorText(error);
         });
@@ -117,33 +118,13 @@ export function nodeVolumes(
       const begun = unmounts.get(volume.id);
       if (begun !== undefined) return begun;
       const limit = firstToEnd([scope, timeoutSignal(limits.volumeMountMs)]);
-      const ended = turns
-        .take(volume.id, () => unmount(volume, limit))
+      const ended = calls
+        .run(volume.id, () => unmount(volume, limit))
         .finally(() => unmounts.delete(volume.id));
       unmounts.set(volume.id, ended);
       return ended;
     },
   };
-}
-
-/** As CSI demands, a volume has one call at a time on a node. */
-class Turns {
-  readonly #last = new Map<string, Promise<unknown>>();
-
-  async take<T>(id: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#last.get(id);
-    const mine = (async () => {
-      await before;
-      return work();
-    })();
-    const ended = mine.catch(() => undefined);
-    this.#last.set(id, ended);
-    try {
-      return await mine;
-    } finally {
-      if (this.#last.get(id) === ended) this.#last.delete(id);
-    }
-  }
 }
 
 const rootDir = async (engine: Pick<EngineClient, 'json'>, scope: AbortSignal): Promise<string> =>

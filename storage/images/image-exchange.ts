@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
 import type { ImageExchange, ImageProgress } from '../../actors/agent/ports/images.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -20,7 +21,6 @@ import { systemClock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
-import type { FetchedImages } from './fetched-images.ts';
 import { inspectImage, renameImage } from './engine-image.ts';
 import { ExportedImage } from './exported-image.ts';
 import { ImageFetch } from './fetch-image.ts';
@@ -32,7 +32,8 @@ import { ImagePeers } from './peers.ts';
 export interface ImageExchangeOptions {
   readonly engine: Pick<EngineClient, 'send'>;
   readonly store: BlobStore;
-  readonly fetched: FetchedImages;
+  /** The images that came from other nodes, oldest first: `natswarm image prune` removes no others. */
+  readonly fetched: StoredList<{ readonly name: string; readonly id: string }>;
   /** Where this node serves images; undefined while it does not. */
   readonly port: () => number | undefined;
   readonly nodeId: string;
@@ -127,7 +128,7 @@ export class EngineImages implements ImageExchange {
 
   async fetched(): Promise<ImageList['images']> {
     const { engine, fetched } = this.#options;
-    const known = new Map(fetched.list().map(({ name, id }) => [name, id]));
+    const known = new Map(fetched.read().map(({ name, id }) => [name, id]));
     if (known.size === 0) return [];
     const query = { 'shared-size': 'true' };
     const found = (await engine.send({ path: '/images/json', query })) as readonly ListedImage[];
@@ -149,7 +150,7 @@ export class EngineImages implements ImageExchange {
     if (!(await this.fetched()).some(({ name }) => name === image))
       throw new EngineError(`${image} did not come from another node`, false);
     await engine.send({ method: 'DELETE', path: `/images/${encodeURIComponent(image)}` });
-    fetched.forget(image);
+    fetched.write(fetched.read().filter((one) => one.name !== image));
   }
 
   async has(image: string, key: string): Promise<boolean> {
@@ -231,7 +232,14 @@ export class EngineImages implements ImageExchange {
     const beganAt = systemClock.now();
     const { pulled, packed } = await fetch.run();
     const id = await renameImage(engine, pulled, image, isNewer);
-    fetched.add({ name: shortImageName(image), id });
+    try {
+      const name = shortImageName(image);
+      const others = fetched.read().filter((one) => one.name !== name);
+      fetched.write([...others, { name, id }].slice(-limits.imagesFetchedKept));
+    } catch (error) {
+      // the task can start; only pruning is affected
+      report('image_not_recorded', { image, error }, 'warn');
+    }
     // others get it in the same parts
     if (packed !== undefined) this.#exported(id, packed);
     const tookMs = Math.round(systemClock.now() - beganAt);

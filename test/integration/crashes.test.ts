@@ -74,6 +74,8 @@ const ofTheDaemon = [
 ];
 const others = [
   'agent/*/engine',
+  'agent/*/image-server',
+  'agent/*/image-watcher',
   'agent/*/logs',
   'agent/*/netplane',
   'agent/*/session',

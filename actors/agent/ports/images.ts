@@ -36,8 +36,10 @@ export interface ImageExchange {
 
 /** The interface for the node, which also maintains it. */
 export interface NodeImages extends ImageExchange {
-  /** Serves images to other nodes as long as the agent runs. Never rejects. */
-  serve(): Promise<void>;
-  /** Calls `onChange` after each change of the engine's images, and when some may have been missed. Ends with the agent; never rejects. */
-  watch(onChange: () => void): Promise<void>;
+  /** Serves images to other nodes until the scope ends. */
+  serve(scope: AbortSignal): Promise<void>;
+  /** Calls `onChange` after each change of the engine's images, and when some may have been missed. Ends with the scope. */
+  watch(onChange: () => void, scope: AbortSignal): Promise<void>;
+  /** Removes the cached layers. */
+  close(): Promise<void>;
 }

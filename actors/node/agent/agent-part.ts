@@ -13,6 +13,7 @@ import type { NodeDescription, NodeTls } from '../../../domain/model/objects.ts'
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import { aborted, pause } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
+import { asyncChild } from '../../../supervisors/run.ts';
 import { Agent, type AgentOptions } from '../../agent/agent.ts';
 import { ImageHandler } from '../../agent/image-handler.ts';
 import type { Executor } from '../../agent/ports/executor.ts';
@@ -126,19 +127,21 @@ const answerManagers = (
 /** Gives the node's images to others as long as the agent runs. */
 function shareImages(
   images: NodeImages,
-  { bus, nodeId, report }: Pick<Answering, 'bus' | 'nodeId' | 'report'>,
+  { bus, nodeId }: Pick<Answering, 'bus' | 'nodeId'>,
   scope: AbortSignal,
-): ImageHandler {
+): Pick<Answering, 'handler'> & Pick<AgentOptions, 'imageParts'> {
   const notify = (): boolean => {
     bus.publish(subjects.agent(nodeId, 'image'), imagesNotice);
     return bus.isConnected();
   };
   const handler = new ImageHandler(images, scope, notify);
   const changed = (): void => handler.changed();
-  background(images.serve(), report, 'images_not_served');
-  background(images.watch(changed), report, 'images_not_watched');
   bus.onConnection(changed);
-  return handler;
+  const imageParts = {
+    'image-server': asyncChild((own) => images.serve(own)),
+    'image-watcher': asyncChild((own) => images.watch(changed, own)),
+  };
+  return { handler, imageParts };
 }
 
 /** Runs the node's agent until `scope` ends. Rejects when it gives up. */
@@ -157,7 +160,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     giveUp = reject;
   });
   const images = ports.images?.(identity(), report, scope);
-  const handler = images && shareImages(images, { bus, nodeId, report }, scope);
+  const { handler, imageParts } = images ? shareImages(images, { bus, nodeId }, scope) : {};
   const prober = ports.probe && new ProbeHandler(ports.probe);
   const volumes = ports.volumes?.(report);
   const agent = new Agent({
@@ -174,7 +177,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     epochStore: files.terms,
     ...(netplane !== undefined && { netplane, clients: netplane }),
     ...(ports.fileStore !== undefined && { fileStore: ports.fileStore }),
-    ...(images !== undefined && { images }),
+    ...(images !== undefined && { images, imageParts }),
     ...(volumes !== undefined && { volumes }),
     ...(ports.connectTo !== undefined && { connect: ports.connectTo }),
     ...(ports.probe !== undefined && { probe: ports.probe }),
@@ -203,7 +206,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     emit({ type: 'part.status', status: { hasSession: false } });
     for (const end of ends) end?.();
     await agent.stop();
-    await bus.close();
+    await Promise.all([bus.close(), images?.close()]);
   }
 }
 

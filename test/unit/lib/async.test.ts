@@ -1,5 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import { backoffMs, inSlices, Latch, Queue, Rounds, within } from '../../../lib/async.ts';
+import {
+  backoffMs,
+  inSlices,
+  KeyedQueue,
+  Latch,
+  Queue,
+  Rounds,
+  within,
+} from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -145,4 +153,18 @@ describe('inSlices', () => {
     clock.advance(1_000);
     expect(taken).toEqual(numbers(6));
   });
+});
+
+test('a keyed queue serializes the work of one key, also after a failure, and does not delay other keys', async () => {
+  const queue = new KeyedQueue();
+  const gate = new Latch();
+  const order: string[] = [];
+  const first = queue.run('a', () => gate.opened.then(() => Promise.reject(new Error('failed'))));
+  const second = queue.run('a', async () => order.push('a'));
+  await queue.run('b', async () => order.push('b'));
+  expect(order).toEqual(['b']);
+  gate.open();
+  await expect(first).rejects.toThrow('failed');
+  await second;
+  expect(order).toEqual(['b', 'a']);
 });

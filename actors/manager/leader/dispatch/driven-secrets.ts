@@ -1,10 +1,9 @@
 import type { DependencyAnswer, DrivenSecret } from '../../../../domain/assign/dependency.ts';
 import { errorText, Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { entryIn } from '../../../../domain/maps.ts';
-import { Queue, within } from '../../../../lib/async.ts';
+import { KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
-import { firstToEnd } from '../../../../lib/scopes.ts';
+import { firstToEnd, sharedScope } from '../../../../lib/scopes.ts';
 import type { SecretDrivers } from '../../ports.ts';
 import type { TermPorts } from '../ports.ts';
 
@@ -20,9 +19,8 @@ export interface DrivenSecretsPorts extends Pick<TermPorts, 'clock' | 'nodeId' |
 export class DrivenSecrets {
   readonly #ports: DrivenSecretsPorts;
   readonly #calls = new Map<string, Promise<string>>();
-  /** One entry for each driver of secrets so far. */
-  readonly #queues = new Map<string, Queue>();
-  readonly #scope = new AbortController();
+  readonly #queues = new KeyedQueue(limits.secretCallsMax);
+  readonly #scope = sharedScope();
 
   constructor(ports: DrivenSecretsPorts) {
     this.#ports = ports;
@@ -51,8 +49,7 @@ export class DrivenSecrets {
     if (this.#calls.size >= limits.secretCallsPendingMax)
       throw new Fault('Unavailable', 'too many requests to drivers of secrets are pending');
     const { clock } = this.#ports;
-    const queue = entryIn(this.#queues, secret.driver, () => new Queue(limits.secretCallsMax));
-    const call = queue.run(() => this.#fetch(secret));
+    const call = this.#queues.run(secret.driver, () => this.#fetch(secret));
     this.#calls.set(key, call);
     const expire = (): void => {
       clock.setTimeout(() => this.#forget(key, call), limits.secretKeptMs);

@@ -4,7 +4,6 @@ import { faultOf } from '../../../../bus/wire-fault.ts';
 import { volumeSecrets } from '../../../../domain/assign/node-volume.ts';
 import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { entryIn } from '../../../../domain/maps.ts';
 import type { ClusterVolume } from '../../../../domain/model/volume.ts';
 import { planVolume } from '../../../../domain/orchestrate/plan-volume.ts';
 import {
@@ -18,7 +17,7 @@ import {
   type VolumeStep,
 } from '../../../../domain/orchestrate/volume-steps.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
-import { backoffMs, Queue, within } from '../../../../lib/async.ts';
+import { backoffMs, KeyedQueue, within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
 import { background } from '../../../../lib/report.ts';
 import type { VolumeControllers } from '../../ports.ts';
@@ -56,7 +55,7 @@ export class VolumeReconciler implements ClusterReconciler {
   /** By volume. */
   readonly #running = new Map<string, readonly VolumeStep[]>();
   readonly #failed = new Map<string, Failure>();
-  readonly #queues = new Map<string, Queue>();
+  readonly #queues = new KeyedQueue(limits.volumeStepsMax);
 
   constructor(ports: VolumeReconcilerPorts) {
     this.#ports = ports;
@@ -101,9 +100,8 @@ export class VolumeReconciler implements ClusterReconciler {
     const key = keyOf(volume, step);
     this.#running.set(volume.id, [...(this.#running.get(volume.id) ?? []), step]);
     const driver = volume.spec.Driver.Name;
-    const queue = entryIn(this.#queues, driver, () => new Queue(limits.volumeStepsMax));
-    const work = queue
-      .run(() => this.#run(volume.id, step))
+    const work = this.#queues
+      .run(driver, () => this.#run(volume.id, step))
       .then(
         () => this.#failed.delete(key),
         (error: unknown) => {

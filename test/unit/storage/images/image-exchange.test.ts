@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { FetchedImages } from '../../../../storage/images/fetched-images.ts';
 import { EngineImages } from '../../../../storage/images/image-exchange.ts';
+import { storedList } from '../../../../storage/stored-list.ts';
 import { Member } from './members.ts';
 
 const member = new Member('n1');
@@ -16,7 +16,7 @@ test('tasks that start together look once at their image', async () => {
       },
     },
     store: member.store,
-    fetched: new FetchedImages('/nowhere'),
+    fetched: storedList('/nowhere'),
     port: () => undefined,
     nodeId: 'n1',
     tls: () => ({}) as never,
