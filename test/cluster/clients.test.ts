@@ -8,4 +8,4 @@ test('three leaders are killed: every request is carried out once, and no event 
   const { changes, ...wrong } = await loseLeaders(3, 50);
   expect(changes).toBeGreaterThan(300);
   expect(wrong).toEqual({ notOnce: [], notHeard: [], heardTwice: [], gaps: 0 });
-}, 600_000);
+});

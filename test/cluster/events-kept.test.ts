@@ -27,11 +27,11 @@ beforeAll(async () => {
   await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
   await hosts.startDaemons();
   await swarmOfManagers([hosts.host(1)]);
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
   await rm(dir, { recursive: true, force: true });
-}, 60_000);
+});
 
 /** What the program is told of services when it asks this manager alone. */
 async function toldBy(host: Host): Promise<readonly string[]> {
@@ -80,4 +80,4 @@ test('all managers tell of what happened before they were started, and before th
       expect.stringMatching(new RegExp(`^20\\S+Z {2}service ${name} created by node \\S+$`)),
     ),
   );
-}, 180_000);
+});

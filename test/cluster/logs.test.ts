@@ -233,7 +233,7 @@ test('the docker CLI reaches the container of a task by its name, wherever it ru
   expect((await worker.docker('exec', 'remote.1', 'hostname')).stderr).toContain(
     'No such container',
   );
-}, 60_000);
+});
 
 test('natswarm port-forward leads to a port of a task', async () => {
   const port = await freePort();
@@ -256,7 +256,7 @@ test('natswarm port-forward leads to a port of a task', async () => {
   } finally {
     child.kill('SIGKILL');
   }
-}, 60_000);
+});
 
 const rssMb = (pid: number): number =>
   Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1_024;

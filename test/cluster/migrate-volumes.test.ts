@@ -29,10 +29,10 @@ beforeAll(async () => {
     ...`--mount type=cluster,source=disk,target=/disk ${SLEEP} sh -c`.split(' '),
     'while :; do echo $TASK >>/disk/log; sleep 0.1; done',
   );
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 const lines = async (): Promise<readonly string[]> =>
   (await readFile(join(storage.dir, 'volumes', 'disk', 'log'), 'utf8').catch(() => ''))
@@ -73,4 +73,4 @@ test('a volume is never used in both swarms, and keeps its data', async () => {
   const all = await lines();
   const turns = all.filter((task, i) => task !== all[i - 1]);
   expect(turns).toEqual([...new Set(turns)]);
-}, 300_000);
+});

@@ -76,10 +76,10 @@ beforeAll(async () => {
   await swarmOfManagers([one]);
   for (const host of [two, three]) await joinSwarm(host, one, 'worker');
   await deploy();
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 test('a stack runs behind firewalls that let the documented ports pass only; a second deploy changes nothing', async () => {
   for (const host of hosts.all)
@@ -91,22 +91,18 @@ test('a stack runs behind firewalls that let the documented ports pass only; a s
   const before = await tasks();
   await deploy();
   expect(await tasks()).toBe(before);
-}, 60_000);
+});
 
 test.each([
   ['start-first', WEB_2],
   ['stop-first', WEB_1],
-])(
-  'no request fails during an update, %s',
-  async (order, image) => {
-    const urls = hosts.all.map(({ ip }) => `http://${ip}:8080/`);
-    const stop = ask(urls, 20);
-    const how = ['--quiet', '--no-resolve-image', '--update-order', order, '--image', image];
-    await docker('service', 'update', ...how, 'trial_web');
-    expect(await stop()).toEqual([]);
-  },
-  120_000,
-);
+])('no request fails during an update, %s', async (order, image) => {
+  const urls = hosts.all.map(({ ip }) => `http://${ip}:8080/`);
+  const stop = ask(urls, 20);
+  const how = ['--quiet', '--no-resolve-image', '--update-order', order, '--image', image];
+  await docker('service', 'update', ...how, 'trial_web');
+  expect(await stop()).toEqual([]);
+});
 
 test('who has got no answer from a task yet goes to another one as soon as it is to stop', async () => {
   const how = '--quiet --no-resolve-image --name busy --publish 8090:80 --stop-grace-period 5m';
@@ -133,7 +129,7 @@ test('who has got no answer from a task yet goes to another one as soon as it is
   expect(await answer).toContain('natswarm-web');
   await host.engine.mustDocker('kill', old);
   await docker('service', 'rm', 'busy');
-}, 180_000);
+});
 
 test('nobody is sent to a container that was killed', async () => {
   const filter = ['--filter', 'label=com.docker.swarm.service.name=trial_web'];
@@ -145,7 +141,7 @@ test('nobody is sent to a container that was killed', async () => {
   const stop = ask([`http://${one.ip}:8080/`], 50);
   await until(async () => (await replicas('trial_web')) === '3/3', 60_000, 'another one');
   expect(await stop()).toEqual([]);
-}, 120_000);
+});
 
 const replicas = (name: string): Promise<string> =>
   docker('service', 'ls', '--format', '{{.Replicas}}', '--filter', `name=${name}`);
@@ -166,10 +162,10 @@ test('rules and devices that somebody removes are made again', async () => {
     30_000,
     'all tasks to answer through it, on other nodes, too',
   );
-}, 120_000);
+});
 
 test('a node that leaves has no trace of its networks', async () => {
   expect(await tracesOn(three)).not.toBe(traceless);
   await three.mustDocker('swarm', 'leave');
   expect(await tracesOn(three)).toBe(traceless);
-}, 60_000);
+});

@@ -49,12 +49,12 @@ beforeAll(async () => {
   await join(two, one, 'worker');
   for (const host of hosts.all)
     await until(async () => (await reached(host)).length === others.length, 10_000, 'the servers');
-}, 120_000);
+});
 afterAll(async () => {
   await hosts.outside(['curl', '-s', `http://${others[0]}:81/end`]);
   await serverEnded;
   await hosts.down();
-}, 60_000);
+});
 
 test('hosts and containers of other networks reach servers that have addresses of a network', async () => {
   await docker('network', 'create', '--driver', 'overlay', '--attachable', 'first');
@@ -70,7 +70,7 @@ test('hosts and containers of other networks reach servers that have addresses o
     for (const address of others)
       expect(await inside(host, 'app', ...page(`http://${address}:81/`))).toBe('company');
   }
-}, 120_000);
+});
 
 test('published ports answer the hosts themselves, and clients that have such an address', async () => {
   const hostPort = 'mode=host,target=80,published=8090';
@@ -93,7 +93,7 @@ test('published ports answer the hosts themselves, and clients that have such an
       }
     }
   expect(await fetchFrom(hosts, two, 8080)).toContain(`asked by ${hosts.gateway}`);
-}, 120_000);
+});
 
 test('a route that the engine has made is taken away, and connections of containers go on', async () => {
   const bridge = (await two.exec(['ip', '-brief', 'address'])).stdout
@@ -104,7 +104,7 @@ test('a route that the engine has made is taken away, and connections of contain
   expect((await two.exec(['ip', 'route'])).stdout).toContain('10.0.1.0/24');
   await until(async () => (await reached(two)).length === others.length, 20_000, 'the servers');
   await untilAnswered(two, 'web', 'http://web/', 2);
-}, 60_000);
+});
 
 test('containers have their way out and their ports again after all rules were removed', async () => {
   await two.exec(['nft', 'flush', 'ruleset']);
@@ -117,7 +117,7 @@ test('containers have their way out and their ports again after all rules were r
   expect(await inside(two, 'app', ...page(`http://${hosts.gateway}:81/`))).toBe('company');
   for (const port of [8080, 8090]) await untilPage(hosts, two, port, /natswarm-web/);
   await two.engine.mustDocker('network', 'create', 'another');
-}, 60_000);
+});
 
 test('containers that run send smaller packets when the card takes no large ones any more', async () => {
   for (const host of hosts.all) await host.exec(['ip', 'link', 'set', 'eth0', 'mtu', '1400']);
@@ -126,7 +126,7 @@ test('containers that run send smaller packets when the card takes no large ones
   for (const host of hosts.all)
     await until(async () => (await mtus(host)) === '1350', 20_000, `the MTU on ${host.name}`);
   await untilAnswered(two, 'web', 'http://web/', 2);
-}, 60_000);
+});
 
 test('strict reverse path filters, a VPN that takes all, and no default route change nothing', async () => {
   const works = async (host: Host): Promise<void> => {
@@ -156,4 +156,4 @@ test('strict reverse path filters, a VPN that takes all, and no default route ch
   );
   await change(`ip route del default; ip route replace ${subnet} dev eth0`);
   await works(two);
-}, 120_000);
+});

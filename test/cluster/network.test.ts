@@ -53,10 +53,10 @@ beforeAll(async () => {
   });
   await docker('network', 'create', '--driver', 'overlay', '--attachable', 'back');
   await create('web', '--network', 'back', '--mode', 'global', WEB_1);
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 test('tasks on three hosts find each other by name and virtual address, and themselves', async () => {
   for (const host of hosts.all) {
@@ -66,7 +66,7 @@ test('tasks on three hosts find each other by name and virtual address, and them
     expect(await inside(host, 'web', ...page(`http://${hostname}/`))).toContain(hostname);
     await untilAnswered(host, 'web', 'http://web/', 3);
   }
-}, 120_000);
+});
 
 test('a published port answers on every host, and the task sees the client', async () => {
   await create('shop', '--publish', '8080:80', WEB_1);
@@ -76,7 +76,7 @@ test('a published port answers on every host, and the task sees the client', asy
     const { stdout } = await host.exec(['curl', '-sS', 'http://127.0.0.1:8080/']);
     expect(stdout).toContain('asked by 10.255.');
   }
-}, 60_000);
+});
 
 test('a service that sleeps answers a client of any host, and a container by its name', async () => {
   const labels = ['min=0', 'max=1'].map((label) => `--label=natswarm.scale.${label}`);
@@ -95,7 +95,7 @@ test('a service that sleeps answers a client of any host, and a container by its
     await sleep();
   }
   await docker('service', 'rm', 'nap');
-}, 120_000);
+});
 
 test('an update asks an address from the network of its new task', async () => {
   const labels = (url: string) => [
@@ -116,7 +116,7 @@ test('an update asks an address from the network of its new task', async () => {
   await update(...labels('http://web:81/'));
   await untilStatus('waiting for http://web:81/ to answer: connect ECONNREFUSED');
   await untilStatus('update paused due to failure of the check http://web:81/');
-}, 60_000);
+});
 
 test('so does one of UDP', async () => {
   await create('echo', '--publish', '5353:53/udp', SLEEP);
@@ -137,7 +137,7 @@ test('so does one of UDP', async () => {
   } finally {
     server.stdin.end();
   }
-}, 60_000);
+});
 
 test('tasks of two networks do not reach each other, by name, address or virtual address', async () => {
   await docker('network', 'create', '--driver', 'overlay', 'other');
@@ -151,7 +151,7 @@ test('tasks of two networks do not reach each other, by name, address or virtual
     await expect(inside(host, 'stranger', ...page(`http://${target}/`, 2))).rejects.toThrow(
       'docker exec',
     );
-}, 60_000);
+});
 
 test('tasks of an encrypted network send each other nothing that others can read', async () => {
   await docker('network', 'create', '--driver', 'overlay', '--opt', 'encrypted', 'secret');
@@ -160,7 +160,7 @@ test('tasks of an encrypted network send each other nothing that others can read
   for (const host of hosts.all) await untilAnswered(host, 'safe', 'http://safe/', 3);
   expect(await framesOn(4789)).toBe(before.plain);
   expect(await framesOn(7946)).toBeGreaterThan(before.sealed);
-}, 120_000);
+});
 
 test('what a stranger sends to a network in the form of its packets reaches no task', async () => {
   const [, two] = hosts.all as [Host, Host];
@@ -194,7 +194,7 @@ test('what a stranger sends to a network in the form of its packets reaches no t
   await two.exec(['ip', 'address', 'add', `${other}/24`, 'dev', 'eth0']);
   await two.exec(['ip', 'route', 'replace', subnet, 'dev', 'eth0', 'src', other]);
   for (const host of hosts.all) await untilAnswered(host, 'web', 'http://web/', 3);
-}, 60_000);
+});
 
 test('networks that end at their nodes are made there like one of each node, and go with their last task', async () => {
   for (const [i, host] of hosts.all.entries()) {
@@ -211,7 +211,7 @@ test('networks that end at their nodes are made there like one of each node, and
   await docker('service', 'rm', 'near');
   await untilWithout('lan');
   await docker('network', 'rm', 'lan');
-}, 60_000);
+});
 
 /** Until no engine has the network. */
 async function untilWithout(name: string): Promise<void> {
@@ -258,7 +258,7 @@ test('containers of users join such networks on every node, and keep them while 
   await three.mustDocker('rm', '--force', 'late', 'both');
   await untilWithout('wire');
   await docker('network', 'rm', 'wire');
-}, 60_000);
+});
 
 test('a container of a user is found on an attachable network, from any node, and gives its address back', async () => {
   const [, two, three] = hosts.all as [Host, Host, Host];
@@ -283,4 +283,4 @@ test('a container of a user is found on an attachable network, from any node, an
       () => true,
     );
   await until(isForgotten, 30_000, 'the name to be forgotten');
-}, 60_000);
+});

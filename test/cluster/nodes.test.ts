@@ -289,7 +289,7 @@ test('natswarm rebalance moves tasks to a node that was not there for them, and 
   const ended = async (): Promise<boolean> =>
     (await one.daemon.natswarm({}, 'rebalance')).stdout === 'Nothing to move.\n';
   await until(ended, 60_000, 'the moves to be complete');
-}, 200_000);
+});
 
 test('the labels that a daemon is given are the node’s from the start, and only then', async () => {
   for (const host of hosts.all)

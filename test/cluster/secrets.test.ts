@@ -48,10 +48,10 @@ beforeAll(async () => {
   await hosts.startDaemons();
   await swarmOfManagers([manager]);
   await joinSwarm(worker, manager, 'worker');
-}, 60_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 /** Makes a secret or a config. */
 async function make(kind: 'secrets' | 'configs', Name: string, text: string, more: object = {}) {
@@ -70,7 +70,7 @@ test('a config that is a template is filled in for each task', async () => {
   await manager.mustDocker('service', 'create', ...options.split(' '), SLEEP);
   for (const host of hosts.all)
     expect(await inside(host, 'tpl', 'cat', '/ini')).toBe(`key abc for tpl on ${host.name}`);
-}, 60_000);
+});
 
 test('a task reads its secret and its config as files, with owner and mode, and nobody else has them', async () => {
   const Data = await make('secrets', 'secrets', secret);
@@ -102,7 +102,7 @@ test('a task reads its secret and its config as files, with owner and mode, and 
   await until(isGone, 30_000, 'the files to go');
   const shown = await manager.daemon.api('GET', '/v1.51/secrets');
   expect(shown.text).not.toContain(Data);
-}, 60_000);
+});
 
 test('a secret gets new content under its name: its services are updated to it, and go back with a rollback', async () => {
   await make('secrets', 'password', 'old');
@@ -129,4 +129,4 @@ test('a secret gets new content under its name: its services are updated to it, 
     stderr: expect.stringContaining('secret nothing not found'),
   });
   await manager.mustDocker('service', 'rm', 'db');
-}, 180_000);
+});

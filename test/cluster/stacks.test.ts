@@ -95,27 +95,23 @@ beforeAll(async () => {
   for (const host of hosts.all)
     await manager.mustDocker('node', 'update', `--label-add=zone=${host.name}`, host.name);
   await manager.mustDocker('network', 'create', '--driver=overlay', '--attachable', 'commons');
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 const stacks = readdirSync(dir)
   .filter((file) => file.endsWith('.yml') && !['trial.yml', 'proxy.yml'].includes(file))
   .map((file) => file.replace('.yml', ''));
 
-test.each(stacks)('%s', (stack) => tryTwice(stack), 150_000);
+test.each(stacks)('%s', (stack) => tryTwice(stack));
 
 /** `deploy/test` brings Traefik where it can. */
 const withTraefik = existsSync(traefik) ? test : test.skip;
-withTraefik(
-  'proxy: Traefik finds the service by its labels',
-  async () => {
-    await loadTraefik(manager);
-    const asked = ['curl', '-sS', '--max-time', '5', '-H', 'Host: shop.example'];
-    const isAnswered = async (): Promise<boolean> =>
-      (await hosts.outside([...asked, `http://${manager.ip}:8093/`])).stdout.includes('version 1');
-    await tryTwice('proxy', () => until(isAnswered, 60_000, 'the page behind Traefik'));
-  },
-  150_000,
-);
+withTraefik('proxy: Traefik finds the service by its labels', async () => {
+  await loadTraefik(manager);
+  const asked = ['curl', '-sS', '--max-time', '5', '-H', 'Host: shop.example'];
+  const isAnswered = async (): Promise<boolean> =>
+    (await hosts.outside([...asked, `http://${manager.ip}:8093/`])).stdout.includes('version 1');
+  await tryTwice('proxy', () => until(isAnswered, 60_000, 'the page behind Traefik'));
+});

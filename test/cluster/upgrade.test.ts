@@ -65,10 +65,10 @@ beforeAll(async () => {
   const runs = async (): Promise<boolean> =>
     (await one.mustDocker('service', 'ls', '--format', '{{.Replicas}}')) === '6/6';
   await until(runs, 60_000, 'six tasks');
-}, 180_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 test.each([
   ['managers first', 2, () => [...managers, ...workers]],
@@ -98,7 +98,6 @@ test.each([
       expect(await serviceNames(host)).toEqual(expect.arrayContaining(load.acked));
     expect(await containers()).toEqual(before);
   },
-  280_000,
 );
 
 test('a manager below the level of the cluster stands still and says what to install; the same disk is good afterwards', async () => {
@@ -123,4 +122,4 @@ test('a manager below the level of the cluster stands still and says what to ins
   await three.startDaemon();
   await untilManagers(managers);
   expect(await serviceNames(three)).toContain('without-three-2');
-}, 180_000);
+});

@@ -26,10 +26,10 @@ beforeAll(async () => {
     ...`--mount type=cluster,source=disk,target=/disk ${SLEEP} sh -c`.split(' '),
     'while :; do echo $TASK >>/disk/log; sleep 0.1; done',
   );
-}, 120_000);
+});
 afterAll(async () => {
   await hosts?.down();
-}, 60_000);
+});
 
 /** A host whose daemon runs. */
 function manager(): Host {
@@ -69,7 +69,7 @@ let written: readonly string[];
 beforeEach(async () => {
   writer = await untilWritten(['']);
   written = await lines();
-}, 120_000);
+});
 
 /** Nothing that CSI forbids has happened, and no two tasks have written at the same time. */
 async function checkWriters(): Promise<void> {
@@ -86,7 +86,7 @@ test('a drained node gives its volume to the next one', async () => {
   expect(await storage.nodesOf('attached', 'disk')).toEqual([next.name]);
   await activate(writer);
   await checkWriters();
-}, 120_000);
+});
 
 test.each([
   'NodeUnpublishVolume',
@@ -95,23 +95,19 @@ test.each([
   'ControllerPublishVolume',
   'NodeStageVolume',
   'NodePublishVolume',
-])(
-  'a daemon that is killed in %s',
-  async (method) => {
-    const halted = storage.halt(method);
-    await drain(writer);
-    const host = hostCalled(await halted);
-    await host.killDaemon();
-    await storage.release();
-    await host.startDaemon();
-    const next = await untilWritten(written);
-    expect(next).not.toBe(writer);
-    await untilManagers(hosts.all);
-    await activate(writer);
-    await checkWriters();
-  },
-  180_000,
-);
+])('a daemon that is killed in %s', async (method) => {
+  const halted = storage.halt(method);
+  await drain(writer);
+  const host = hostCalled(await halted);
+  await host.killDaemon();
+  await storage.release();
+  await host.startDaemon();
+  const next = await untilWritten(written);
+  expect(next).not.toBe(writer);
+  await untilManagers(hosts.all);
+  await activate(writer);
+  await checkWriters();
+});
 
 test('a plugin that is away delays the task, which says so', async () => {
   const others = hosts.all.filter((host) => host !== writer);
@@ -126,13 +122,13 @@ test('a plugin that is away delays the task, which says so', async () => {
   expect(await untilWritten(written)).toBe(next);
   await activate(writer);
   await checkWriters();
-}, 180_000);
+});
 
 test('an engine that restarts mounts the volume again', async () => {
   await writer.engine.restart();
   await untilWritten(written);
   await checkWriters();
-}, 180_000);
+});
 
 test('the volume of a node without power stays there until the node is back', async () => {
   await writer.powerOff();
@@ -149,7 +145,7 @@ test('the volume of a node without power stays there until the node is back', as
   await untilWritten(written);
   await untilManagers(hosts.all);
   await checkWriters();
-}, 180_000);
+});
 
 test('the volume of a node that is removed for good goes to another one', async () => {
   await writer.powerOff();
@@ -162,4 +158,4 @@ test('the volume of a node that is removed for good goes to another one', async 
   const next = await untilWritten(written);
   expect(await storage.nodesOf('attached', 'disk')).toEqual([next.name]);
   await checkWriters();
-}, 180_000);
+});

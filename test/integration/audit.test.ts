@@ -37,7 +37,7 @@ beforeAll(async () => {
   await loadImages(engine);
   daemon = await startDaemon(engine, { netns: '' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
-}, 60_000);
+});
 afterAll(async () => {
   await daemon?.stop();
   await engine?.stop();
@@ -97,7 +97,7 @@ test('every change names its command and sender, and no secret value appears', a
   expect(entries.at(-1)).toMatchObject({ by: 'client ci', kind: 'service', name: 'web' });
   for (const output of [json, all.join('\n')])
     expect(output).not.toMatch(new RegExp(`${secret}|SWMTKN|SWMKEY|BEGIN`));
-}, 120_000);
+});
 
 test('a range without changes, and one that ends before it begins', async () => {
   expect(await audit('--since=2001-01-01', '--until=2002-01-01')).toEqual({

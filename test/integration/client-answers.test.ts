@@ -29,7 +29,7 @@ beforeAll(async () => {
   mallory = await enter('mallory', 'actors');
   bystander = await enter('by.stander', 'admin');
   probe = new Probe(mallory.bus);
-}, 60_000);
+});
 afterAll(async () => {
   await Promise.all([mallory?.bus.close(), bystander?.bus.close()]);
   await manager?.stop();

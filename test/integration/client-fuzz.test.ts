@@ -30,7 +30,7 @@ beforeAll(async () => {
   daemon = await startDaemon(engine, { netns: '' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
   other = await Swarm.connect(await letIn(daemon.socket, dir, 'other', 'services'));
-}, 60_000);
+});
 afterAll(async () => {
   await other?.close();
   await daemon?.stop();
@@ -91,4 +91,4 @@ test(`${messages} messages without sense do a manager no harm`, async () => {
   const names = items.map(({ Spec }) => (Spec as { readonly Name: string }).Name);
   expect(names.filter((name) => name !== 'fuzz')).toEqual([]);
   expect(cost).toBeLessThan(4);
-}, 300_000);
+});

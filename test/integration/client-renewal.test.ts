@@ -35,4 +35,4 @@ test('after a rotation a program goes on, and finds its way with what is in its 
     await (await connectPlain(idle)).bus.close();
     await swarm.close();
   });
-}, 240_000);
+});

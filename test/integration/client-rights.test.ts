@@ -30,7 +30,7 @@ beforeAll(async () => {
   ({ daemon, dir } = manager);
   programs = new Programs(manager);
   admin = await letIn('admin', 'admin');
-}, 60_000);
+});
 afterAll(async () => {
   await programs?.close();
   await manager?.stop();
@@ -87,7 +87,7 @@ test('a client has the rights that it was given by name, and is shown with them'
   });
   await scaler.close();
   for (const name of ['web', 'web2']) await admin.service(name).remove();
-}, 60_000);
+});
 
 test('a list comes in parts, and with the fields that are wanted', async () => {
   const names = ['a', 'b', 'c', 'd', 'e'];
@@ -119,7 +119,7 @@ test('a list comes in parts, and with the fields that are wanted', async () => {
   expect(found.toSorted()).toEqual(names.map((name) => `part-${name}`));
   expect((await admin.list('service', { name: ['part-'] }, ['Version'])).items).toHaveLength(5);
   for (const name of names) await admin.service(`part-${name}`).remove();
-}, 60_000);
+});
 
 /** Counts, and fails when it is told to. */
 const counter = setup({
@@ -185,7 +185,7 @@ test('an actor of one program is run under supervision, and reached by another o
   await owner.stop('till');
   await expect(till.view()).rejects.toMatchObject({ code: 'NotFound' });
   await Promise.all([owner.close(), other.close()]);
-}, 90_000);
+});
 
 test('what an actor is to know again is there when it has failed, and when its program runs anew', async () => {
   const options = {
@@ -207,4 +207,4 @@ test('what an actor is to know again is there when it has failed, and when its p
   await second.run('till', counter, options);
   expect(await shown()).toEqual({ n: 5 });
   await second.close();
-}, 60_000);
+});

@@ -37,7 +37,7 @@ beforeAll(async () => {
   await loadImages(manager.engine);
   programs = new Programs(manager);
   admin = await letIn('admin', 'admin');
-}, 60_000);
+});
 afterAll(async () => {
   await programs?.close();
   await manager?.stop();
@@ -94,7 +94,7 @@ test('a program makes a service, changes it, and hears all that becomes of its t
   for await (const { id } of admin.events({ after: index, signal: late.signal }))
     if (again.push(id) === ids.length) break;
   expect(again).toEqual(ids);
-}, 90_000);
+});
 
 test('Docker’s own events tell of tasks to those who ask for them', async () => {
   const events = (...filters: readonly string[]): Promise<string> =>
@@ -115,7 +115,7 @@ test('Docker’s own events tell of tasks to those who ask for them', async () =
   expect(others).not.toContain('task ');
   await admin.service('told').scale(0);
   await admin.request('service.remove', { id: 'told' });
-}, 60_000);
+});
 
 test('what the tasks of a service write, to those who may read it', async () => {
   const words = {
@@ -148,7 +148,7 @@ test('what the tasks of a service write, to those who may read it', async () => 
   await expect(looker.service('wordy').logs().next()).rejects.toThrow('it needs the right "logs"');
   await admin.service('wordy').scale(0);
   await admin.request('service.remove', { id: 'wordy' });
-}, 60_000);
+});
 
 test('networks are those of the cluster', async () => {
   await admin.request('network.create', { spec: { Name: 'bus-made' } });
@@ -166,7 +166,7 @@ test('networks are those of the cluster', async () => {
   );
   await admin.request('network.remove', { id: 'bus-made' });
   expect(await list()).not.toContain('bus-made swarm');
-}, 30_000);
+});
 
 test('a request that is sent again under its key is carried out once', async () => {
   const create = { spec: spec('once', 0), idempotencyKey: 'k' };
@@ -185,12 +185,12 @@ test('a request that is sent again under its key is carried out once', async () 
     name: 'SwarmError',
   });
   await owner.close();
-}, 30_000);
+});
 
 test('a program may ask as much at once as it likes: the SDK lets no more on their way than managers take', async () => {
   const asked = Array.from({ length: 300 }, () => admin.list('node'));
   expect(await Promise.all(asked)).toHaveLength(300);
-}, 60_000);
+});
 
 test('a service as an actor', async () => {
   await admin.request('service.create', { spec: spec('acted') });
@@ -211,7 +211,7 @@ test('a service as an actor', async () => {
   actor.send({ type: 'remove' });
   const gone = await waitFor(actor, (state) => state.status === 'done', { timeout: 30_000 });
   expect(gone.value).toBe('gone');
-}, 120_000);
+});
 
 test('who has the right to one service has no other, and is told so at once', async () => {
   await admin.request('service.create', { spec: spec('mine', 0) });
@@ -249,7 +249,7 @@ test('who has the right to one service has no other, and is told so at once', as
   await one.close();
   await shop.close();
   for (const name of ['mine', 'other']) await admin.service(name).remove();
-}, 60_000);
+});
 
 test('without the SDK: a plain NATS client; it is cut off when it is removed', async () => {
   await (await letIn('plain', 'read')).close();
@@ -272,7 +272,7 @@ test('without the SDK: a plain NATS client; it is cut off when it is removed', a
   expect(await natswarm('client', 'rm', 'plain')).toMatchObject({ code: 0 });
   await bus.closed();
   await admin.service('seen').remove();
-}, 60_000);
+});
 
 test('tools of NATS find the managers, and how often each operation was asked for', async () => {
   await (await letIn('finder', 'read')).close();
@@ -301,7 +301,7 @@ test('tools of NATS find the managers, and how often each operation was asked fo
   });
   await expect(ask('$SRV.PING.other')).rejects.toThrow('timeout');
   await bus.close();
-}, 60_000);
+});
 
 test('by hand: what there is to ask, a request, and waiting for a service', async () => {
   await (await letIn('hand', 'services')).close();
@@ -332,7 +332,7 @@ test('by hand: what there is to ask, a request, and waiting for a service', asyn
     code: 1,
     stderr: 'natswarm: there is no service by-hand\n',
   });
-}, 60_000);
+});
 
 test('a job is waited for by what it has done, a service by its ID, and an update that was taken back is a failure', async () => {
   await (await letIn('waiter', 'services')).close();
@@ -356,7 +356,7 @@ test('a job is waited for by what it has done, a service by its ID, and an updat
     stderr: expect.stringContaining('its update has failed, and was taken back'),
   });
   for (const name of ['job', 'back']) await admin.service(name).remove();
-}, 120_000);
+});
 
 test('why a client does not get in', async () => {
   await (await letIn('checked', 'read')).close();
@@ -375,7 +375,7 @@ test('why a client does not get in', async () => {
   expect((await check()).stdout).toContain('does not match the key');
   await rm(join(identity, 'client.json'));
   expect(await check()).toMatchObject({ code: 1, stdout: expect.stringContaining('client.json') });
-}, 60_000);
+});
 
 test('all that was told until now is as the managers describe it', async () => {
   const { channels } = (await admin.request('api.describe')) as {
@@ -398,7 +398,7 @@ test('all that was told until now is as the managers describe it', async () => {
     ({ isMore, next: place } = missed);
   }
   expect([...kinds].toSorted()).toEqual(expect.arrayContaining(['client', 'service', 'task']));
-}, 60_000);
+});
 
 test('the example of the README runs, and runs again', async () => {
   await (await letIn('hello', 'services')).close();

@@ -67,7 +67,7 @@ test('the command prints an address that shows the swarm, until it is stopped', 
     child.kill();
     await once(child, 'exit');
   }
-}, 120_000);
+});
 
 test.each([
   [
@@ -77,18 +77,14 @@ test.each([
   ],
   ['a port that is none', ['--port=70000'], 'expected a port'],
   ['an address without a port', ['--listen=127.0.0.1'], 'expected ADDRESS:PORT'],
-])(
-  '%s is refused',
-  async (_, flags, error) => {
-    const args = [program, 'dashboard', `--host=unix://${front.socket}`, ...flags];
-    const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-    let said = '';
-    child.stderr.on('data', (chunk: Buffer) => (said += chunk.toString()));
-    const [code] = (await once(child, 'close')) as [number];
-    expect([code, said]).toEqual([1, expect.stringContaining(error)]);
-  },
-  60_000,
-);
+])('%s is refused', async (_, flags, error) => {
+  const args = [program, 'dashboard', `--host=unix://${front.socket}`, ...flags];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+  let said = '';
+  child.stderr.on('data', (chunk: Buffer) => (said += chunk.toString()));
+  const [code] = (await once(child, 'close')) as [number];
+  expect([code, said]).toEqual([1, expect.stringContaining(error)]);
+});
 
 test('a daemon serves the page read-only, starts it again when it ends, and takes it along', async () => {
   const logged: string[] = [];
@@ -109,7 +105,7 @@ test('a daemon serves the page read-only, starts it again when it ends, and take
     end();
   }
   await until(async () => !(await isThere()), patienceMs, 'its end with the daemon');
-}, 240_000);
+});
 
 /** The dashboard among the children of this process. */
 function ownChild(): number {

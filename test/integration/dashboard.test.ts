@@ -316,4 +316,4 @@ test('previews are made up to a number at the same time, and others can be made 
     'more changes than this preview shows',
   );
   expect((await ask('/api/preview', known, few)).status).toBe(200);
-}, 60_000);
+});

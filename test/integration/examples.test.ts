@@ -77,7 +77,7 @@ beforeAll(async () => {
   daemon = await startDaemon(engine, { netns: '' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
   await installSdk(join(dir, 'project'));
-}, 120_000);
+});
 afterAll(async () => {
   await Promise.all([...programs].map(stop));
   await daemon?.stop();
@@ -105,7 +105,7 @@ test('the autoscaler follows the load within its bounds', async () => {
   await until(async () => (await replicas('scaled')) === '4', 30_000, 'as many as there may be');
   await end();
   server.close();
-}, 120_000);
+});
 
 test('the notifier tells of each failure, also of those while it was dead or the hook refused', async () => {
   const heard: string[] = [];
@@ -143,7 +143,7 @@ test('the notifier tells of each failure, also of those while it was dead or the
   await until(() => heard.includes('one') && heard.includes('two'), 30_000, 'both failures');
   await second.stop();
   server.close();
-}, 120_000);
+});
 
 test('the deployer brings the swarm to what the files say, and back', async () => {
   const file = (Replicas: number): Promise<void> =>
@@ -165,7 +165,7 @@ test('the deployer brings the swarm to what the files say, and back', async () =
   await until(() => told.text.includes('Replicas: 0 → 2'), 60_000, 'the difference');
   await until(() => has('2'), 60_000, 'the change to be taken back');
   await end();
-}, 240_000);
+});
 
 test('from Python', async () => {
   await daemon.mustDocker('service', 'create', '--quiet', '--name', 'snake', SLEEP);
@@ -177,4 +177,4 @@ test('from Python', async () => {
   const refused = await run(['python3', program, identity, 'scaled', '3']);
   expect(refused.code).toBe(1);
   expect(refused.stderr).toContain('Permission');
-}, 60_000);
+});

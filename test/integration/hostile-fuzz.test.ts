@@ -23,7 +23,7 @@ let bystander: Swarm;
 beforeAll(async () => {
   hosts = await startClusterWithClients({ NATSWARM_METRICS_ADDR: '0.0.0.0:9323' });
   others = await settle(hosts.all, 4);
-}, 180_000);
+});
 afterAll(async () => {
   await bystander?.close();
   await hosts?.down();
@@ -62,4 +62,4 @@ test('a worker, a stranger, a client and a program that do whatever they like co
   await watch.look();
   await watch.removeIntruder();
   expect([...watch.broken]).toEqual([]);
-}, 300_000);
+});

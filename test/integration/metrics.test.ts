@@ -80,4 +80,4 @@ test('Prometheus reads the metrics, and an alert of the example fires for a serv
     },
     { netns: '', args },
   );
-}, 120_000);
+});

@@ -82,7 +82,7 @@ beforeAll(async () => {
   await inside(`ln -s ${daemon.socket} /run/natswarm.sock`);
   const [first = ''] = blocksWith('README.md', 'export DOCKER_HOST');
   await typed(first);
-}, 120_000);
+});
 afterAll(async () => {
   await daemon?.stop();
   await engine?.stop();
@@ -99,7 +99,7 @@ test('what a page says is refused is refused, with the reason', async () => {
       expect.stringContaining(`${missing} are not supported by this version of natswarm yet`),
     ]);
   }
-}, 60_000);
+});
 
 /** What is said in other places, with a command that shows it. */
 const otherRefusals: readonly (readonly [
@@ -174,7 +174,7 @@ test('commands of the pages do what they are printed for, or are refused as they
   ]);
   const planned = await inside('natswarm plan -c site.yml site || [ $? = 2 ]');
   expect(planned.stdout).toContain('service site_shop');
-}, 60_000);
+});
 
 /** Resolves when the program has printed `text`, or with '' when it has ended well; rejects where it fails. */
 async function runs(command: readonly string[], text: string): Promise<ChildProcess> {
@@ -220,4 +220,4 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
   } finally {
     for (const child of started) child.kill('SIGKILL');
   }
-}, 60_000);
+});

@@ -51,7 +51,7 @@ beforeAll(async () => {
   await loadImages(engine);
   daemon = await startDaemon(engine, { netns: '' });
   await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
-}, 60_000);
+});
 afterAll(async () => {
   await daemon?.stop();
   await engine?.stop();
@@ -75,7 +75,7 @@ test('a stack that is not there: all of it is new, and nothing is made', async (
   });
   for (const kind of ['service', 'secret', 'config'])
     expect(await daemon.mustDocker(kind, 'ls', '--quiet')).toBe('');
-}, 30_000);
+});
 
 test('what is deployed changes nothing; then each change with what it does to the tasks', async () => {
   await write(before());
@@ -99,7 +99,7 @@ test('what is deployed changes nothing; then each change with what it does to th
     '~ service shop_web: its tasks are replaced',
     '    TaskTemplate.ContainerSpec.Env.PASSWORD changes',
   ]);
-}, 60_000);
+});
 
 test('what a deploy would be refused is told before', async () => {
   await write({ ...before(), ...files('b') });
@@ -115,4 +115,4 @@ test('what a deploy would be refused is told before', async () => {
   });
   await write({ services: { web: { imag: 'x' } } });
   expect(await plan()).toMatchObject({ code: 1, stderr: expect.stringContaining('imag') });
-}, 30_000);
+});

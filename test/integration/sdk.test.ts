@@ -37,7 +37,7 @@ beforeAll(async () => {
     args: ['--ws-port', String(port), '--tls-dir', join(dir, 'tls/server')],
   });
   await daemon.mustDocker('swarm', 'init');
-}, 60_000);
+});
 afterAll(async () => {
   await daemon?.stop();
   await engine?.stop();
@@ -67,7 +67,7 @@ describe('the SDK, packed and installed into a project of its own', () => {
       await swarm.close();
       await import('natswarm/sdk/browser');`;
     await writeFile(join(project, 'program.js'), program);
-  }, 60_000);
+  });
 
   const commands: readonly (readonly [string, readonly string[]])[] = [
     ['Node', [process.execPath]],
@@ -165,26 +165,20 @@ const inDeno = async (name: string, source: string): Promise<CommandResult> => {
   return run(command);
 };
 
-withDeno(
-  'a program with WebSocket alone',
-  async () => {
-    expect(await inDeno('page', program(await identityOf('page', 'services')))).toEqual({
-      code: 0,
-      stdout: '1 node, natswarm.service.created\n',
-      stderr: '',
-    });
-  },
-  60_000,
-);
+withDeno('a program with WebSocket alone', async () => {
+  expect(await inDeno('page', program(await identityOf('page', 'services')))).toEqual({
+    code: 0,
+    stdout: '1 node, natswarm.service.created\n',
+    stderr: '',
+  });
+});
 
-withDeno(
-  'a client that was removed is cut off at once',
-  async () => {
-    const identity = await identityOf('removed', 'services');
-    const spec = { Name: 'in', TaskTemplate: { ContainerSpec: { Image: 'none' } } };
-    const ended = inDeno(
-      'removed',
-      `const swarm = await Swarm.connect(${JSON.stringify(identity)});
+withDeno('a client that was removed is cut off at once', async () => {
+  const identity = await identityOf('removed', 'services');
+  const spec = { Name: 'in', TaskTemplate: { ContainerSpec: { Image: 'none' } } };
+  const ended = inDeno(
+    'removed',
+    `const swarm = await Swarm.connect(${JSON.stringify(identity)});
     await swarm.request('service.create', { spec: ${JSON.stringify(spec)} });
     // while it is still connected it is told that it may not ask
     for (;;)
@@ -195,35 +189,29 @@ withDeno(
         told('cut off');
         Deno.exit(0);
       }`,
-    );
-    const isIn = async (): Promise<boolean> =>
-      (await daemon.docker('service', 'inspect', 'in')).code === 0;
-    await until(isIn, 30_000, 'the program to be in');
-    expect(await daemon.natswarm({}, 'client', 'rm', 'removed')).toMatchObject({ code: 0 });
-    expect(await ended).toMatchObject({ stdout: 'cut off\n', stderr: '' });
-  },
-  60_000,
-);
+  );
+  const isIn = async (): Promise<boolean> =>
+    (await daemon.docker('service', 'inspect', 'in')).code === 0;
+  await until(isIn, 30_000, 'the program to be in');
+  expect(await daemon.natswarm({}, 'client', 'rm', 'removed')).toMatchObject({ code: 0 });
+  expect(await ended).toMatchObject({ stdout: 'cut off\n', stderr: '' });
+});
 
-withDeno(
-  'neither a certificate with another key gets in, nor that of a node',
-  async () => {
-    const [own, other] = [await identityOf('own', 'read'), await identityOf('other', 'read')];
-    const file = (name: string): Promise<string> =>
-      readFile(join(daemon.stateDir, 'certificates', name), 'utf8');
-    const node = { certificate: await file('swarm-node.crt'), key: await file('swarm-node.key') };
-    const identities = [own, { ...own, key: other.key }, { ...own, ...node }];
-    const tried = await inDeno(
-      'strangers',
-      `for (const identity of ${JSON.stringify(identities)})
+withDeno('neither a certificate with another key gets in, nor that of a node', async () => {
+  const [own, other] = [await identityOf('own', 'read'), await identityOf('other', 'read')];
+  const file = (name: string): Promise<string> =>
+    readFile(join(daemon.stateDir, 'certificates', name), 'utf8');
+  const node = { certificate: await file('swarm-node.crt'), key: await file('swarm-node.key') };
+  const identities = [own, { ...own, key: other.key }, { ...own, ...node }];
+  const tried = await inDeno(
+    'strangers',
+    `for (const identity of ${JSON.stringify(identities)})
       await Swarm.connect(identity).then(() => told('in'), (error) => told(error.name));
     Deno.exit(0);`,
-    );
-    expect(tried).toMatchObject({
-      stdout: 'in\nAuthorizationError\nAuthorizationError\n',
-      stderr: '',
-    });
-    expect(daemon.log()).toContain('a certificate without its key');
-  },
-  60_000,
-);
+  );
+  expect(tried).toMatchObject({
+    stdout: 'in\nAuthorizationError\nAuthorizationError\n',
+    stderr: '',
+  });
+  expect(daemon.log()).toContain('a certificate without its key');
+});

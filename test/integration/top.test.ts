@@ -49,4 +49,4 @@ test('it draws the swarm in a terminal, follows its size, and leaves it as it wa
   } finally {
     await front.stop();
   }
-}, 120_000);
+});

@@ -20,7 +20,7 @@ beforeAll(async () => {
   await pair.manager.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
   await pair.join();
   await pair.allReady(2);
-}, 120_000);
+});
 afterAll(async () => {
   await pair.stop();
   collector.stop();
@@ -51,7 +51,7 @@ test('docker service create is one trace, from the request to the running contai
   // the nodes send their parts by themselves
   await until(() => tree().length >= wholeTrace.length, 20_000, 'the trace').catch(() => undefined);
   expect(tree()).toBe(wholeTrace);
-}, 60_000);
+});
 
 const traceId = '0af7651916cd43dd8448eb211c80319c';
 
@@ -78,11 +78,11 @@ test('the trace of a client goes on; a malformed header begins another', async (
     collector.spans.slice(before).filter(({ name }) => name === 'POST /services/create');
   await until(() => requests().length >= 2, 20_000, 'two requests');
   expect(requests().map(({ parentSpanId }) => parentSpanId)).toEqual([undefined, undefined]);
-}, 60_000);
+});
 
 test('commands work on while the collector is away', async () => {
   collector.stop();
   const began = performance.now();
   expect(await create('alone', '')).toBe(201);
   expect(performance.now() - began).toBeLessThan(5_000);
-}, 60_000);
+});

@@ -1,4 +1,4 @@
-// Node's environment for tests, in which every test and hook has the same time limit, whatever it says itself, and a
+// Node's environment for tests, in which every test and hook has the same time limit, and a
 // test that fails shows what its daemons said.
 
 import { randomBytes } from 'node:crypto';

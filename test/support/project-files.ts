@@ -11,6 +11,9 @@ const ignored = ['.git', ...readProjectFile('.gitignore').split('\n').filter(Boo
 /** Paths of all files below the project's folder, relative to it, sorted. */
 export const projectFiles: readonly string[] = filesBelow('').toSorted();
 
+/** Whether a file is in one of the product's source folders. */
+export const isProduct = (file: string): boolean => /^(?!deploy\/|docs\/|test\/)\w+\//.test(file);
+
 function filesBelow(dir: string): string[] {
   return readdirSync(join(projectRoot, dir), { withFileTypes: true }).flatMap((entry) => {
     if (ignored.some((pattern) => matches(entry.name, pattern))) return [];

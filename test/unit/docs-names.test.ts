@@ -6,7 +6,7 @@ import { subjects } from '../../bus/subjects.ts';
 import { addCommands, program } from '../../cmd/program.ts';
 import { commands } from '../../domain/commands/mod.ts';
 import { documents, manual, matchesOf, prose, rowsOf } from '../support/documents.ts';
-import { projectFiles, readProjectFile } from '../support/project-files.ts';
+import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 
 const code = projectFiles
   .filter((file) => !file.endsWith('.md') && file !== 'package-lock.json')
@@ -189,7 +189,7 @@ describe('labels', () => {
 test('docs/compatibility.md names all that is refused because it is missing', () => {
   const page = readProjectFile('docs/compatibility.md').split('## What is missing')[1] ?? '';
   const missing = projectFiles
-    .filter((file) => /^(?:domain|api|cmd)\//.test(file))
+    .filter(isProduct)
     .flatMap((file) =>
       matchesOf(readProjectFile(file), /notSupportedYet\(\s*['`]([^'`$]+) (?:are|is)['`]/g),
     )

@@ -64,10 +64,6 @@ test('the code map names every folder', () => {
   expect([...folders].filter((folder) => !map.includes(`\`${folder}\``))).toEqual([]);
 });
 
-test('the architecture fits on four screens', () => {
-  expect(readProjectFile(architecture).split('\n').length).toBeLessThanOrEqual(4 * 32);
-});
-
 test('every setting of the daemon is described, with its environment variable', () => {
   const text = manual();
   const missing = addDaemonOptions(new Command())

@@ -1,12 +1,13 @@
 // What runs besides our own code: docs/packages.md against package.json, package-lock.json and the imports.
 
 import { expect, test } from '@jest/globals';
-import { projectFiles, readProjectFile } from '../support/project-files.ts';
+import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 
 type Names = Readonly<Record<string, string>>;
 interface Locked {
   readonly dependencies?: Names;
   readonly optionalDependencies?: Names;
+  readonly dev?: boolean;
   readonly hasInstallScript?: boolean;
 }
 const manifest = JSON.parse(readProjectFile('package.json')) as {
@@ -32,8 +33,8 @@ const rowsOf = (text: string): Readonly<Record<string, readonly string[]>> =>
   );
 
 /** Packages that a part of the product imports. */
-function importsOf(folders: RegExp): readonly string[] {
-  const files = projectFiles.filter((file) => folders.test(file) && /\.tsx?$/.test(file));
+function importsOf(isIncluded: (file: string) => boolean): readonly string[] {
+  const files = projectFiles.filter((file) => isIncluded(file) && /\.tsx?$/.test(file));
   const names = files.flatMap((file) =>
     [...readProjectFile(file).matchAll(/ from '([^'.][^']*)';$/gm)]
       .map(([, name = '']) => /^(?:@[^/]+\/)?[^/]+/.exec(name)?.[0] ?? '')
@@ -41,7 +42,7 @@ function importsOf(folders: RegExp): readonly string[] {
   );
   return [...new Set(names)].toSorted();
 }
-const imported = importsOf(/^(actors|api|bus|cmd|domain|netplane|pki|sdk|supervisors)\//);
+const imported = importsOf(isProduct);
 
 /** These packages and what they bring. */
 function withTheirs(names: readonly string[]): ReadonlySet<string> {
@@ -65,16 +66,10 @@ test('every package that runs is named with a reason, and none more', () => {
 });
 
 test('private parts of others are used in the listed files only', () => {
-  const listed = [...parts.matchAll(/\| `((?:api|actors|bus|cmd)\/[^`]+)` \|/g)].map(
-    ([, file]) => file,
-  );
+  const listed = [...parts.matchAll(/\| `((?!test)\w+\/[^`]+)` \|/g)].map(([, file]) => file);
   const marks =
     /\b_handle\b|\bonIncoming\b|\bprotocol\.transport\b|\bmodem\.dial\b|\$NRG\.|& \{ size\(\)/;
-  const using = projectFiles.filter(
-    (file) =>
-      /^(actors|api|bus|cmd|domain|netplane|pki|sdk|supervisors)\/.*\.ts$/.test(file) &&
-      marks.test(readProjectFile(file)),
-  );
+  const using = projectFiles.filter((file) => isProduct(file) && marks.test(readProjectFile(file)));
   expect(using.length).toBeGreaterThan(0);
   expect(listed).toEqual(expect.arrayContaining(using));
 });
@@ -85,7 +80,14 @@ test('every package that runs has one exact version', () => {
 });
 
 test('only what the SDK imports is installed with natswarm: its program has the rest in it', () => {
-  expect(Object.keys(manifest.dependencies)).toEqual(importsOf(/^(sdk|supervisors)\//));
+  expect(Object.keys(manifest.dependencies)).toEqual(
+    importsOf((file) => /^(sdk|supervisors)\//.test(file)),
+  );
+});
+
+test('npm audit --omit=dev covers every package that ships', () => {
+  const isDev = (name: string): boolean => packages[`node_modules/${name}`]?.dev === true;
+  expect(imported.filter(isDev)).toEqual([]);
 });
 
 test('no package that runs has an install script, and those that bring one are named', () => {

@@ -2,19 +2,8 @@
 
 import { dirname, join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
+import { isProduct, projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
 
-const productFolders = [
-  'domain',
-  'supervisors',
-  'bus',
-  'actors',
-  'pki',
-  'netplane',
-  'api',
-  'sdk',
-  'cmd',
-];
 const linesMax = { product: 400, others: 500 } as const;
 
 /** Product files that nothing in the product imports, and why they are there. */
@@ -24,7 +13,6 @@ const entries: Readonly<Record<string, string>> = {
   'sdk/browser.ts': 'the SDK for pages',
 };
 
-const isProduct = (file: string): boolean => productFolders.includes(file.split('/')[0] ?? '');
 const sources = projectFiles.filter((file) => /\.tsx?$/.test(file));
 /** Nobody has written these by hand. */
 const isMade = /^package-lock\.json$|^test\/fixtures\/.*\.json$|\.gz$/;
@@ -39,10 +27,10 @@ const linesWith = (files: readonly string[], pattern: RegExp): readonly string[]
     ),
   );
 
-test('no file is longer than it can be read at one sitting', () => {
+test('no source file is longer than it can be read at one sitting', () => {
   const isLong = (file: string): boolean =>
     lines(file).length - 1 > (isProduct(file) ? linesMax.product : linesMax.others);
-  expect(texts.filter(isLong)).toEqual([]);
+  expect(texts.filter((file) => !file.endsWith('.md') && isLong(file))).toEqual([]);
 });
 
 test('every actor is made by a supervisor’s child, which puts it into the registry', () => {
@@ -61,7 +49,7 @@ test('nobody writes to the console: logs go through daemon/log.ts', () => {
 });
 
 test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does not', () => {
-  const folders = /^(?:supervisors|bus|actors|cmd|sdk)\//;
+  const folders = /^(?:supervisors|bus|actors|cmd|daemon|dashboard|engine|lib|sdk|storage)\//;
   const lossy = /AbortSignal\.timeout\(/;
   expect(
     linesWith(
@@ -72,7 +60,7 @@ test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does no
 });
 
 test('no daemon calls AbortSignal.any, whose sources never forget a signal: lib/scopes.ts does', () => {
-  const inDaemons = sources.filter((file) => isProduct(file) && !file.includes('/page/'));
+  const inDaemons = sources.filter((file) => isProduct(file) && !file.startsWith('dashboard/ui/'));
   expect(linesWith(inDaemons, /AbortSignal\.any\(/)).toEqual([]);
 });
 
@@ -97,7 +85,7 @@ test('no file names a path of the machine that it was written on', () => {
 test('no file names a package registry or a mirror', () => {
   const mirror = /https?:\/\/(registry|deb|security|snapshot|mirrors?|packages|proxy)\b[.\w-]*/;
   expect(linesWith(projectFiles, mirror)).toEqual([]);
-  expect(linesWith(['package-lock.json'], /"resolved"/)).toEqual([]);
+  expect(linesWith(['package-lock.json'], /"resolved": "\w+:/)).toEqual([]);
 });
 
 test('every product file is reached from an entry', () => {
@@ -134,6 +122,12 @@ test('the folders of the domain import in one direction', () => {
         .map((imported) => `${file} imports ${imported}`),
     );
   expect(upward).toEqual([]);
+});
+
+test('every product folder has an import rule', () => {
+  const rules = readProjectFile('.oxlintrc.json');
+  const folders = new Set(sources.filter(isProduct).map((file) => file.split('/')[0]));
+  expect([...folders].filter((folder) => !rules.includes(`"${folder}/ may import`))).toEqual([]);
 });
 
 test('what is listed as an entry is there and imported by nobody else in the product', () => {

@@ -15,7 +15,7 @@ test('the description is an AsyncAPI document without a fault', async () => {
   const error = 0;
   expect(diagnostics.filter(({ severity }) => severity === error)).toEqual([]);
   expect(document?.operations().all().length).toBeGreaterThan(described.size);
-}, 60_000);
+});
 
 test('every subject of requests and events that the server opens to a client is described, and no other', () => {
   const { channels } = describeApi() as {

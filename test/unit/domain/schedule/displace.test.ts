@@ -133,7 +133,7 @@ test('whoever matters more runs, whatever came first; nothing is displaced for e
       }
     }
   }
-}, 60_000);
+});
 
 test('the service of a task whose place is needed is planned at once', () => {
   const world = new World(1);

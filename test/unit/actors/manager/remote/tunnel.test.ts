@@ -66,7 +66,7 @@ test('bytes come through in both directions, whatever gets lost, and so does the
   expect(sha(await buffer(tunnel.incoming))).toBe(sha(sent));
   await written;
   tunnel.close();
-}, 30_000);
+});
 
 test('the end of what is read leaves the other direction open', async () => {
   let heard: Promise<Buffer> | undefined;
@@ -92,4 +92,4 @@ test('a port at which nobody listens is refused with the reason', async () => {
 test('a node that does not answer is given up', async () => {
   const unreachable = tunnelTo(0, () => 'question');
   await expect(unreachable).rejects.toThrow('node n1 does not answer: lost');
-}, 30_000);
+});
