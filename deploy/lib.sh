@@ -244,34 +244,6 @@ install_packages() {
   for binary in ${binaries[@]+"${binaries[@]}"}; do unpack_binary "$binary" "${binary%-static}"; done
 }
 
-# What tests use beyond that: one of the examples is for Python.
-install_test_tools() {
-  # Traefik is for one test, which is skipped where there is no micromamba to install it.
-  local traefik=${NATSWARM_BIN%/bin}/traefik
-  if [ ! -d "$traefik" ] && have micromamba; then
-    micromamba create -y -q -p "$traefik" -c conda-forge traefik || say 'no Traefik: its test is skipped'
-  fi
-  # Docker Compose reads compose files for natswarm deploy.
-  local compose=${NATSWARM_BIN%/bin}/compose
-  if ! have docker-compose && have micromamba; then
-    micromamba create -y -q -p "$compose" -c conda-forge docker-compose &&
-      ln -sf "$compose/bin/docker-compose" "$NATSWARM_BIN/docker-compose" || say 'no Docker Compose: its tests are skipped'
-  fi
-  # Other runtimes that the SDK is to work in, from their makers: their test is skipped where npm does not have them.
-  local runtimes=${NATSWARM_BIN%/bin}/runtimes
-  [ -d "$runtimes/node_modules" ] ||
-    npm install --prefix "$runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 </dev/null >/dev/null ||
-    say 'no Deno and no Bun: their tests are skipped'
-  # The C library of Alpine Linux resolves names in its own way.
-  have musl-gcc || apt_get install --no-install-recommends musl-tools || say 'no musl: its test is skipped'
-  have prometheus || unpack_binary prometheus prometheus
-  have chromium-headless-shell || apt_get install --no-install-recommends chromium-headless-shell ||
-    have chromium || say 'no Chromium: the tests of the live page are skipped'
-  have python3 && return
-  need_root
-  apt_get install --no-install-recommends python3 || die "apt-get could not install python3"
-}
-
 # npm packages; skipped while every package that package-lock.json names is there.
 install_node_modules() {
   if node -e '

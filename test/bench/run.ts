@@ -14,6 +14,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   chaos: () => import('./chaos.ts'),
   commands: () => import('./commands.ts'),
   converge: () => import('./converge.ts'),
+  cpu: () => import('./cpu.ts'),
   dashboard: () => import('./dashboard.ts'),
   events: () => import('./events.ts'),
   failover: () => import('./failover.ts'),

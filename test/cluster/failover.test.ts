@@ -11,7 +11,6 @@ import {
   untilManagers,
   write,
 } from '../support/swarm-hosts.ts';
-import { soon } from '../support/patience.ts';
 
 const replicas = 6;
 const noLeader = 'The swarm does not have a leader';
@@ -167,7 +166,7 @@ test('it is stopped by SIGSTOP, and goes on when another leads', async () => {
 
 test('it is ended cleanly: the others hardly notice', async () => {
   const waitedMs = await takeOver(() => leader.stopDaemon());
-  expect(waitedMs).toBeLessThan(soon(5_000));
+  expect(waitedMs).toBeLessThan(5_000);
   await leader.startDaemon();
   await expectNothingLost();
 });

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { soon } from '../support/patience.ts';
 import { join, serviceNames, untilManagers, write } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
@@ -80,7 +79,7 @@ async function lose(joiner: Host, how: keyof typeof losses, atMs: number): Promi
   const acked = writing.acked.length;
   await until(async () => writing.acked.length > acked + 20, 60_000, 'writes to go on');
   await writing.stop();
-  expect(writing.longestMs).toBeLessThan(soon(5_000));
+  expect(writing.longestMs).toBeLessThan(5_000);
   await losses[how].restore(joiner);
   await joining;
   // it joins by itself when it has got so far as to be a member

@@ -15,7 +15,6 @@ import {
   write,
 } from '../support/swarm-hosts.ts';
 import { joinContinues } from '../support/join.ts';
-import { soon } from '../support/patience.ts';
 
 let hosts: Hosts;
 let one: Host;
@@ -136,7 +135,7 @@ test('1 → 3 → 5 → 3 → 1 under load: clients see nothing but a wait', asy
   await untilManagers(managers);
   await load.stop();
   expect(load.failures).toEqual([]);
-  expect(load.slowestMs).toBeLessThan(soon(10_000));
+  expect(load.slowestMs).toBeLessThan(10_000);
   expect(load.acked.length).toBeGreaterThan(100);
   const left = new Set(await serviceNames(one));
   expect(load.acked.filter((name) => !left.has(name))).toEqual([]);

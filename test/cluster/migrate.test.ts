@@ -8,7 +8,6 @@ import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { interruptOutside, isWhole, migrate, mustMigrate, switchNode } from '../support/migrate.ts';
 import { untilPage } from '../support/network-hosts.ts';
-import { soon } from '../support/patience.ts';
 
 let hosts: Hosts;
 let [first, second, third] = [] as unknown as [Host, Host, Host];
@@ -177,8 +176,8 @@ test('a stack of ten services moves with its secrets, volumes and ports', async 
   await writeFile(stop, '');
 
   const away = JSON.parse((await watched).stdout) as Record<string, number>;
-  for (const port of [8001, 8002, 8005]) expect(away[port]).toBeLessThan(soon(1_000));
-  for (const port of [8003, 8004]) expect(away[port]).toBeLessThan(soon(20_000));
+  for (const port of [8001, 8002, 8005]) expect(away[port]).toBeLessThan(1_000);
+  for (const port of [8003, 8004]) expect(away[port]).toBeLessThan(20_000);
   expect(await inTask(dbHost, 'db', 'cat', '/data/mark', '/run/secrets/password')).toBe(
     `rows\n${password.trim()}`,
   );

@@ -2,9 +2,11 @@
 
 import { spawn } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { reasonText } from '../../domain/model/reason.ts';
 import { BASH, SLEEP, until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {
+  countFrames,
   fetchFrom,
   inside,
   sendForged,
@@ -27,19 +29,6 @@ async function hostOf(service: string): Promise<Host> {
   return hosts.all.find((host) => host.name === name) as Host;
 }
 
-/** Frames between hosts by their UDP port, as they are seen from outside of them. */
-const countFrames = `table bridge seen {
-  chain frames {
-    type filter hook forward priority 0; policy accept;
-    udp dport 4789 counter
-    udp dport 7946 counter
-  }
-}`;
-async function framesOn(port: number): Promise<number> {
-  const { stdout } = await hosts.outside(['nft', 'list', 'table', 'bridge', 'seen']);
-  return Number(new RegExp(`udp dport ${port} counter packets (\\d+)`).exec(stdout)?.[1]);
-}
-
 beforeAll(async () => {
   hosts = await startHosts(3);
   await hosts.loadImage();
@@ -48,9 +37,6 @@ beforeAll(async () => {
   manager = first;
   await swarmOfManagers([first]);
   for (const host of others) await join(host, first, 'worker');
-  expect(await hosts.outside(['nft', '-f', '-'], { input: countFrames })).toMatchObject({
-    code: 0,
-  });
   await docker('network', 'create', '--driver', 'overlay', '--attachable', 'back');
   await create('web', '--network', 'back', '--mode', 'global', WEB_1);
 });
@@ -114,7 +100,9 @@ test('an update asks an address from the network of its new task', async () => {
     await untilStatus('update completed');
   }
   await update(...labels('http://web:81/'));
-  await untilStatus('waiting for http://web:81/ to answer: connect ECONNREFUSED');
+  await untilStatus(
+    reasonText({ kind: 'update-check', url: 'http://web:81/', error: 'connect ECONNREFUSED' }),
+  );
   await untilStatus('update paused due to failure of the check http://web:81/');
 });
 
@@ -156,10 +144,10 @@ test('tasks of two networks do not reach each other, by name, address or virtual
 test('tasks of an encrypted network send each other nothing that others can read', async () => {
   await docker('network', 'create', '--driver', 'overlay', '--opt', 'encrypted', 'secret');
   await create('safe', '--network', 'secret', '--mode', 'global', WEB_1);
-  const before = { plain: await framesOn(4789), sealed: await framesOn(7946) };
+  const framesOn = await countFrames(hosts);
   for (const host of hosts.all) await untilAnswered(host, 'safe', 'http://safe/', 3);
-  expect(await framesOn(4789)).toBe(before.plain);
-  expect(await framesOn(7946)).toBeGreaterThan(before.sealed);
+  expect(await framesOn(4789)).toBe(0);
+  expect(await framesOn(7946)).toBeGreaterThan(0);
 });
 
 test('what a stranger sends to a network in the form of its packets reaches no task', async () => {

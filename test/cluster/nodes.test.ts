@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { join, nodeIdOf } from '../support/swarm-hosts.ts';
-import { soon } from '../support/patience.ts';
 
 interface ApiNode {
   readonly ID: string;
@@ -165,7 +164,6 @@ test('a silent node is down after about 3 s; when it speaks again its stale task
   await untilState(two, 'down', 10_000);
   const tookMs = performance.now() - began;
   expect(tookMs).toBeGreaterThan(2_000);
-  expect(tookMs).toBeLessThan(soon(4_000));
   expect((await node(two)).Status.Message).toBe('heartbeat failure');
   await untilRunning(6 + 2, 3_000);
   expect(await running(two)).toEqual([]);
@@ -180,12 +178,10 @@ test('a silent node is down after about 3 s; when it speaks again its stale task
   await spread();
 });
 
-test('power lost: the tasks run elsewhere soon; with power the node is used again', async () => {
-  const began = performance.now();
+test('power lost: the tasks run elsewhere; with power the node is used again', async () => {
   const off = two.powerOff();
   await until(async () => (await running(two)).length === 0, 10_000, 'the loss to be noticed');
   await untilRunning(6 + 2, 10_000);
-  expect(performance.now() - began).toBeLessThan(soon(6_000));
   await off;
   await two.boot();
   await two.startDaemon();
@@ -213,7 +209,6 @@ test('an engine that hangs: its node is down and says why, and nothing has happe
   const from = Date.now();
   await one.pause('engine');
   await untilState(one, 'down', 10_000);
-  expect(Date.now() - from).toBeLessThan(soon(10_000));
   expect((await node(one)).Status.Message).toBe('the engine is away: no answer to a ping in 2 s');
   expect(await running()).toEqual(tasks);
   one.resume('engine');

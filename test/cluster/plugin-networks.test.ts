@@ -1,6 +1,7 @@
 // Networks of a Docker plugin, as containers on two hosts see them.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { reasonText } from '../../domain/model/reason.ts';
 import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { installNetworkDriver } from '../support/network-driver.ts';
@@ -73,7 +74,9 @@ test('tasks wait for a plugin that fails, and say why', async () => {
   await docker(`${create} ${WEB_1}`);
   const errors = (): Promise<string> => docker('service ps --no-trunc --format {{.Error}} late');
   await until(async () => (await errors()) !== '', 20_000, 'the error');
-  expect(await errors()).toContain('waiting for the plugin of network broken: no segment is left');
+  expect(await errors()).toContain(
+    reasonText({ kind: 'network-not-made', network: 'broken', error: 'no segment is left' }),
+  );
 });
 
 test('with IPv6, tasks and containers on all nodes reach each other by both of their addresses', async () => {

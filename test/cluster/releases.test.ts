@@ -4,6 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { reasonText } from '../../domain/model/reason.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { hasCompose } from '../support/has-compose.ts';
@@ -85,7 +86,7 @@ const untilShown = (service: string, text: string): Promise<void> =>
     expect(await versions()).toEqual(['1', '1', '1']);
 
     await deploy({ version: '3', wait: '1h' }, '--detach');
-    await untilShown('shop_web', 'waiting for the first updated task');
+    await untilShown('shop_web', reasonText({ kind: 'update-canary', canaries: 1 }));
     const hasCanary = async () => (await versions().catch((): string[] => [])).includes('3');
     await until(hasCanary, 60_000, 'the canary');
     expect(await versions()).toEqual(['1', '1', '3']);

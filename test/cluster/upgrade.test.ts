@@ -55,8 +55,7 @@ beforeAll(async () => {
   await hosts.loadImage();
   for (const host of hosts.all) asLevel(host, 1);
   await hosts.startDaemons();
-  // A node sends five heartbeats in this period and is lost after three missed ones: 90 s to restart a daemon on a busy machine.
-  await swarmOfManagers(managers, '--dispatcher-heartbeat', '150s');
+  await swarmOfManagers(managers);
   for (const worker of workers) await join(worker, one, 'worker');
   await one.mustDocker(
     ...'service create --quiet --detach --no-resolve-image --name web --replicas 6'.split(' '),

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { createPrivateKey } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Daemon } from '../support/daemon.ts';
+import { type Daemon, isLocked } from '../support/daemon.ts';
 import { startDaemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Pair, startPair } from '../support/pair.ts';
@@ -182,12 +182,6 @@ test('locking, another key, and no lock any more: each holds from the next resta
 });
 const certificateOf = (daemon: Daemon): string =>
   readFileSync(join(daemon.stateDir, 'certificates', 'swarm-node.crt'), 'utf8');
-
-const isLocked = (daemon: Daemon): boolean =>
-  readFileSync(join(daemon.stateDir, 'keys.json'), 'utf8').includes('locked') &&
-  readFileSync(join(daemon.stateDir, 'certificates', 'swarm-node.key'), 'utf8').includes(
-    'ENCRYPTED',
-  );
 
 /** Which unlock key of the cluster the keys on the disk are under. */
 const lockVersionOf = (daemon: Daemon): unknown =>

@@ -12,7 +12,6 @@ import { run, until } from '../support/engine.ts';
 import { type Answer, joinRaw, post, stolenFrom, type Stolen } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';
 import { logOf, nodeIdOf } from '../support/swarm-hosts.ts';
-import { soon } from '../support/patience.ts';
 
 /** Connections of one attack. */
 const many = 300;
@@ -62,7 +61,7 @@ async function isWell(): Promise<void> {
   expect(await pair.nodes('{{.Status}}')).toEqual(expect.arrayContaining(['Ready', 'Ready']));
   const one = await joinRaw(ports.join, await pair.token());
   await pair.manager.mustDocker('node', 'rm', '--force', one.nodeId);
-  expect(performance.now() - began).toBeLessThan(soon(5_000));
+  expect(performance.now() - began).toBeLessThan(5_000);
 }
 
 const memory = (): number => residentBytes([pair.manager.pid, pair.manager.serverPid()]);

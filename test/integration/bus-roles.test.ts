@@ -17,7 +17,6 @@ import { until } from '../support/engine.ts';
 import { connectRaw, joinRaw, Probe, stolenFrom, type Stolen } from '../support/intruder.ts';
 import { type Pair, startPair } from '../support/pair.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';
-import { soon } from '../support/patience.ts';
 
 let pair: Pair;
 let victim = '';
@@ -269,14 +268,12 @@ describe('who is not a member any more', () => {
 
   test('a worker that is removed: its connection is closed at once, the next one refused', async () => {
     const removed = await joinRaw(joinPort(), await pair.token());
-    expect(await cutOff(removed, ['node', 'rm', '--force', removed.nodeId])).toBeLessThan(
-      soon(2_000),
-    );
+    expect(await cutOff(removed, ['node', 'rm', '--force', removed.nodeId])).toBeLessThan(2_000);
   });
 
   test('a manager that is demoted: the same', async () => {
     const demoted = await joinRaw(joinPort(), await pair.token('manager'));
-    expect(await cutOff(demoted, ['node', 'demote', demoted.nodeId])).toBeLessThan(soon(2_000));
+    expect(await cutOff(demoted, ['node', 'demote', demoted.nodeId])).toBeLessThan(2_000);
     await pair.manager.mustDocker('node', 'rm', '--force', demoted.nodeId);
   });
 });

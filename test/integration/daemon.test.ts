@@ -14,7 +14,7 @@ import {
   startEngine,
   until,
 } from '../support/engine.ts';
-import { patient, soon } from '../support/patience.ts';
+import { patient } from '../support/patience.ts';
 
 let engine: Engine;
 
@@ -242,7 +242,7 @@ describe('ends and crashes', () => {
       const server = daemon.serverPid();
       const began = performance.now();
       await daemon.signal('SIGTERM');
-      expect(performance.now() - began).toBeLessThan(soon(10_000));
+      expect(performance.now() - began).toBeLessThan(10_000);
       expect(existsSync(`/proc/${server}`)).toBe(false);
       expect(await running()).toEqual(before);
       expect(existsSync(daemon.socket)).toBe(false);
@@ -266,10 +266,10 @@ describe('ends and crashes', () => {
       for (const moment of ['starting', 'ready', 'bus_server_up', 'leading']) {
         const seen = daemon.log().length;
         await daemon.launch();
-        await until(() => daemon.log().slice(seen).includes(`"${moment}"`), soon(20_000), moment);
+        await until(() => daemon.log().slice(seen).includes(`"${moment}"`), 20_000, moment);
         const began = performance.now();
         await daemon.signal('SIGTERM');
-        expect(performance.now() - began).toBeLessThan(soon(10_000));
+        expect(performance.now() - began).toBeLessThan(10_000);
       }
       await daemon.start();
       expect(await daemon.mustDocker('node', 'ls', '--format', '{{.Status}}')).toBe('Ready');
@@ -281,10 +281,10 @@ describe('ends and crashes', () => {
     const daemon = new Daemon(join(engine.dir, 'waits'), nowhere, {});
     try {
       await daemon.launch();
-      await until(() => daemon.log().includes('"starting"'), soon(10_000), 'the start');
+      await until(() => daemon.log().includes('"starting"'), 10_000, 'the start');
       const began = performance.now();
       await daemon.signal('SIGTERM');
-      expect(performance.now() - began).toBeLessThan(soon(10_000));
+      expect(performance.now() - began).toBeLessThan(10_000);
       expect(daemon.log()).toContain('"stopped"');
     } finally {
       await daemon.stop();

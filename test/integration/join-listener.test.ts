@@ -11,7 +11,6 @@ import type { Checkpoint } from '../../bus/ports.ts';
 import { exchangeBytes } from '../../daemon/node/join-cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import { TestPki } from '../support/nats.ts';
-import { soon } from '../support/patience.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
 const head = 'POST /v1/join HTTP/1.1\r\nhost: a\r\ncontent-length: 100\r\n';
@@ -75,7 +74,7 @@ test('it stops at once, whatever its connections are at', async () => {
     await listener.close();
     await Promise.all(ended);
     // Node ends a handshake that does not go on after 10 s
-    expect(performance.now() - began).toBeLessThan(soon(1_000));
+    expect(performance.now() - began).toBeLessThan(1_000);
   } finally {
     for (const socket of sockets) socket.destroy();
   }

@@ -4,7 +4,6 @@ import { afterEach, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
 import { watchOver } from '../../bus/nats/lifeline.ts';
 import { until } from '../support/engine.ts';
-import { soon } from '../support/patience.ts';
 
 const ends: (() => void)[] = [];
 afterEach(() => {
@@ -70,7 +69,7 @@ test('one that stays mute while a server greets others is given up for that serv
   state.isMute = true;
   const began = performance.now();
   await over;
-  expect(performance.now() - began).toBeLessThan(soon(2_000));
+  expect(performance.now() - began).toBeLessThan(2_000);
   expect(state.mute).toEqual([well.address]);
 });
 

@@ -11,7 +11,7 @@ import { busContract } from '../contract/bus.ts';
 import { until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
 import { TestBus } from '../support/nats.ts';
-import { patient, soon } from '../support/patience.ts';
+import { patient } from '../support/patience.ts';
 
 busContract('nats-server', async () => {
   const bus = await TestBus.start();
@@ -242,7 +242,7 @@ describe('connections', () => {
         },
         () => {},
       );
-      expect(performance.now() - began).toBeLessThan(soon(1_000));
+      expect(performance.now() - began).toBeLessThan(1_000);
       await link.close();
     }
     mute.close();

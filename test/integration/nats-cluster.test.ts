@@ -25,7 +25,6 @@ import { systemClock } from '../../lib/clock.ts';
 import { commit } from '../contract/log.ts';
 import { until } from '../support/engine.ts';
 import { type Member, TestCluster } from '../support/nats-cluster.ts';
-import { soon } from '../support/patience.ts';
 
 const pause = (ms: number): Promise<void> => sleep(ms);
 const timesSaid = ({ lines }: Member, text: string): number =>
@@ -232,7 +231,7 @@ describe('three managers', () => {
       expect(before).toBeGreaterThan(last);
       expect(writer.last).toBeGreaterThan(before);
       // the servers' own timeout is 4 to 9 s; how much quicker it is, `bench failover` tells
-      expect(writer.gapMs).toBeLessThan(soon(4_000));
+      expect(writer.gapMs).toBeLessThan(4_000);
       expect(events).toContain('election_poked');
       last = writer.last;
       await expectRecords(survivor, 101, last);

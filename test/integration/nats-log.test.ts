@@ -5,7 +5,6 @@ import type { LogRecord } from '../../bus/ports.ts';
 import { commit, logContract } from '../contract/log.ts';
 import { until } from '../support/engine.ts';
 import { TestBus } from '../support/nats.ts';
-import { soon } from '../support/patience.ts';
 
 const pause = (ms: number): Promise<void> => sleep(ms);
 
@@ -128,7 +127,7 @@ describe('JetStream', () => {
       await until(refused, 3_000, 'an append to fail');
       await expect(log.read(1, 1)).rejects.toMatchObject({ code: 'disconnected' });
       await expect(log.bounds()).rejects.toMatchObject({ code: 'disconnected' });
-      expect(performance.now() - start).toBeLessThan(soon(1_000));
+      expect(performance.now() - start).toBeLessThan(1_000);
     } finally {
       await other.stop();
     }

@@ -16,7 +16,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { builtEntry } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
-import { soon } from '../support/patience.ts';
 
 let dir: string;
 beforeAll(() => {
@@ -65,10 +64,7 @@ test.each([
   try {
     await until(() => existsSync(join(dir, state)), 10_000, 'the daemon to begin');
     child.kill('SIGINT');
-    await Promise.race([
-      ended,
-      new Promise((resolve) => setTimeout(resolve, soon(10_000)).unref()),
-    ]);
+    await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 10_000).unref())]);
     expect(child.exitCode).toBe(0);
   } finally {
     child.kill('SIGKILL');

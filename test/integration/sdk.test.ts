@@ -74,14 +74,14 @@ describe('the SDK, packed and installed into a project of its own', () => {
     ['Deno', [deno, 'run', '--allow-all', '--no-lock']],
     ['Bun', [`${runtimes}/@oven/bun-linux-x64/bin/bun`, 'run']],
   ];
-  const there = commands.filter(([, [program = '']]) => existsSync(program));
-  test.each(there)('in %s', async (_, command) => {
-    expect(await run([...command, join(dir, 'project', 'program.js')])).toEqual({
-      code: 0,
-      stdout: 'ready\nnatswarm.network.created\n',
-      stderr: '',
+  for (const [name, command] of commands)
+    (existsSync(command[0] ?? '') ? test : test.skip)(`in ${name}`, async () => {
+      expect(await run([...command, join(dir, 'project', 'program.js')])).toEqual({
+        code: 0,
+        stdout: 'ready\nnatswarm.network.created\n',
+        stderr: '',
+      });
     });
-  });
 
   test.each([
     ['nodenext', 'nodenext'],

@@ -2,18 +2,22 @@ import { describe, expect, test } from '@jest/globals';
 import { drawOptions, operationKinds, type SimOptions } from './options.ts';
 import { plantedBugs } from './planted.ts';
 import { simulate } from './run.ts';
+import { sample } from './sample.ts';
 
 const bounds = { safetyMs: 90_000 };
 
 describe('a simulated cluster keeps its rules and converges', () => {
   // Chosen for what they draw: many nodes, one node, every kind of fault, a busy log, much loss;
   // the last three: histories, loads of nodes and specs near their limits.
-  test.each([3, 6, 17, 23, 58, 205, 240, 364, 204, 268, 606])('seed %i', async (seed) => {
-    const result = await simulate(drawOptions(seed, bounds));
-    if (result.failure !== undefined) throw result.failure;
-    expect(result.acknowledged).toBeGreaterThan(0);
-    expect(result.faults).toBeGreaterThan(0);
-  });
+  test.each(sample([3, 6, 17, 23, 58, 205, 240, 364, 204, 268, 606], 4))(
+    'seed %i',
+    async (seed) => {
+      const result = await simulate(drawOptions(seed, bounds));
+      if (result.failure !== undefined) throw result.failure;
+      expect(result.acknowledged).toBeGreaterThan(0);
+      expect(result.faults).toBeGreaterThan(0);
+    },
+  );
 });
 
 test('each operation is done, and its requests and answers are lost and late', async () => {

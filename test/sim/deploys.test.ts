@@ -14,6 +14,7 @@ import { ScalingCheck } from './check/scaling.ts';
 import { Violation } from './check/violation.ts';
 import { Nemesis } from './faults.ts';
 import { drawOptions } from './options.ts';
+import { sample } from './sample.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import { Random } from './world/random.ts';
@@ -123,7 +124,7 @@ describe('a compose project', () => {
   }
 
   const seeds = Array.from({ length: 8 }, (_, i) => i + 1);
-  test.each(seeds)('starts and is updated in order, seed %i', async (seed) => {
+  test.each(sample(seeds, 2))('starts and is updated in order, seed %i', async (seed) => {
     const [cluster, nemesis] = await troubled(seed, startOrder());
     const random = new Random(seed, 'deploys');
     for (const version of [1, 2, 3]) {

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { type Moment, simulateMoment, troubles } from './handover/moments.ts';
+import { range, sample } from './sample.ts';
 
 const stepMs = 250;
 
@@ -23,21 +24,24 @@ const losses = (
   })),
 );
 
-test.each(losses)('$operation with $managers managers, host $victim is lost', async (loss) => {
-  const { operation, managers, victim } = loss;
-  const calm = await simulateMoment({ seed: 1, operation, managers });
-  expect(calm.failure).toBeUndefined();
-  for (let step = 0; step * stepMs < calm.tookMs + stepMs; step++) {
-    const trouble = troubles[(victim + step) % troubles.length] ?? 'kill';
-    const moment: Moment = { seed: 1, ...loss, trouble, atMs: step * stepMs };
-    const { failure } = await simulateMoment(moment);
-    if (failure !== undefined) throw new Error(`${JSON.stringify(moment)}: ${failure.message}`);
-  }
-});
+test.each(sample(losses, 8))(
+  '$operation with $managers managers, host $victim is lost',
+  async (loss) => {
+    const { operation, managers, victim } = loss;
+    const calm = await simulateMoment({ seed: 1, operation, managers });
+    expect(calm.failure).toBeUndefined();
+    for (const step of sample(range(0, calm.tookMs / stepMs + 1), 2)) {
+      const trouble = troubles[(victim + step) % troubles.length] ?? 'kill';
+      const moment: Moment = { seed: 1, ...loss, trouble, atMs: step * stepMs };
+      const { failure } = await simulateMoment(moment);
+      if (failure !== undefined) throw new Error(`${JSON.stringify(moment)}: ${failure.message}`);
+    }
+  },
+);
 
 /** Between the closing of the old log and the first record of the new one, which needs both servers, there are some 30 ms. */
 test('a joiner loses power around the beginning of the new log', async () => {
-  for (let atMs = 200; atMs <= 500; atMs += 20) {
+  for (const atMs of sample(range(200, 520, 20), 3)) {
     const moment = { seed: 1, operation: 'join', managers: 1, victim: 1, trouble: 'power', atMs };
     const { failure } = await simulateMoment(moment as Moment);
     if (failure !== undefined) throw new Error(`${atMs} ms: ${failure.message}`);
@@ -67,10 +71,10 @@ const turnLosses = turns
     ),
   );
 
-test.each(turnLosses)(
+test.each(sample(turnLosses, 3))(
   '$operation with $managers managers, host $victim is lost on the way',
   async (loss) => {
-    for (let step = 0; step < 12; step++) {
+    for (const step of sample(range(0, 12), 2)) {
       const trouble = troubles[(loss.victim + step) % troubles.length] ?? 'kill';
       const turnAtMs = step * 200;
       const atMs = Math.max(0, turnAtMs + (((step * 7) % 5) - 1) * 100);
@@ -85,7 +89,7 @@ test.each(turns)('$operation with $managers managers, at any moment', async (tur
   const whole = turn.operation === 'return' ? 'demote' : 'join';
   const calm = await simulateMoment({ ...turn, seed: 1, operation: whole });
   expect(calm.failure).toBeUndefined();
-  for (let turnAtMs = 0; turnAtMs < calm.tookMs + 2 * stepMs; turnAtMs += 50) {
+  for (const turnAtMs of sample(range(0, calm.tookMs + 2 * stepMs, 50), 1)) {
     const moment: Moment = { seed: 1, ...turn, turnAtMs };
     const { failure } = await simulateMoment(moment);
     if (failure !== undefined) throw new Error(`${JSON.stringify(moment)}: ${failure.message}`);

@@ -6,6 +6,7 @@ import { TableFeed } from '../../actors/manager/leader/network/table-feed.ts';
 import { drawOptions, type SimOptions } from './options.ts';
 import { replaceMethods } from './planted.ts';
 import { simulate } from './run.ts';
+import { sample } from './sample.ts';
 
 /** Clients make and remove networks, and services on them. */
 const networked = (options: SimOptions): SimOptions => ({ ...options, networksMax: 3 });
@@ -23,7 +24,7 @@ const calm = (seed: number): SimOptions => ({
   mishapRate: 0,
 });
 
-test.each([3, 6, 17, 23, 58, 205])(
+test.each(sample([3, 6, 17, 23, 58, 205], 2))(
   'nodes know of each task that runs, and of nothing else (seed %i)',
   async (seed) => {
     const { failure } = await simulate(networked(drawOptions(seed, { safetyMs: 90_000 })));

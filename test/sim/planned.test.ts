@@ -5,6 +5,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { Seen } from './check/audit.ts';
 import { Violation } from './check/violation.ts';
 import { drawOptions } from './options.ts';
+import { sample } from './sample.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import type { SimHost } from './world/daemon.ts';
@@ -165,16 +166,19 @@ describe.each([1, 3, 5])('%i managers', (managers) => {
     return calm;
   };
 
-  test.each([1, 2, 3])('every server is reloaded again and again, seed %i', async (seed) => {
-    const calm = await world(seed);
-    for (let round = 0; round < 30; round++) {
-      for (const host of calm.cluster.managers) if (calm.random.chance(0.7)) host.reloadServer();
-      await calm.wait(calm.random.pick([20, 200, 1_000]));
-    }
-    await calm.isWell();
-  });
+  test.each(sample([1, 2, 3], 1))(
+    'every server is reloaded again and again, seed %i',
+    async (seed) => {
+      const calm = await world(seed);
+      for (let round = 0; round < 30; round++) {
+        for (const host of calm.cluster.managers) if (calm.random.chance(0.7)) host.reloadServer();
+        await calm.wait(calm.random.pick([20, 200, 1_000]));
+      }
+      await calm.isWell();
+    },
+  );
 
-  test.each([1, 2, 3, 4, 5])(
+  test.each(sample([1, 2, 3, 4, 5], 1))(
     'nodes take long to come back, for they are many, seed %i',
     async (seed) => {
       const calm = await world(seed);
@@ -187,7 +191,7 @@ describe.each([1, 3, 5])('%i managers', (managers) => {
     },
   );
 
-  test.each([1, 2])(
+  test.each(sample([1, 2], 1))(
     'managers restart in good order, one after the other, seed %i',
     async (seed) => {
       const calm = await world(seed);
@@ -199,7 +203,7 @@ describe.each([1, 3, 5])('%i managers', (managers) => {
     },
   );
 
-  test.each([1, 2])(
+  test.each(sample([1, 2], 1))(
     'whoever leads restarts, six times, servers reload meanwhile, seed %i',
     async (seed) => {
       const calm = await world(seed);

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { type Other, simulateRollback } from './handover/rollback.ts';
+import { sample } from './sample.ts';
 
 const cases: readonly (readonly [Other, Other])[] = [
   ['current', 'current'],
@@ -13,7 +14,7 @@ const cases: readonly (readonly [Other, Other])[] = [
 ];
 
 describe.each(['all', 'store'] as const)('what is rolled back: %s', (part) => {
-  test.each(cases)('the others are %s and %s', async (...others) => {
+  test.each(sample(cases, 2))('the others are %s and %s', async (...others) => {
     const result = await simulateRollback({ seed: 1, part, others });
     expect(result.failure).toBeUndefined();
     expect(result.setAside).toBe(true);

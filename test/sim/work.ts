@@ -1,11 +1,8 @@
-import { createHash } from 'node:crypto';
-import process from 'node:process';
-import { median } from '../bench/statistics.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 
-/** What one command or task costs. Everything but `cpu` follows from the seed: it is the same on every machine. */
+/** What one command or task costs. It follows from the seed: it is the same on every machine. */
 export interface Work {
   /** Records of the state log, and their bytes. */
   readonly records: number;
@@ -14,8 +11,6 @@ export interface Work {
   readonly messages: number;
   /** Timers that were due, deliveries included: each is a turn of some event loop. */
   readonly turns: number;
-  /** CPU time, in thousandths of that of `reference` in the same moments. */
-  readonly cpu: number;
 }
 
 const workers = 10;
@@ -44,7 +39,7 @@ export async function quietCluster(): Promise<Cluster> {
   return cluster;
 }
 
-/** Does `count` pieces of work in ten parts, and the reference between them; half as many before, until the code is compiled. */
+/** Does `count` pieces of work in ten parts, after a warm-up of half as many. */
 export async function workOf(
   cluster: Cluster,
   count: number,
@@ -53,17 +48,9 @@ export async function workOf(
   const { log, network } = cluster;
   await until(cluster, act(cluster, count / 2));
   const [first, messages] = [log.last + 1, network.messages];
-  const ratios: number[] = [];
   let turns = 0;
-  let before = await cpuMs(reference);
-  for (let part = 0; part < parts; part++) {
-    const own = await cpuMs(async () => {
-      turns += await until(cluster, act(cluster, count / parts));
-    });
-    const after = await cpuMs(reference);
-    ratios.push((2 * own) / (before + after));
-    before = after;
-  }
+  for (let part = 0; part < parts; part++)
+    turns += await until(cluster, act(cluster, count / parts));
   const records = log.slice(first, log.last);
   const bytes = records.reduce((sum, { data }) => sum + data.length, 0);
   return {
@@ -71,7 +58,6 @@ export async function workOf(
     bytes: bytes / count,
     messages: (network.messages - messages) / count,
     turns: turns / count,
-    cpu: (median(ratios) * parts * 1_000) / count,
   };
 }
 
@@ -87,26 +73,6 @@ async function until(cluster: Cluster, act: Promise<unknown>): Promise<number> {
     }),
   ]);
   return turns;
-}
-
-async function cpuMs(act: () => unknown): Promise<number> {
-  const before = process.cpuUsage();
-  await act();
-  const { user, system } = process.cpuUsage(before);
-  return (user + system) / 1_000;
-}
-
-/** Work of the same kind as a manager's, which never changes: objects, maps, texts, hashes, promises. */
-async function reference(): Promise<void> {
-  const known = new Map<string, object>();
-  for (let n = 0; n < 3_000; n++) {
-    const spec = { name: `object-${n}`, labels: { round: String(n) }, env: ['A=1'], at: n };
-    const text = JSON.stringify(spec);
-    const copy = JSON.parse(text) as typeof spec;
-    known.set(createHash('sha256').update(text).digest('hex'), { ...copy, before: spec });
-    await Promise.resolve();
-  }
-  [...known.keys()].toSorted();
 }
 
 /** Each of 32 clients changes a label of its own service, one command after the other. */

@@ -352,3 +352,10 @@ export const processesWith = (text: string): number[] =>
         return false;
       }
     });
+
+/** Whether the keys on its disk are encrypted with the unlock key. */
+export const isLocked = (daemon: Daemon): boolean =>
+  readFileSync(join(daemon.stateDir, 'keys.json'), 'utf8').includes('locked') &&
+  readFileSync(join(daemon.stateDir, 'certificates', 'swarm-node.key'), 'utf8').includes(
+    'ENCRYPTED',
+  );

@@ -4,6 +4,8 @@
 #
 #   engine-host.sh NAME DIR [HOSTNAME]      without HOSTNAME it is called as this machine is
 #
+# HIDDEN_DIRS lists directories, one per line, in whose place the machine has its own, initially empty ones.
+#
 # Prints "ready PID" (PID: the machine's first process), then waits on its standard input:
 #   "off"        power off, keep DIR
 #   end of file  power off, remove DIR. It comes also when the test's process dies, however it
@@ -36,6 +38,11 @@ if [ "${4:-}" = inside ]; then
   mkdir -p "${resolv%/*}"
   [ -e "$resolv" ] || : >"$resolv"
   mount --bind /run/resolv.conf "$resolv"
+  while read -r other; do
+    [ -n "$other" ] || continue
+    mkdir -p "$other" "$dir/hidden/${other##*/}"
+    mount --bind "$dir/hidden/${other##*/}" "$other"
+  done <<<"${HIDDEN_DIRS:-}"
   echo ready >"$dir/booted"
   # Being process 1, it adopts orphans (the shims of a killed engine); bash reaps them.
   while :; do

@@ -51,6 +51,8 @@ export interface EngineOptions {
   readonly dataRoot?: string;
   /** What the machine calls itself. Default: as this one does. */
   readonly hostname?: string;
+  /** In place of these directories the machine has its own, initially empty ones. */
+  readonly hiddenDirs?: readonly string[];
 }
 
 let counter = 0;
@@ -107,6 +109,7 @@ export class Engine {
   readonly logFile: string;
   readonly #extraArgs: readonly string[];
   readonly #hostname: string;
+  readonly #hiddenDirs: readonly string[];
   #host: ChildProcess | undefined;
   #init = 0;
   #dockerd: Dockerd | undefined;
@@ -120,6 +123,7 @@ export class Engine {
     this.logFile = join(dir, 'dockerd.log');
     this.#extraArgs = options.extraArgs ?? [];
     this.#hostname = options.hostname ?? '';
+    this.#hiddenDirs = options.hiddenDirs ?? [];
   }
 
   /** dockerd's process ID as this process sees it; 0 while it does not run. */
@@ -225,7 +229,7 @@ export class Engine {
     const log = openSync(join(this.dir, 'host.log'), 'a');
     const host = spawn('bash', [hostScript, this.netns, this.dir, this.#hostname], {
       detached: true,
-      env: { PATH },
+      env: { PATH, HIDDEN_DIRS: this.#hiddenDirs.join('\n') },
       stdio: ['pipe', 'pipe', log],
     });
     closeSync(log);

@@ -24,6 +24,7 @@ export interface HostsOptions extends HostOptions {
 export class Hosts {
   /** What all names of this set begin with. */
   readonly prefix: string;
+  /** Shared by all hosts, like network storage. */
   readonly dir: string;
   readonly all: readonly Host[];
   readonly #fabric: Fabric;
@@ -34,13 +35,13 @@ export class Hosts {
     this.prefix = `natswarm-h-${randomBytes(4).toString('hex')}`;
     this.dir = join(tmpdir(), this.prefix);
     const subnet = options.subnet ?? `10.77.${randomInt(256)}`;
-    const places = Array.from({ length: count }, (_, n) => {
-      const dir = join(this.dir, `h${n + 1}`);
+    const dirs = Array.from({ length: count }, (_, n) => join(this.dir, `h${n + 1}`));
+    const places = dirs.map((dir, n) => {
       const stateDir =
         options.stateRoot === undefined
           ? join(dir, 'state')
           : join(options.stateRoot, `${this.prefix}-h${n + 1}`);
-      return { index: n + 1, prefix: this.prefix, dir, stateDir };
+      return { index: n + 1, prefix: this.prefix, dir, stateDir, hiddenDirs: dirs.toSpliced(n, 1) };
     });
     this.#folders = options.stateRoot === undefined ? [] : places.map(({ stateDir }) => stateDir);
     this.#fabric = new Fabric(this.prefix, subnet, [...this.#folders, this.dir]);

@@ -79,3 +79,22 @@ export function sendForged(ip: string, vni: number, address: string): readonly s
   const program = `const ${socket}; let n = 0; const f = () => n++ < 10 ? ${send} : s.close(); f()`;
   return [process.execPath, '-e', program];
 }
+
+const frameCounters = `table bridge seen {
+  chain frames {
+    type filter hook forward priority 0; policy accept;
+    udp dport 4789 counter
+    udp dport 7946 counter
+  }
+}`;
+
+/** Starts counting the VXLAN and WireGuard frames between the hosts. Returns a function that reads a UDP port's count. */
+export async function countFrames(hosts: Hosts): Promise<(port: 4789 | 7946) => Promise<number>> {
+  expect(await hosts.outside(['nft', '-f', '-'], { input: frameCounters })).toMatchObject({
+    code: 0,
+  });
+  return async (port) => {
+    const { stdout } = await hosts.outside(['nft', 'list', 'table', 'bridge', 'seen']);
+    return Number(new RegExp(`udp dport ${port} counter packets (\\d+)`).exec(stdout)?.[1]);
+  };
+}

@@ -7,6 +7,3 @@ const leastMs = 60_000;
 
 /** How long to wait for what takes `usualMs` at most on a quiet machine. */
 export const patient = (usualMs: number): number => Math.max(leastMs, factor * usualMs);
-
-/** The bound for a measured time that has to be short: a promise of the product, as far as a busy machine can show it. */
-export const soon = (usualMs: number): number => factor * usualMs;

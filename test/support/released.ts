@@ -46,13 +46,17 @@ export class ReleasedSwarm {
    * The third manager is today's from the beginning: it joins the others, and gets their state.
    * @param publish how a port is published that nodes answer at
    */
-  static async start(version: string, publish: string): Promise<ReleasedSwarm> {
+  static async start(
+    version: string,
+    publish: string,
+    initFlags: readonly string[],
+  ): Promise<ReleasedSwarm> {
     const hosts = await startHosts(5);
     try {
       await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
       await hosts.loadImage();
       const swarm = new ReleasedSwarm(hosts, version);
-      await swarm.#found(publish);
+      await swarm.#found(publish, initFlags);
       return swarm;
     } catch (error) {
       await hosts.down();
@@ -60,14 +64,12 @@ export class ReleasedSwarm {
     }
   }
 
-  async #found(publish: string): Promise<void> {
+  async #found(publish: string, initFlags: readonly string[]): Promise<void> {
     const [one, two, three] = this.#managers;
     const [worker, later] = this.#workers;
     const begin = [one, two, worker, later].map((host) => this.#run(host, this.#oldOf(host)));
     await Promise.all([...begin, this.#run(three, three.daemon)]);
-    // a node is lost after three missed heartbeats, of which it sends five in this period: 90 s to restart a daemon on a busy machine
-    const init = ['--advertise-addr', one.ip, '--dispatcher-heartbeat', '150s'];
-    await one.mustDocker('swarm', 'init', ...init);
+    await one.mustDocker('swarm', 'init', '--advertise-addr', one.ip, ...initFlags);
     for (const host of [two, three]) await join(host, one, 'manager');
     await join(worker, one, 'worker');
     await untilManagers(this.#managers);

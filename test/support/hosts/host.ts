@@ -39,12 +39,15 @@ interface Place {
   readonly prefix: string;
   readonly dir: string;
   readonly stateDir: string;
+  /** The directories of the other hosts. */
+  readonly hiddenDirs: readonly string[];
 }
 
 export class Host {
   /** `h1`, `h2` …; also what it calls itself. */
   readonly name: string;
   readonly ip: string;
+  /** For project files: the test and this host see them at the same path, other hosts do not. */
   readonly dir: string;
   /** What survives a power failure: `engine` and `natswarm`. */
   readonly stateDir: string;
@@ -72,6 +75,7 @@ export class Host {
     this.engine = new Engine(`${place.prefix}-${this.name}`, this.dir, {
       dataRoot: join(this.stateDir, 'engine'),
       hostname: this.name,
+      hiddenDirs: place.hiddenDirs,
       // containers of two hosts never have the same address: a mix-up shows
       extraArgs: [`--bip=172.31.${place.index}.1/24`, ...(options.engineArgs ?? [])],
     });

@@ -1,4 +1,4 @@
-// Debian's Chromium, without a window. Tests are skipped where there is none: deploy/install --tests installs it.
+// Debian's Chromium, without a window. Tests are skipped where there is none: deploy/test installs it.
 
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe } from '@jest/globals';

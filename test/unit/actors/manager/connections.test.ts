@@ -5,7 +5,6 @@ import type { Committer } from '../../../../actors/manager/leader/committer.ts';
 import { Autoscaler } from '../../../../actors/manager/leader/reconcile/autoscaler.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { UsageReport } from '../../../../bus/usage.ts';
-import { reasonText } from '../../../../domain/model/reason.ts';
 import { serviceReasons } from '../../../../domain/orchestrate/reasons.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
@@ -77,7 +76,7 @@ function build() {
     return isAwake;
   };
   const replicas = (id: string) => world.service(id).spec.Mode.Replicated?.Replicas;
-  const reasons = (id: string) => serviceReasons(world.store, id, world.now).map(reasonText);
+  const reasons = (id: string) => serviceReasons(world.store, id, world.now);
   const passes = async (count: number, ...args: Parameters<typeof pass>): Promise<void> => {
     for (let n = 0; n < count; n++) await pass(...args);
   };
@@ -90,8 +89,8 @@ test('a service gets a task for as many connections as one can take, through whi
   world.settle();
   await passes(4, id, (node) => (node === 'n1' ? 25 : 5));
   expect(replicas(id)).toBe(4);
-  expect(reasons(id)).toEqual([
-    expect.stringMatching(/^scaled from 1 to 4 at .*: its connections were 350% of the target$/),
+  expect(reasons(id)).toMatchObject([
+    { kind: 'scaled-by-load', scaling: { from: 1, to: 4, measure: 'connections', used: 3.5 } },
   ]);
   await passes(29, id, () => 5);
   expect(replicas(id)).toBe(4);
@@ -110,9 +109,7 @@ test('without connections it has no tasks after its idle time, until a client wa
   await passes(1, id);
   expect(replicas(id)).toBe(0);
   expect(world.tasks(id)).toEqual([]);
-  expect(reasons(id)).toEqual([
-    expect.stringMatching(/^sleeps since 1970-.*, wakes at the next connection$/),
-  ]);
+  expect(reasons(id)).toMatchObject([{ kind: 'sleeping' }]);
   expect(await hold('n2', other)).toBe(false);
   expect(await hold('n2', id)).toBe(true);
   expect([replicas(id), replicas(other)]).toEqual([1, 1]);
@@ -152,9 +149,10 @@ test('a node that does not report keeps the tasks, and is named', async () => {
   world.settle();
   await passes(90, id, (node) => (node === 'n3' ? undefined : 0));
   expect(replicas(id)).toBe(5);
-  expect(reasons(id)).toContain(
-    'does not scale, because its figure is unknown: node n3 does not report connections',
-  );
+  expect(reasons(id)).toContainEqual({
+    kind: 'load-unknown',
+    error: expect.stringContaining('n3'),
+  });
   world.node('n3', { state: 'down' });
   await passes(32, id, (node) => (node === 'n3' ? undefined : 0));
   expect(replicas(id)).toBe(0);

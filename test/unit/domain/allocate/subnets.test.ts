@@ -5,7 +5,7 @@ import { otherNetworksLevel } from '../../../../domain/format/levels.ts';
 import type { Cluster, Network } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterDraft, nodeDraft, taskDraft, World } from '../commands/helpers.ts';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 import { NetworkWorld } from './world.ts';
 
 const withPools = (defaultAddrPool: readonly string[], subnetSize = 24): World => {
@@ -123,9 +123,7 @@ test('a network that is made anew has another VXLAN identifier than the one befo
   expect(second.overlay?.vni).not.toBe(first.overlay?.vni);
   const option = { Options: { 'com.docker.network.driver.overlay.vxlanid_list': '5000' } };
   expect(create(world, 'b', option).overlay?.vni).toBe(5_000);
-  expect(faultOf(() => create(world, 'c', option))).toBe(
-    'InvalidArgument: another network has the VXLAN identifier 5000',
-  );
+  expect(faultOf(() => create(world, 'c', option))).toEqual(fault('InvalidArgument', '5000'));
 });
 
 test('a gateway gives way to what its user has kept, and a range is kept', () => {

@@ -7,7 +7,7 @@ import {
   requireRight,
 } from '../../../../domain/clients/rights.ts';
 import type { Client } from '../../../../domain/model/client.ts';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 
 const client = (...Allow: readonly string[]): Client => ({
   id: 'c',
@@ -67,9 +67,7 @@ test.each(Object.entries(allowed))(
       const told = faultOf(() =>
         requireRight(client(...(right === 'none' ? [] : [right])), question),
       );
-      const wanted = may(question)
-        ? 'no fault'
-        : expect.stringContaining('PermissionDenied: client it may not do this');
+      const wanted = may(question) ? 'no fault' : fault('PermissionDenied', 'client it');
       expect([question, told]).toEqual([question, wanted]);
     }
   },

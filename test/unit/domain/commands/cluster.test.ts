@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { caTools, createCluster } from '../../../../pki/mod.ts';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 import { now, World } from './helpers.ts';
 
 const update = (world: World, fields: object = {}): unknown =>
@@ -43,15 +43,12 @@ const refused: readonly [object, string][] = [
     { version: 9, spec: { CAConfig: { NodeCertExpiry: 1 } } },
     'InvalidArgument: minimum certificate expiry time is: 1h0m0s',
   ],
-  [
-    { rotateWorkerToken: 'yes' },
-    'InvalidArgument: cluster.update: "rotateWorkerToken" must be true or false',
-  ],
+  [{ rotateWorkerToken: 'yes' }, fault('InvalidArgument', 'cluster.update', '"rotateWorkerToken"')],
 ];
 test.each(refused)('refused: %j', (fields, text) => {
   const world = new World();
   const before = world.cluster();
-  expect(faultOf(() => update(world, fields))).toBe(text);
+  expect(faultOf(() => update(world, fields))).toEqual(text);
   expect(world.cluster()).toBe(before);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 import { World } from './helpers.ts';
 
 const labelled = (labels: Readonly<Record<string, string>>): World => {
@@ -20,8 +20,8 @@ const join = (letter: string) => ({
 test('a cluster has as many nodes as its label says, and no more', () => {
   const w = labelled({ 'natswarm.nodes.max': '2' });
   expect(w.run('node.join', join('a'))).toEqual({ role: 'worker' });
-  expect(faultOf(() => w.run('node.join', join('b')))).toBe(
-    'ResourceExhausted: this cluster has the maximum of 2 nodes (its label natswarm.nodes.max); remove unused nodes ("docker node rm"), or raise the label',
+  expect(faultOf(() => w.run('node.join', join('b')))).toEqual(
+    fault('ResourceExhausted', '2', 'natswarm.nodes.max'),
   );
   // its answer got lost
   expect(w.run('node.join', join('a'))).toEqual({ role: 'worker' });

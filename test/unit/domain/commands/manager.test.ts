@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 import { nodeDraft, World } from './helpers.ts';
 
 const place = { addr: 'a:1', bus: 'a:2', route: 'a:3', reachability: 'reachable' } as const;
@@ -28,13 +28,13 @@ test('a start of a manager is noted, with what people must know of it until the 
 
 test.each<[object, string]>([
   [{ nodeId: 'x' }, 'NotFound: node x not found'],
-  [{ nodeId: 'n' }, 'FailedPrecondition: node n has not reported its address'],
-  [{ number: 0 }, 'InvalidArgument: manager.started: "number" and "id" must name a start'],
-  [{ number: '3' }, 'InvalidArgument: manager.started: "number" and "id" must name a start'],
-  [{ id: 'x y' }, 'InvalidArgument: manager.started: "number" and "id" must name a start'],
+  [{ nodeId: 'n' }, fault('FailedPrecondition', 'address')],
+  [{ number: 0 }, fault('InvalidArgument', 'manager.started', '"number"')],
+  [{ number: '3' }, fault('InvalidArgument', 'manager.started', '"number"')],
+  [{ id: 'x y' }, fault('InvalidArgument', 'manager.started', '"number"')],
 ])('%j is refused', (fields, text) => {
   const body = { nodeId: 'm', number: 1, id: 'ff', ...fields };
-  expect(faultOf(() => world().run('manager.started', body))).toBe(text);
+  expect(faultOf(() => world().run('manager.started', body))).toEqual(text);
 });
 
 const told = { nodeId: 'm', addr: 'a:1', bus: 'a:2', route: 'a:3' };
@@ -55,10 +55,10 @@ test('a manager below the level of the cluster is not let in', () => {
   const w = world();
   const id = w.store.cluster()?.id ?? '';
   w.apply([{ op: 'patch', kind: 'cluster', id, fields: { featureLevel: 2 } }]);
-  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 1 }))).toBe(
-    'FailedPrecondition: the cluster is at feature level 2, and this natswarm supports at most level 1: install a newer one',
+  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 1 }))).toEqual(
+    fault('FailedPrecondition', 'level 2', 'level 1'),
   );
-  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 'x' }))).toBe(
-    'InvalidArgument: manager.enroll: "featureLevel" must be a whole number',
+  expect(faultOf(() => w.run('manager.enroll', { ...told, featureLevel: 'x' }))).toEqual(
+    fault('InvalidArgument', 'manager.enroll', '"featureLevel"'),
   );
 });

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { Network } from '../../../../domain/model/objects.ts';
 import { networkSpecFrom } from '../../../../domain/spec/network.ts';
-import { body, faultOf } from '../spec/helpers.ts';
+import { body, fault, faultOf } from '../spec/helpers.ts';
 import { clusterDraft, taskDraft, World } from './helpers.ts';
 
 const worldOfToday = (): World => new World({ op: 'put', kind: 'cluster', object: clusterDraft });
@@ -92,7 +92,7 @@ test.each([
   ],
   ['an unknown driver', { Driver: 'nonsense' }, 'daemon NotFound: plugin "nonsense" not found'],
 ])('%s is refused as by Docker', (_, more, text) => {
-  expect(told(more)).toBe(text);
+  expect(told(more)).toEqual(text);
 });
 
 test.each([
@@ -164,8 +164,8 @@ test('networks of the nodes’ own engines keep what the user says of IPv6 and s
 });
 
 test.each(['x', '67', '65536', '1e3', ''])('a largest packet of "%s" is refused', (mtu) => {
-  expect(told({ Options: { 'com.docker.network.driver.mtu': mtu } })).toBe(
-    'InvalidArgument: option com.docker.network.driver.mtu must be a whole number from 68 to 65535',
+  expect(told({ Options: { 'com.docker.network.driver.mtu': mtu } })).toEqual(
+    fault('InvalidArgument', 'mtu', '68', '65535'),
   );
 });
 

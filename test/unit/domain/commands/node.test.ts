@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { faultOf } from '../spec/helpers.ts';
+import { fault, faultOf } from '../spec/helpers.ts';
 import { nodeDraft, now, taskDraft, World } from './helpers.ts';
 
 const workerSpec = { Labels: {}, Role: 'worker', Availability: 'active' } as const;
@@ -59,7 +59,7 @@ const refused: readonly [object, string][] = [
 test.each(refused)('refused update: %j', (fields, text) => {
   const world = withWorker();
   const input = { id: 'n1', version: 1, spec: manager, ...fields };
-  expect(faultOf(() => world.run('node.update', input))).toBe(text);
+  expect(faultOf(() => world.run('node.update', input))).toEqual(text);
 });
 
 test('a manager whose place is given up is no other one for the last that stays', () => {
@@ -148,8 +148,8 @@ test('a node that is ready goes only by force, a manager never', () => {
     'FailedPrecondition: node n1 is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal',
   );
   expect(faultOf(() => world.run('node.remove', { id: 'n9' }))).toBe('NotFound: node n9 not found');
-  expect(faultOf(() => world.run('node.remove', { id: 'n2', force: 'yes' }))).toBe(
-    'InvalidArgument: node.remove: "force" must be true or false',
+  expect(faultOf(() => world.run('node.remove', { id: 'n2', force: 'yes' }))).toEqual(
+    fault('InvalidArgument', 'node.remove', '"force"'),
   );
   world.run('node.remove', { id: 'n2', force: true });
   expect(world.store.node('n2')).toBeUndefined();

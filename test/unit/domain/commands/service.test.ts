@@ -4,7 +4,7 @@ import { commands } from '../../../../domain/commands/mod.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { checkPortConflicts } from '../../../../domain/spec/ports.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
-import { body, faultOf, options } from '../spec/helpers.ts';
+import { body, fault, faultOf, options } from '../spec/helpers.ts';
 import { clusterDraft, now, World } from './helpers.ts';
 
 const web = body();
@@ -199,29 +199,21 @@ const refused: readonly [string, object, string][] = [
     { id: 'gone', spec: {} },
     'daemon InvalidArgument: mismatched Runtime and *Spec fields',
   ],
-  [
-    'no version',
-    { version: undefined },
-    'InvalidArgument: service.update: "version" must be a whole number',
-  ],
-  [
-    'version as text',
-    { version: '2' },
-    'InvalidArgument: service.update: "version" must be a whole number',
-  ],
-  ['id of a wrong type', { id: 5 }, 'InvalidArgument: service.update: "id" must be a string'],
-  ['no id', { id: '' }, 'InvalidArgument: service.update: "id" must be an ID'],
+  ['no version', { version: undefined }, fault('InvalidArgument', 'service.update', '"version"')],
+  ['version as text', { version: '2' }, fault('InvalidArgument', 'service.update', '"version"')],
+  ['id of a wrong type', { id: 5 }, fault('InvalidArgument', 'service.update', '"id"')],
+  ['no id', { id: '' }, fault('InvalidArgument', 'service.update', '"id"')],
   [
     'long credentials',
     { registryAuth: 'x'.repeat(limits.commandTextLengthMax + 1) },
-    'InvalidArgument: service.update: "registryAuth" must be a string of at most 65536 characters',
+    fault('InvalidArgument', 'service.update', '"registryAuth"'),
   ],
 ];
 test.each(refused)('refused update: %s', (_, fields, text) => {
   const world = new World();
   world.create(web);
   const before = world.service('id1');
-  expect(faultOf(() => world.update('id1', web, fields))).toBe(text);
+  expect(faultOf(() => world.update('id1', web, fields))).toEqual(text);
   expect(world.service('id1')).toBe(before);
 });
 
@@ -338,9 +330,7 @@ test('a service that scales by its load keeps its tasks when an update names no 
 test.each([null, undefined, 5, 'x', []])('a body of %j is refused by every command', (input) => {
   const world = new World();
   for (const name of Object.keys(commands))
-    expect(faultOf(() => world.run(name, input))).toBe(
-      `InvalidArgument: ${name}: the body must be an object`,
-    );
+    expect(faultOf(() => world.run(name, input))).toEqual(fault('InvalidArgument', name, 'body'));
 });
 
 test('no command is found by the name of an object method', () => {

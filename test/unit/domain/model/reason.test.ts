@@ -51,6 +51,13 @@ test.each<[Reason, string]>([
     { kind: 'log-servers-short', up: 2, of: 4, node: 'c' },
     '2 of 4 servers of the log would be left without c',
   ],
+  [
+    {
+      kind: 'scaled-by-load',
+      scaling: { at, from: 2, to: 5, measure: 'cpu', used: 1.68, share: 0.7 },
+    },
+    'scaled from 2 to 5 at 2026-01-01T00:00:00.000Z: its tasks used 168% of the reserved cpu, the target is 70%',
+  ],
   [{ kind: 'log-unsettled', detail: 'b is behind' }, 'b is behind'],
 ])('%j', (reason, text) => {
   expect(reasonText(reason)).toBe(text);

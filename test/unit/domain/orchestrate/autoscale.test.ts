@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import { reasonText } from '../../../../domain/model/reason.ts';
 import {
   type Demand,
   demandOf,
@@ -173,9 +172,17 @@ describe('the plan', () => {
     const { spec, specVersion } = world.service('web');
     expect(spec).toEqual({ ...before.spec, Mode: { Replicated: { Replicas: 5 } } });
     expect(specVersion).toBe(before.specVersion);
-    expect(serviceReasons(world.store, 'web', world.now).map(reasonText)).toContain(
-      'scaled from 2 to 5 at 1970-01-01T00:16:40.000Z: its tasks used 168% of the reserved cpu, the target is 70%',
-    );
+    expect(serviceReasons(world.store, 'web', world.now)).toContainEqual({
+      kind: 'scaled-by-load',
+      scaling: {
+        at: 1_000_000,
+        from: 2,
+        to: 5,
+        measure: 'cpu',
+        used: expect.closeTo(1.68),
+        share: 0.7,
+      },
+    });
     world.settle();
     expect(world.tasks('web')).toHaveLength(5);
     expect(world.tasks('web').map((task) => task.specVersion)).toEqual([1, 1, 1, 1, 1]);

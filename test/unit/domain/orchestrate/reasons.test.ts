@@ -2,20 +2,20 @@
 
 import { expect, test } from '@jest/globals';
 import type { Node } from '../../../../domain/model/objects.ts';
-import { reasonText } from '../../../../domain/model/reason.ts';
+import type { Reason } from '../../../../domain/model/reason.ts';
 import { nodeReasons, serviceReasons } from '../../../../domain/orchestrate/reasons.ts';
 import { NetworkWorld } from '../allocate/world.ts';
 import { replicas, World } from './world.ts';
 
-function service(world: World, name: string): readonly string[] {
+function service(world: World, name: string): readonly Reason[] {
   const { id = '' } = world.store.serviceByName(name) ?? {};
-  return serviceReasons(world.store, id, world.now).map(reasonText);
+  return serviceReasons(world.store, id, world.now);
 }
 
-function node(world: World, fields: Partial<Node>): readonly string[] {
+function node(world: World, fields: Partial<Node>): readonly Reason[] {
   const found = world.store.node('n1');
   if (found === undefined) throw new Error('there is no node n1');
-  return nodeReasons(world.store, { ...found, ...fields }, world.now).map(reasonText);
+  return nodeReasons(world.store, { ...found, ...fields }, world.now);
 }
 
 test('a service that is as it should be has no reasons', () => {
@@ -29,7 +29,7 @@ test('a service that is as it should be has no reasons', () => {
 test('a global service is not as it should be before it has tasks', () => {
   const world = new World(1);
   world.create('everywhere', { Mode: { Global: {} } });
-  expect(service(world, 'everywhere')).toEqual(['its tasks are about to be made']);
+  expect(service(world, 'everywhere')).toEqual([{ kind: 'tasks-not-created' }]);
   world.settle();
   expect(service(world, 'everywhere')).toEqual([]);
 });
@@ -42,7 +42,7 @@ test('tasks that no node takes are counted by what they wait for', () => {
   });
   world.settle();
   expect(service(world, 'web')).toEqual([
-    expect.stringMatching(/^waiting for a node: no suitable node \(.*\) \(2\)$/),
+    { kind: 'no-suitable-node', error: expect.stringContaining('no suitable node ('), count: 2 },
   ]);
 });
 
@@ -52,7 +52,7 @@ test('tasks that get no address are counted, too', () => {
   world.serve('web', { on: ['a'], replicas: 7 });
   world.settle();
   expect(service(world, 'web')).toEqual([
-    'waiting for an address: no address is free on network a (10.9.0.0/29) (3)',
+    { kind: 'no-address', error: expect.stringContaining('10.9.0.0/29'), count: 3 },
   ]);
 });
 
@@ -62,15 +62,15 @@ test('a node that gets nothing says all that stands in the way', () => {
   const at = Date.UTC(2026, 0, 1);
   const down = { state: 'down', message: '', addr: '' } as const;
   expect(node(world, { spec: { ...spec, Availability: 'drain' } })).toEqual([
-    'no tasks: the node is drained',
+    { kind: 'node-drained' },
   ]);
   expect(node(world, { spec: { ...spec, Availability: 'pause' } })).toEqual([
-    'no new tasks: the node is paused',
+    { kind: 'node-paused' },
   ]);
-  expect(node(world, { status: down })).toEqual(['no new tasks: the node is down']);
+  expect(node(world, { status: down })).toEqual([{ kind: 'node-not-ready', state: 'down' }]);
   expect(node(world, { status: down, engineAwaySince: at, heldUntil: at + 1 })).toEqual([
-    'no new tasks: its engine does not answer since 2026-01-01T00:00:00.000Z',
-    'its tasks stay until 2026-01-01T00:00:00.001Z, in case it comes back',
+    { kind: 'engine-away', since: at },
+    { kind: 'tasks-held', until: at + 1 },
   ]);
   expect(node(world, { restUntil: at, barredUntil: world.now + 1 })).toHaveLength(2);
 });

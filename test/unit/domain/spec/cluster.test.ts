@@ -6,7 +6,7 @@ import {
   decodeInitRequest,
 } from '../../../../domain/spec/cluster.ts';
 import { nodeSpecFrom } from '../../../../domain/spec/node.ts';
-import { faultOf } from './helpers.ts';
+import { fault, faultOf } from './helpers.ts';
 
 test('init merges over the defaults', () => {
   expect(clusterSpecForInit(null)).toStrictEqual(clusterDefaults);
@@ -66,12 +66,12 @@ const bad: readonly [unknown, string][] = [
   ],
   [
     { CAConfig: { ExternalCAs: Array.from({ length: 33 }, () => ({ Protocol: 'cfssl' })) } },
-    'InvalidArgument: at most 32 external CAs can be given',
+    fault('InvalidArgument', '32'),
   ],
 ];
 test.each(bad)('%j', (input, text) => {
-  expect(faultOf(() => clusterSpecForUpdate(input))).toBe(text);
-  expect(faultOf(() => clusterSpecForInit(input))).toBe(text);
+  expect(faultOf(() => clusterSpecForUpdate(input))).toEqual(text);
+  expect(faultOf(() => clusterSpecForInit(input))).toEqual(text);
 });
 
 const notAtFirst: readonly [unknown, string][] = [
@@ -85,7 +85,7 @@ const notAtFirst: readonly [unknown, string][] = [
   ],
 ];
 test.each(notAtFirst)('a new cluster cannot begin with %j', (input, text) => {
-  expect(faultOf(() => clusterSpecForInit(input))).toBe(text);
+  expect(faultOf(() => clusterSpecForInit(input))).toEqual(text);
 });
 
 test('a new cluster can have external CAs', () => {

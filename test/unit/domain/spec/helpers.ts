@@ -1,4 +1,5 @@
-import { Fault } from '../../../../domain/errors.ts';
+import { expect } from '@jest/globals';
+import { Fault, type FaultCode } from '../../../../domain/errors.ts';
 import type { ServiceSpec } from '../../../../domain/model/spec.ts';
 import {
   checkServiceSpec,
@@ -38,3 +39,7 @@ export function faultOf(run: () => unknown): string {
   }
   return 'no fault';
 }
+
+/** Matches the result of `faultOf` by its code and the values that it names, in order. For messages that are not Docker's. */
+export const fault = (code: FaultCode, ...values: readonly string[]): string =>
+  expect.stringMatching(`^${code}: .*${values.join('.*')}`) as unknown as string;

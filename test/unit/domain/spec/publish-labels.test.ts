@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { checkPublishLabels, publishingOf } from '../../../../domain/spec/publish-labels.ts';
-import { faultOf } from './helpers.ts';
+import { fault, faultOf } from './helpers.ts';
 
 const usual = { hidesClients: false, prefersLocal: false };
 
@@ -25,8 +25,8 @@ test.each(['', '10.0.0', '10.0.0.256', 'a b', 'x'.repeat(16), '::1'])(
   'not to "%s", which a state of before may have all the same',
   (bind) => {
     const labels = { 'natswarm.publish.bind': bind };
-    expect(faultOf(() => checkPublishLabels(labels))).toBe(
-      'InvalidArgument: label natswarm.publish.bind must be an IPv4 address or the name of a network interface',
+    expect(faultOf(() => checkPublishLabels(labels))).toEqual(
+      fault('InvalidArgument', 'natswarm.publish.bind'),
     );
     expect(publishingOf(labels)).toEqual(usual);
   },

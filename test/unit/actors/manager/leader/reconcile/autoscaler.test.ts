@@ -3,7 +3,6 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { Autoscaler } from '../../../../../../actors/manager/leader/reconcile/autoscaler.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
 import type { UsageReport } from '../../../../../../bus/usage.ts';
-import { reasonText } from '../../../../../../domain/model/reason.ts';
 import { serviceReasons } from '../../../../../../domain/orchestrate/reasons.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
@@ -90,12 +89,12 @@ test('a service says why its own figure is unknown, until it is known', async ()
     for (const node of ['n1', 'n2'])
       bus.publish(subjects.agent(node, 'usage'), { tasks } satisfies UsageReport);
     await pass(0, []);
-    return serviceReasons(world.store, world.service('web').id, world.now).map(reasonText);
+    return serviceReasons(world.store, world.service('web').id, world.now);
   };
   const loadError = 'connect ECONNREFUSED 10.0.0.2:80';
   expect(await look({ loadError })).toEqual([]);
   expect(await look({ loadError })).toEqual([]);
-  const unknown = `does not scale, because its figure is unknown: ${loadError}`;
+  const unknown = { kind: 'load-unknown', error: loadError };
   expect(await look({ loadError })).toEqual([unknown]);
   expect(await look({ loadError: 'status 500' })).toEqual([unknown]);
   expect(await look({ load: 5 })).toEqual([]);
@@ -116,17 +115,17 @@ test('a figure that a program sends scales a service; without one it does not sh
       await pass(0, []);
     }
   };
-  const reasons = (): string => serviceReasons(world.store, id, world.now).map(reasonText).join();
+  const reasons = () => serviceReasons(world.store, id, world.now).map(({ kind }) => kind);
   await minutes(2, 40);
   expect(replicas()).toBe(4);
   await minutes(3, Number.MAX_VALUE);
   expect(replicas()).toBe(9);
   await minutes(10);
   expect(replicas()).toBe(9);
-  expect(reasons()).toContain('no program has sent one in the last minute');
+  expect(reasons()).toContain('load-unknown');
   await minutes(6, 15);
   expect(replicas()).toBe(2);
-  expect(reasons()).not.toContain('unknown');
+  expect(reasons()).not.toContain('load-unknown');
 });
 
 test('nothing is planned without such services, and reports of other nodes’ tasks do not count', async () => {

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { PluginNetworks } from '../../../../../../actors/manager/leader/reconcile/plugin-networks.ts';
 import type { NetworkDrivers } from '../../../../../../actors/manager/ports.ts';
 import { limits } from '../../../../../../domain/limits.ts';
+import { reasonText } from '../../../../../../domain/model/reason.ts';
 import { patchNode } from '../../../../../../domain/store/changes.ts';
 import { settle } from '../../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../support/virtual-clock.ts';
@@ -52,7 +53,7 @@ test('tasks get addresses of a plugin’s network when the plugin has given its 
   const [waiting] = world.tasks(service);
   expect(waiting?.status).toMatchObject({
     state: 'new',
-    err: 'waiting for the plugin of network plugged',
+    err: reasonText({ kind: 'network-not-made', network: 'plugged', error: undefined }),
   });
   expect(await plans.plan()).toMatchObject({ idle: false, wakeAt: undefined });
   expect(world.store.get('network', id)).toMatchObject({
@@ -85,7 +86,7 @@ test('a plugin that fails or does not respond is called again, and tasks say why
   expect((await plans.plan()).wakeAt).toBe(clock.now() + 5_000);
   world.run(1_000);
   expect(world.tasks(service)[0]?.status.err).toBe(
-    'waiting for the plugin of network plugged: no segment is left',
+    reasonText({ kind: 'network-not-made', network: 'plugged', error: 'no segment is left' }),
   );
   expect(events).toEqual(['network_not_allocated']);
   fails = false;

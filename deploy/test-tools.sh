@@ -1,0 +1,54 @@
+# shellcheck shell=bash
+# Finds and installs what the NEEDS column of test/suites.txt names. Sourced by deploy/test, after lib.sh.
+
+TOOLS=${NATSWARM_BIN%/bin}
+
+has_tool() {
+  case $1 in
+    root) true ;;
+    nats) nats_path ;;
+    docker) have_docker_cli ;;
+    engine) [ -z "$(missing_packages)" ] && nats_path && static_busybox ;;
+    chromium) have chromium-headless-shell || have chromium ;;
+    compose) at_least "$(version_of docker compose version)" 2 || at_least "$(version_of docker-compose version)" 2 ;;
+    traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
+    runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
+    musl) have musl-gcc ;;
+    python) have python3 ;;
+    debian) false ;; # bare-root.sh has its own cache
+    *) have "$1" ;;
+  esac >/dev/null
+}
+
+from_apt() { apt_get update && apt_get install --no-install-recommends "$1"; }
+from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "$2"; }
+
+install_tool() (
+  need_root
+  mkdir -p "$NATSWARM_BIN"
+  case $1 in
+    nats | docker | engine) install_servers ;;
+    chromium) from_apt chromium-headless-shell ;;
+    compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
+    traefik) from_conda traefik traefik ;;
+    runtimes) npm install --prefix "$TOOLS/runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 ;;
+    musl) from_apt musl-tools ;;
+    python) from_apt python3 ;;
+    cfssl) from_apt golang-cfssl ;;
+    prometheus) apt_get update && unpack_binary prometheus prometheus ;;
+    debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" ;;
+    *) die "unknown tool $1" ;;
+  esac
+)
+
+# Starts a dockerd in private namespaces, which end with this function. Prints why it failed.
+try_engine() {
+  unshare --net --mount --pid --fork --mount-proc --kill-child bash --norc -ec '
+    mount -t tmpfs tmpfs /run
+    echo {} >/run/daemon.json
+    dockerd --config-file /run/daemon.json --data-root /run/data --exec-opt native.cgroupdriver=cgroupfs >/run/log 2>&1 &
+    until docker --host unix:///run/docker.sock version &>/dev/null; do
+      kill -0 $! 2>/dev/null && [ $SECONDS -lt 60 ] || { tail -n 1 /run/log; exit 1; }
+      sleep 0.1
+    done' 2>&1
+}

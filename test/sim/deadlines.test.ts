@@ -1,0 +1,96 @@
+// The documented recovery times, on the simulated clock. The benchmarks `failover` and `nodeloss` measure them on real hosts.
+
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { drawOptions } from './options.ts';
+import { range, sample } from './sample.ts';
+import { boot } from './world/boot.ts';
+import { Cluster } from './world/cluster.ts';
+import type { SimHost } from './world/daemon.ts';
+
+const replicas = 10;
+const TaskTemplate = { ContainerSpec: { Image: 'steady:1' } };
+const limitMs = 60_000;
+
+let cluster: Cluster;
+let leader: SimHost;
+let worker: SimHost;
+
+/** Simulated time until the condition holds, ms. */
+async function msUntil(condition: () => boolean): Promise<number> {
+  const began = cluster.clock.now();
+  await cluster.run(limitMs, condition);
+  expect(condition()).toBe(true);
+  return cluster.clock.now() - began;
+}
+
+const isDown = ({ id }: SimHost): boolean => cluster.audit.store.node(id)?.status.state === 'down';
+const runsWithout = (lost?: SimHost): boolean =>
+  [...cluster.audit.store.list('task')].filter(
+    ({ status, nodeId }) => status.state === 'running' && nodeId !== lost?.id,
+  ).length === replicas;
+
+function powerOff(host: SimHost): void {
+  host.kill();
+  host.engine.powerOff();
+}
+
+/** Until another manager leads and has committed a write. */
+async function failoverMs(): Promise<number> {
+  const electedMs = await msUntil(() => cluster.leader !== undefined && cluster.leader !== leader);
+  void cluster.leader?.command('service.create', { spec: { Name: 'after', TaskTemplate } });
+  return (
+    electedMs + (await msUntil(() => cluster.audit.store.serviceByName('after') !== undefined))
+  );
+}
+
+describe.each(sample(range(1, 11), 2))('seed %i', (seed) => {
+  beforeEach(async () => {
+    cluster = new Cluster(
+      {
+        ...drawOptions(seed),
+        nodes: 5,
+        managers: 3,
+        heartbeatPeriodMs: 5_000,
+        clockSkewMs: 0,
+        busLatencyMs: [1, 5],
+        logDelayMs: [1, 5],
+        engineCallMs: 20,
+      },
+      { checks: [] },
+    );
+    await boot(cluster);
+    await cluster.run(10_000);
+    const spec = { Name: 'web', TaskTemplate, Mode: { Replicated: { Replicas: replicas } } };
+    void cluster.command('service.create', { spec });
+    await msUntil(runsWithout);
+    // each seed fails at another point of the heartbeat period
+    await cluster.run(5_000 + seed * 100);
+    leader = cluster.leader as SimHost;
+    worker = cluster.hosts.find(({ isManager }) => !isManager) as SimHost;
+  });
+  afterEach(() => cluster.end());
+
+  test('writes continue within 0.2 s after the leader is stopped', async () => {
+    leader.stop();
+    expect(await failoverMs()).toBeLessThan(200);
+  });
+
+  test('writes continue within 2.5 s after the leader loses power', async () => {
+    powerOff(leader);
+    expect(await failoverMs()).toBeLessThan(2_500);
+  });
+
+  test('a lost worker is down after 2 to 4 s, and its tasks run elsewhere within 6 s', async () => {
+    expect(runsWithout(worker)).toBe(false);
+    powerOff(worker);
+    const downMs = await msUntil(() => isDown(worker));
+    expect(downMs).toBeGreaterThan(2_000);
+    expect(downMs).toBeLessThan(4_000);
+    expect(downMs + (await msUntil(() => runsWithout(worker)))).toBeLessThan(6_000);
+  });
+
+  test('a node whose engine hangs is down within 10 s', async () => {
+    worker.engine.hang();
+    expect(await msUntil(() => isDown(worker))).toBeLessThan(10_000);
+  });
+});

@@ -1,0 +1,67 @@
+// deploy/test: its table of suites and its summary.
+
+import { expect, test } from '@jest/globals';
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { projectFiles, projectRoot, readProjectFile } from '../support/project-files.ts';
+
+const rows = readProjectFile('test/suites.txt').matchAll(
+  /^\w+ +(?:default|full) +\S+ +(\w+) +(.+)$/gm,
+);
+const paths = [...rows].flatMap(([, folder, names = '']) =>
+  names.split(' ').map((name) => `test/${folder}/${name}${name.endsWith('/') ? '' : '.test.ts'}`),
+);
+const options = { cwd: projectRoot, encoding: 'utf8' } as const;
+
+test('every integration and cluster test has exactly one row', () => {
+  const needsRow = (path: string): boolean =>
+    /^test\/(integration|cluster)\/.*\.test\.ts$/.test(path);
+  expect(paths.filter(needsRow).toSorted()).toEqual(projectFiles.filter(needsRow));
+});
+
+test('every row names tests that exist', () => {
+  expect(paths.filter((path) => !projectFiles.some((file) => file.startsWith(path)))).toEqual([]);
+});
+
+test('an unknown area is refused with the list of areas', () => {
+  const { status, stderr } = spawnSync('deploy/test', ['netwrok'], options);
+  expect([status, stderr]).toEqual([1, expect.stringMatching(/netwrok.* network /)]);
+});
+
+const file = (status: string, ...tests: string[]): object => ({
+  name: 'a.test.ts',
+  status,
+  message: '',
+  assertionResults: tests.map((one) => ({ status: one, failureMessages: [] })),
+});
+
+test.each<[string, number, object | undefined, string]>([
+  [
+    'skipped tests',
+    0,
+    file('passed', 'passed', 'pending', 'todo'),
+    '2 passed, 0 failed, 2 skipped',
+  ],
+  ['failed tests', 1, file('failed', 'failed', 'failed'), '1 passed, 2 failed, 0 skipped'],
+  ['a file that does not load', 1, file('failed'), '1 passed, 1 failed, 0 skipped'],
+  [
+    'a run that hangs after its tests',
+    124,
+    file('passed', 'passed'),
+    '2 passed, 1 failed, 0 skipped',
+  ],
+  ['a run that is killed', 137, undefined, '1 passed, 1 failed, 0 skipped'],
+])('the last line counts %s', (_, code, result, line) => {
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-summary-'));
+  writeFileSync(join(dir, 'stages'), `0 types\n${code} unit\n`);
+  if (result) writeFileSync(join(dir, 'unit.json'), JSON.stringify({ testResults: [result] }));
+  const { status, stdout } = spawnSync(
+    process.execPath,
+    ['test/support/summary.mjs', dir, '1'],
+    options,
+  );
+  rmSync(dir, { recursive: true });
+  expect([status, stdout.trim().split('\n').at(-1)]).toEqual([Math.sign(code), line]);
+});
