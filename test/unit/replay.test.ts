@@ -22,6 +22,7 @@ const digests: Readonly<Record<string, string>> = {
   '30a6623': '4e2643d5c7e9593b',
   '8ddd89b': 'acb18b887d41b861',
   '1506cad': '499b3e45e92a2a87',
+  dd4c27b6: '01ddb5a846c137f7',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
