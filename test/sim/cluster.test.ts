@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { drawOptions, operationKinds, type SimOptions } from './options.ts';
 import { plantedBugs } from './planted.ts';
 import { simulate } from './run.ts';
-import { sample } from './sample.ts';
+import { sample } from '../support/tier.ts';
 
 const bounds = { safetyMs: 90_000 };
 

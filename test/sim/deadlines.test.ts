@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { drawOptions } from './options.ts';
-import { range, sample } from './sample.ts';
+import { range, sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import type { SimHost } from './world/daemon.ts';

@@ -14,7 +14,7 @@ import { ScalingCheck } from './check/scaling.ts';
 import { Violation } from './check/violation.ts';
 import { Nemesis } from './faults.ts';
 import { drawOptions } from './options.ts';
-import { sample } from './sample.ts';
+import { sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import { Random } from './world/random.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { drawHandover, simulateHandover } from './handover/run.ts';
-import { range, sample } from './sample.ts';
+import { range, sample } from '../support/tier.ts';
 
 const calm = { seed: 1, hosts: 3 } as const;
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { type Moment, simulateMoment, troubles } from './handover/moments.ts';
-import { range, sample } from './sample.ts';
+import { range, sample } from '../support/tier.ts';
 
 const stepMs = 250;
 

@@ -6,7 +6,7 @@ import { TableFeed } from '../../actors/manager/leader/network/table-feed.ts';
 import { drawOptions, type SimOptions } from './options.ts';
 import { replaceMethods } from './planted.ts';
 import { simulate } from './run.ts';
-import { sample } from './sample.ts';
+import { sample } from '../support/tier.ts';
 
 /** Clients make and remove networks, and services on them. */
 const networked = (options: SimOptions): SimOptions => ({ ...options, networksMax: 3 });

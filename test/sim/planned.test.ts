@@ -5,7 +5,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { Seen } from './check/audit.ts';
 import { Violation } from './check/violation.ts';
 import { drawOptions } from './options.ts';
-import { sample } from './sample.ts';
+import { sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import type { SimHost } from './world/daemon.ts';

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { type Other, simulateRollback } from './handover/rollback.ts';
-import { sample } from './sample.ts';
+import { sample } from '../support/tier.ts';
 
 const cases: readonly (readonly [Other, Other])[] = [
   ['current', 'current'],
