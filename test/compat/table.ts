@@ -1,6 +1,7 @@
 // Commands and bad inputs that are run, in this order, against dockerd's own swarm mode and against natswarm. Exit code,
 // output and message must be the same after normalisation (normalise.ts), except where a row says why they differ.
 
+import { isFull } from '../support/tier.ts';
 import { attached } from './attached.ts';
 import { badSpecs } from './bad-specs.ts';
 import { dependencies } from './dependencies.ts';
@@ -26,17 +27,11 @@ export const table: readonly Row[] = [
   ...started,
   ...nodes,
   ...services,
-  ...flags,
-  ...networks,
-  ...attached,
-  ...names,
+  // these mostly wait for containers and for dockerd's timeouts
+  ...(isFull ? [...flags, ...networks, ...attached, ...names] : []),
   ...dependencies,
   ...volumes,
-  ...templates,
-  ...updates,
-  ...tasks,
-  ...jobs,
-  ...genericResources,
+  ...(isFull ? [...templates, ...updates, ...tasks, ...jobs, ...genericResources] : []),
   ...lists,
   ...badSpecs,
   ...versionRows,

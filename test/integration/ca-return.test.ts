@@ -77,7 +77,8 @@ test('a worker is let back in as the node that it was, by a token and its last k
   expect(await pair.nodes('{{.Status}}')).toContain('Down');
   const refusal = async (token: string): Promise<string> =>
     (await worker.docker('swarm', 'join', '--token', token, remote)).stderr;
-  expect(await refusal((await pair.token()).slice(0, -1) + 'x')).toMatch(/token/);
+  const wrong = (await pair.token()).replace(/.$/, (last) => (last === 'x' ? 'y' : 'x'));
+  expect(await refusal(wrong)).toMatch(/token/);
   expect(await refusal(await pair.token('manager'))).toContain('is not a manager');
   // a rotation meanwhile, which waits for it
   expect(await pair.rotate('--detach')).toMatchObject({ code: 0 });

@@ -91,13 +91,12 @@ test('a server that says nothing is given up', async () => {
   const identity = { id: 'c1', servers: [`127.0.0.1:${port}`] };
   await writeFile(join(dir, 'client.json'), JSON.stringify(identity));
   for (const name of ['ca', 'cert', 'key']) await writeFile(join(dir, `${name}.pem`), '');
-  for (const command of [
+  const commands = [
     ['send', dir],
     ['events', dir],
     ['watch', dir, 'web'],
-  ]) {
-    const { code, stderr } = await run(command);
+  ];
+  for (const { code, stderr } of await Promise.all(commands.map((command) => run(command))))
     expect([code, stderr]).toEqual([1, expect.stringMatching(/^natswarm: .+/)]);
-  }
   mute.close();
 });

@@ -18,11 +18,13 @@ import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../supp
 import { freePort } from '../support/free-port.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf } from '../support/swarm-hosts.ts';
+import { isFull } from '../support/tier.ts';
 
 const fixtures = resolve(import.meta.dirname, '../fixtures/state');
 const versions = readdirSync(fixtures, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
+const latestRelease = 'dd4c27b6';
 const cli = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 const mustRun = async (...argv: string[]): Promise<string> => {
   const { code, stdout, stderr } = await run(argv);
@@ -98,7 +100,7 @@ async function isKept(daemon: Daemon, client: string): Promise<void> {
   expect(JSON.parse(await mustRun(...asked))).toMatchObject({ count: 3 });
 }
 
-describe.each(versions)('%s', (version) => {
+describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
 

@@ -1,4 +1,5 @@
-const isFull = process.env['NATSWARM_TEST_TIER'] === 'full';
+/** Set by deploy/test for `--full` and for areas. */
+export const isFull = process.env['NATSWARM_TEST_TIER'] === 'full';
 
 /** The cases of a sweep: all of them in the full tier, and `count` evenly spaced ones by default. */
 export function sample<T>(cases: readonly T[], count: number): T[] {
