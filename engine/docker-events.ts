@@ -3,9 +3,9 @@ import { abortedError, type EngineError } from '../actors/agent/ports/executor.t
 import { limits } from '../domain/limits.ts';
 import { entryIn } from '../domain/maps.ts';
 import { type Clock, pause } from '../lib/clock.ts';
+import { linesOf } from '../lib/lines.ts';
 import { background, type Report } from '../lib/report.ts';
 import { swarmLabels } from './docker-config.ts';
-import { linesOf } from './engine-client.ts';
 
 const reconnectMinMs = 50;
 const reconnectMaxMs = 2_000;

@@ -4,10 +4,10 @@ import { limits } from '../domain/limits.ts';
 import { registryOf } from '../domain/spec/image.ts';
 import { within } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
+import { linesOf } from '../lib/lines.ts';
 import { background, type Report } from '../lib/report.ts';
 import { isImageId, isPinned } from './docker-config.ts';
 import { engineError, EngineReply } from './docker-errors.ts';
-import { linesOf } from './engine-client.ts';
 
 export interface ImageOptions {
   /** Pull only missing images (DOCKER_SERVICE_PREFER_OFFLINE_IMAGE of Docker's daemon). */

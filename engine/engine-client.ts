@@ -230,15 +230,3 @@ export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker
 /** Options of dockerode's calls that have a body and a query. */
 export const asBody = <Options>(body: object, query: object = {}): Options =>
   ({ _query: query, _body: body }) as Options;
-
-/** The lines of a stream of JSON objects. Errors are the stream's own. */
-export async function* linesOf(stream: AsyncIterable<Buffer | string>): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let rest = '';
-  for await (const chunk of stream) {
-    const text = typeof chunk === 'string' ? chunk : decoder.decode(chunk, { stream: true });
-    const lines = (rest + text).split('\n');
-    rest = lines.pop() ?? '';
-    for (const line of lines) if (line.trim() !== '') yield line;
-  }
-}

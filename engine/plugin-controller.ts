@@ -12,8 +12,9 @@ import type { Task } from '../domain/model/objects.ts';
 import type { PluginSpec } from '../domain/model/plugin.ts';
 import { KeyedQueue } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
+import { linesOf } from '../lib/lines.ts';
 import { hasStatus } from './docker-errors.ts';
-import { type EngineClient, linesOf } from './engine-client.ts';
+import type { EngineClient } from './engine-client.ts';
 
 interface Plugin {
   readonly Id: string;

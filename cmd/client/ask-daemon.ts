@@ -27,11 +27,8 @@ export function openRequest(
   host: DaemonHost,
   { body, ...options }: DaemonRequest,
 ): Promise<IncomingMessage> {
-  const headers = {
-    host: 'natswarm',
-    ...(body && { 'content-type': 'application/json' }),
-    ...options.headers,
-  };
+  const type = body && { 'content-type': 'application/json' };
+  const headers = { host: 'natswarm', ...type, ...options.headers };
   return new Promise((resolve, reject) => {
     const sent = request({ ...options, headers, createConnection: () => connectTo(host) }, resolve);
     sent.on('upgrade', (response, socket, head) => {

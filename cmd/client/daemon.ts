@@ -5,6 +5,7 @@ import type { Place } from '../../api/watch/recent-lines.ts';
 import type { DaemonApi } from '../../dashboard/server/ports.ts';
 import { errorText } from '../../domain/errors.ts';
 import { HttpError } from '../../lib/http-error.ts';
+import { linesOf } from '../../lib/lines.ts';
 import { askJson, type DaemonRequest, messageIn, openRequest } from './ask-daemon.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../../dashboard/model/protocol.ts';
@@ -41,16 +42,7 @@ export class Daemon implements DaemonApi {
     const query = from && `?after=${from.index}&stream=${from.stream}`;
     const answer = await this.stream(`/natswarm/watch${query ?? ''}`, scope);
     answer.setTimeout(silenceMs, () => answer.destroy(new Error('the daemon sends nothing')));
-    answer.setEncoding('utf8');
-    let parts: string[] = [];
-    for await (const chunk of answer as AsyncIterable<string>) {
-      const [first = '', ...others] = chunk.split('\n');
-      parts.push(first);
-      for (const next of others) {
-        yield parts.join('');
-        parts = [next];
-      }
-    }
+    yield* linesOf(answer);
   }
 
   async explain(error: unknown): Promise<Pick<Status, 'state' | 'message'>> {

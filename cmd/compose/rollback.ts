@@ -1,12 +1,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import type { ApiService } from '../../domain/model/docker-api.ts';
+import type { ApiService, ApiObject } from '../../domain/model/docker-api.ts';
 import { sameData } from '../../domain/same-data.ts';
-import type { ShownObject, StackApi } from './stack-api.ts';
+import type { StackApi } from './stack-api.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
-const idOf = ({ ID, Id }: ShownObject): string => ID ?? Id ?? '';
-const nameOf = ({ Name, Spec }: ShownObject): string => Spec?.Name ?? Name ?? '';
+const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
+const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
 
 /** What a stack consisted of. */
 export interface StackBefore {
@@ -19,7 +19,7 @@ export async function stackBefore(api: StackApi): Promise<StackBefore> {
   const services = await api.list<ApiService>('services');
   const lists = await Promise.all(
     contents.map(async (noun) =>
-      (await api.list<ShownObject>(noun)).map((one) => `${noun}/${nameOf(one)}`),
+      (await api.list<ApiObject>(noun)).map((one) => `${noun}/${nameOf(one)}`),
     ),
   );
   return { services, others: new Set(lists.flat()) };
@@ -46,7 +46,7 @@ export async function rollBack(api: StackApi, before: StackBefore): Promise<read
     done.push(`${Spec.Name}: as before`);
   }
   for (const noun of contents)
-    for (const object of await api.list<ShownObject>(noun))
+    for (const object of await api.list<ApiObject>(noun))
       if (!before.others.has(`${noun}/${nameOf(object)}`))
         done.push(`${nameOf(object)}: ${await removed(api, `/${noun}/${idOf(object)}`)}`);
   return done;

@@ -1,19 +1,11 @@
 import { errorText } from '../../domain/errors.ts';
+import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { RehearsedCall } from './rehearsal.ts';
 import { serviceChange } from './service-change.ts';
-
-/** An object in the daemon's API. */
-export interface PlannedObject {
-  readonly ID?: string;
-  readonly Id?: string;
-  /** For networks. */
-  readonly Name?: string;
-  readonly Spec?: { readonly Name: string; readonly Labels?: object; readonly Data?: string };
-}
 
 export interface PlanRow {
   /** `!`: the daemon would refuse it. */
@@ -30,7 +22,7 @@ export interface PlanRow {
  */
 export function planRow(
   step: RehearsedCall,
-  found: PlannedObject | undefined,
+  found: ApiObject | undefined,
   networks: ReadonlyMap<string, string>,
   renewsContents = false,
 ): PlanRow | undefined {
@@ -57,7 +49,7 @@ export function planRow(
     }
   }
   if (verb === 'create') return row('+');
-  const { Labels, Data } = body as NonNullable<PlannedObject['Spec']>;
+  const { Labels, Data } = body as NonNullable<ApiObject['Spec']>;
   if (found?.Spec?.Data !== undefined && Data !== found.Spec.Data)
     return renewsContents
       ? row('~', ': new content; the tasks that use it are replaced')

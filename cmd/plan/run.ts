@@ -2,10 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareText } from '../../domain/ids.ts';
+import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type StackDeployOptions, stackDeploy } from '../stack-deploy.ts';
-import { type PlannedObject, type PlanRow, planRow } from './plan.ts';
+import { type PlanRow, planRow } from './plan.ts';
 import { Rehearsal, type RehearsedCall } from './rehearsal.ts';
 
 export interface PlanOptions extends StackDeployOptions {
@@ -47,12 +48,12 @@ async function rowsOf(
     const { status, body } = await askHost(daemon, { method: 'GET', path });
     return status === 200 ? JSON.parse(body.toString()) : undefined;
   };
-  const all = ((await look('/networks')) ?? []) as readonly PlannedObject[];
+  const all = ((await look('/networks')) ?? []) as readonly ApiObject[];
   const networks = new Map(all.map(({ Name = '', Id = '' }) => [Name, Id]));
   const rows: PlanRow[] = [];
   for (const step of steps) {
     const found = step.word === '' ? undefined : await look(`/${step.noun}s/${step.word}`);
-    const row = planRow(step, found as PlannedObject | undefined, networks, renewsContents);
+    const row = planRow(step, found as ApiObject | undefined, networks, renewsContents);
     if (row !== undefined) rows.push(row);
   }
   // the CLI sends them in a random order

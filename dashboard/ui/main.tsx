@@ -2,6 +2,7 @@
 
 import { effect, signal } from '@preact/signals';
 import { render } from 'preact';
+import { pause, systemClock } from '../../lib/clock.ts';
 import { tokenIn } from './address.ts';
 import { App } from './app.tsx';
 import { follow } from './follow.ts';
@@ -40,14 +41,7 @@ effect(() => {
 });
 for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name));
 
-const wait = (ms: number, abort: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
-    abort.addEventListener('abort', () => {
-      clearTimeout(timer);
-      resolve();
-    });
-  });
+const wait = (ms: number, abort: AbortSignal): Promise<void> => pause(systemClock, ms, abort);
 
 let offset = 0;
 const seen = {

@@ -1,5 +1,6 @@
 import { HttpError } from '../../lib/http-error.ts';
-import { linesOf, parse, piecesOf } from './lines.ts';
+import { linesOf } from '../../lib/lines.ts';
+import { parse, piecesOf } from './lines.ts';
 
 export interface Server {
   get<Answer>(path: string, signal?: AbortSignal): Promise<Answer>;
@@ -24,7 +25,7 @@ export function serverAt(token: string, request: typeof fetch): Server {
     },
     async *lines<Line>(path: string, signal: AbortSignal) {
       const { body } = await ask(path, { signal });
-      if (body) yield* linesOf<Line>(piecesOf(body));
+      if (body) for await (const line of linesOf(piecesOf(body))) yield parse<Line>(line);
     },
   };
 }

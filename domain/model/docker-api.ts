@@ -120,6 +120,9 @@ export interface ApiFile {
   };
 }
 
+/** What a service, secret, config and network have in common. Networks have `Id` and `Name` instead of `ID` and `Spec`. */
+export type ApiObject = Partial<ApiFile & Pick<ApiNetwork, 'Id' | 'Name'>>;
+
 /** A volume of the cluster, which a CSI plugin provides. */
 export interface ApiVolume {
   readonly Name: string;

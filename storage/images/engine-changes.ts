@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import { type EngineClient, linesOf } from '../../engine/engine-client.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
 import { backoffMs } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
+import { linesOf } from '../../lib/lines.ts';
 
 const retry = { firstMs: 250, maxMs: 5_000 } as const;
 

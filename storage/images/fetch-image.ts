@@ -1,8 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { ImageProgress } from '../../actors/agent/ports/images.ts';
-import { type EngineClient, linesOf } from '../../engine/engine-client.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
 import { limits } from '../../domain/limits.ts';
+import { linesOf } from '../../lib/lines.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';

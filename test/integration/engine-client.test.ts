@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import { asBody, EngineClient, linesOf } from '../../engine/engine-client.ts';
+import { asBody, EngineClient } from '../../engine/engine-client.ts';
+import { linesOf } from '../../lib/lines.ts';
 
 type Respond = (response: ServerResponse) => unknown;
 

@@ -44,7 +44,7 @@ for (const [, code, stage] of read('stages').matchAll(/^(\d+) (.+)$/gm)) {
 
 const slowest = times.sort((a, b) => b.s - a.s).slice(0, 10);
 section('slowest files', slowest.map(({ file, s }) => `${String(s).padStart(5)} s  ${file}`));
-section('skipped', [...skips.sort(), ...linesOf(read('unmet')).sort()]);
+section('skipped', [...skips, ...linesOf(read('unmet')).sort()]);
 section('failed', failures);
 section(`finished in ${seconds} s`, [`${passed} passed, ${failures.length} failed, ${skipped} skipped`]);
 process.exitCode = failures.length === 0 ? 0 : 1;

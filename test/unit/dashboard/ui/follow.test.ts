@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { follow, SILENCE_MS } from '../../../../dashboard/ui/follow.ts';
-import { linesOf } from '../../../../dashboard/ui/lines.ts';
 import { type Server, serverAt } from '../../../../dashboard/ui/server.ts';
 import type { State } from '../../../../dashboard/model/state.ts';
 import type { Line } from '../../../../dashboard/model/protocol.ts';
@@ -84,18 +83,6 @@ test('what the daemon says of itself is passed on', async () => {
   const { ended, heard } = play([[status]]);
   await ended;
   expect(heard[0]).toBe('status');
-});
-
-test('lines are whole, however the body is cut', async () => {
-  const text = new TextEncoder().encode('{"a":"ä"}\n{"a":"b"}\n\n{"a":"c"}\n');
-  for (const size of [1, 2, 5, 100]) {
-    const pieces = async function* () {
-      for (let i = 0; i < text.length; i += size) yield text.subarray(i, i + size);
-    };
-    const lines: unknown[] = [];
-    for await (const line of linesOf(pieces())) lines.push(line);
-    expect(lines).toEqual([{ a: 'ä' }, { a: 'b' }, { a: 'c' }]);
-  }
 });
 
 test('a name cannot turn around what follows it', async () => {
