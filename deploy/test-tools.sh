@@ -10,7 +10,7 @@ has_tool() {
     docker) have_docker_cli ;;
     engine) [ -z "$(missing_packages)" ] && nats_path && static_busybox ;;
     chromium) have chromium-headless-shell || have chromium ;;
-    compose) at_least "$(version_of docker compose version)" 2 || at_least "$(version_of docker-compose version)" 2 ;;
+    compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
     musl) have musl-gcc ;;

@@ -39,7 +39,7 @@ export async function listenUnix(
   });
   if (fd !== undefined) return;
   const group = await groupId(options.group ?? 'docker');
-  if (group !== undefined) await chown(path, 0, group);
+  if (group !== undefined) await chown(path, -1, group);
   await chmod(path, options.mode ?? 0o660);
 }
 

@@ -7,11 +7,12 @@ import { createApi } from '../../api/server.ts';
 import {
   aNode,
   aService,
-  aTask,
   ask,
+  aTask,
   FakeSwarm,
   type Front,
   nodeId,
+  ownGroup,
   serviceId,
   startFront,
   taskId,
@@ -430,7 +431,7 @@ test('a socket is taken over from the dead only', async () => {
   await expect(api.listen(lost)).rejects.toThrow(`${lost}: its directory does not exist`);
   const stale = join(front.dir, 'stale.sock');
   await leaveStaleSocket(stale);
-  await api.listen(`unix://${stale}`, { mode: 0o600 });
+  await api.listen(`unix://${stale}`, { mode: 0o600, group: ownGroup });
   expect((await lstat(stale)).mode & 0o777).toBe(0o600);
   expect((await ask(stale, 'GET', '/_ping')).status).toBe(200);
   await api.close(0);

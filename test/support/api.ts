@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
@@ -332,6 +333,9 @@ export interface Front {
   stop(): Promise<void>;
 }
 
+/** Unlike the group `docker`, it needs no root. */
+export const ownGroup = execFileSync('id', ['-gn'], { encoding: 'utf8' }).trim();
+
 /** Starts the API on a separate socket, in front of the engine at `engineSocket`, if given. */
 export async function startFront(
   swarm: LocalSwarm,
@@ -350,7 +354,7 @@ export async function startFront(
     wallNow,
     tlsInfo,
   });
-  await api.listen(`unix://${socket}`);
+  await api.listen(`unix://${socket}`, { group: ownGroup });
   return {
     api,
     socket,

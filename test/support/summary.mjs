@@ -45,6 +45,6 @@ for (const [, code, stage] of read('stages').matchAll(/^(\d+) (.+)$/gm)) {
 const slowest = times.sort((a, b) => b.s - a.s).slice(0, 10);
 section('slowest files', slowest.map(({ file, s }) => `${String(s).padStart(5)} s  ${file}`));
 section('skipped', [...skips, ...linesOf(read('unmet')).sort()]);
-section('failed', failures);
+section(failures.length > 20 ? 'failed (the first 20)' : 'failed', failures.slice(0, 20));
 section(`finished in ${seconds} s`, [`${passed} passed, ${failures.length} failed, ${skipped} skipped`]);
 process.exitCode = failures.length === 0 ? 0 : 1;
