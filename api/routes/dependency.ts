@@ -71,6 +71,8 @@ export const renewRoutes = ({ swarm }: Deps): Routes => ({
     const result = await swarm.command(`${kind}.renew`, {
       spec,
       noRoll,
+      keep: query.strictFlag('keep', false),
+      restore: query.get('restore'),
       ...senderIn(call.caller),
     });
     const { id, services } = result as { readonly id: string; readonly services: string[] };

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { type ServiceProgress, progressOf } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
 
@@ -10,11 +10,18 @@ const stableMs = 5_000;
 /** Pipelines end programs that print nothing for long. */
 const silenceMsMax = 30_000;
 
+interface Goal {
+  /** A completed rollback is the wanted result, and all replaced tasks must have stopped. */
+  readonly isRollback?: boolean;
+  readonly ignored?: readonly ApiService[];
+}
+
 /** Resolves when all services of the stack are as wanted. Rejects when one has failed, or is not after `limitMs`. */
 export async function converged(
   api: StackApi,
   limitMs: number,
   say: (line: string) => void,
+  goal: Goal,
 ): Promise<void> {
   const last = new Map<string, string>();
   const said = new Set<string>();
@@ -27,7 +34,7 @@ export async function converged(
   let result = '';
   let since = start;
   for (;;) {
-    const all = await progress(api);
+    const all = await progress(api, goal);
     for (const [name, { state, text }] of all) {
       const line = `${name}: ${text}`;
       // a task that is tried again and again goes through the same states
@@ -37,7 +44,8 @@ export async function converged(
     }
     const open = all.filter(([, { state }]) => state !== 'done');
     const failed = open.filter(([, { state }]) => state === 'failed');
-    const now = failed.length > 0 ? 'failed' : open.length === 0 ? 'done' : 'waiting';
+    const hasFailed = failed.length > 0 && (!goal.isRollback || failed.length === open.length);
+    const now = hasFailed ? 'failed' : open.length === 0 ? 'done' : 'waiting';
     if (now !== result) since = Date.now();
     result = now;
     const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
@@ -55,19 +63,43 @@ export async function converged(
 type Named = readonly [name: string, ServiceProgress];
 
 /** While no manager responds, the swarm counts as waiting: that is not a failure of the stack. */
-async function progress(api: StackApi): Promise<readonly Named[]> {
+async function progress(
+  api: StackApi,
+  { isRollback = false, ignored = [] }: Goal,
+): Promise<readonly Named[]> {
   try {
     const [services, tasks] = await Promise.all([
       api.list<ApiService>('services'),
       api.list<ApiTask>('tasks'),
     ]);
-    return services.map((service) => [
-      service.Spec.Name,
-      progressOf(
-        service,
-        tasks.filter(({ ServiceID }) => ServiceID === service.ID),
-      ),
-    ]);
+    const isStopping = ({ DesiredState = '', Status }: ApiTask): boolean =>
+      Status.State === 'running' && /^(shutdown|remove)$/.test(DesiredState);
+    const nodes =
+      isRollback && tasks.some(isStopping) ? await api.get<readonly ApiNode[]>('/nodes') : [];
+    const stopping = nodes
+      .filter(
+        ({ ID, Status }) =>
+          Status.State === 'ready' && tasks.some((task) => task.NodeID === ID && isStopping(task)),
+      )
+      .map(
+        ({ ID, Description }): Named => [
+          Description?.Hostname ?? ID,
+          { state: 'waiting', text: 'stopping tasks' },
+        ],
+      );
+    return services
+      .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
+      .map(
+        (service): Named => [
+          service.Spec.Name,
+          progressOf(
+            service,
+            tasks.filter(({ ServiceID }) => ServiceID === service.ID),
+            isRollback,
+          ),
+        ],
+      )
+      .concat(stopping);
   } catch (error) {
     return [['the swarm', { state: 'waiting', text: errorText(error) }]];
   }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
 import { findHost } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { stackDeploy } from '../stack-deploy.ts';
@@ -11,8 +12,8 @@ import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
 import { buildImages, builtServices, withBuiltImages } from './images.ts';
 import { Interruption } from './interruption.ts';
-import { partsOf, pruneServices } from './parts.ts';
-import { rollBack, stackBefore } from './rollback.ts';
+import { partsOf, prunedServices } from './parts.ts';
+import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
 import { StackApi } from './stack-api.ts';
 import { stackFile } from './stack-file.ts';
 
@@ -73,10 +74,11 @@ export async function deploy(given: string | undefined, options: DeployOptions):
 
   if (host.url.startsWith('unix:')) createBindSources(project);
   const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
+  const pruned = options.prune === true ? await prunedServices(api, made.stack) : [];
   try {
     interruption.hold(`Interrupted; perhaps only a part of ${stack} was deployed.`);
-    await renewContents(api, made.stack);
-    if (options.prune === true) await pruneServices(api, made.stack, say);
+    await renewContents(api, made.stack, before !== undefined);
+    for (const service of pruned) await (before === undefined ? remove : suspend)(api, service);
     for (const part of partsOf(made.stack)) {
       write(part);
       process.stderr.write(await stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'));
@@ -87,14 +89,27 @@ export async function deploy(given: string | undefined, options: DeployOptions):
       `The swarm continues the deploy${before === undefined ? '' : ', and will not roll it back'}. "docker stack ps ${stack}" shows how far it is.`,
     );
     if (detach === true) return `"docker stack ps ${stack}" shows how far its tasks are.`;
-    await converged(api, options.timeout, say);
-    return `${stack} runs.`;
+    await converged(api, options.timeout, say, { ignored: pruned });
   } catch (error) {
     if (before === undefined) throw error;
     warn(`natswarm: ${errorText(error)}`);
     interruption.enter(`Interrupted; perhaps only a part of ${stack} was rolled back.`);
-    for (const line of await rollBack(api, before)) say(line);
-    await converged(api, waitMs, say);
-    throw new Error(`${stack} was rolled back`, { cause: error });
+    throw new Error(await undo(api, before), { cause: error });
   }
+  if (before !== undefined) for (const service of pruned) await remove(api, service);
+  return `${stack} runs.`;
+}
+
+function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {
+  say(`Removing service ${Spec.Name}`);
+  return api.send('DELETE', `/services/${ID}`);
+}
+
+/** Resolves with the outcome when the tasks of the failed deploy have stopped. */
+async function undo(api: StackApi, before: StackBefore): Promise<string> {
+  const failures = await rollBack(api, before, say);
+  await converged(api, waitMs, say, { isRollback: true });
+  return failures.length === 0
+    ? `${api.stack} was rolled back`
+    : [`${api.stack} was only partly rolled back:`, ...failures].join('\n  ');
 }

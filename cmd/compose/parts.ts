@@ -23,16 +23,8 @@ export function partsOf(stack: Fields): readonly Fields[] {
     .map((part) => ({ ...stack, services: Object.fromEntries(part) }));
 }
 
-/** Removes the services that the stack no longer has. Docker's `--prune` would remove those of the other part, too. */
-export async function pruneServices(
-  api: StackApi,
-  stack: Fields,
-  say: (line: string) => void,
-): Promise<void> {
+/** The services that the stack no longer has. Docker's `--prune` would remove those of the other part, too. */
+export async function prunedServices(api: StackApi, stack: Fields): Promise<readonly ApiService[]> {
   const kept = new Set(servicesOf(stack).map(([name]) => `${api.stack}_${name}`));
-  for (const { ID, Spec } of await api.list<ApiService>('services')) {
-    if (kept.has(Spec.Name)) continue;
-    say(`Removing service ${Spec.Name}`);
-    await api.send('DELETE', `/services/${ID}`);
-  }
+  return (await api.list<ApiService>('services')).filter(({ Spec }) => !kept.has(Spec.Name));
 }

@@ -11,7 +11,11 @@ export interface ServiceProgress {
 const failures = ['failed', 'rejected'];
 
 /** How far a service is with what its spec wants. `tasks` are its own. */
-export function progressOf(service: ApiService, tasks: readonly ApiTask[]): ServiceProgress {
+export function progressOf(
+  service: ApiService,
+  tasks: readonly ApiTask[],
+  isRollback = false,
+): ServiceProgress {
   const { Spec: spec, UpdateStatus: update } = service;
   const { running, desired } = taskCounts(service);
   if (spec.Labels?.['natswarm.schedule'] !== undefined)
@@ -26,12 +30,12 @@ export function progressOf(service: ApiService, tasks: readonly ApiTask[]): Serv
     const text = `${running}/${desired} complete`;
     return running >= desired ? { state: 'done', text } : { state: 'waiting', text: text + reason };
   }
-  if (isUpdatePaused(update?.State) || update?.State === 'rollback_completed')
+  if (isUpdatePaused(update?.State) || (update?.State === 'rollback_completed' && !isRollback))
     return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
   const ended = latest.filter(({ Status: { State } }) => State === 'complete').length;
   const text = `${running}/${desired} running${ended > 0 ? `, ${ended} complete` : ''}`;
   const phase = convergenceOf(update?.State, running + (canEnd(spec) ? ended : 0) >= desired);
-  if (phase === 'converged') return { state: 'done', text };
+  if (phase === 'converged' || phase === 'rolled back') return { state: 'done', text };
   return { state: 'waiting', text: text + (phase === 'converging' ? '' : ', updating') + reason };
 }
 

@@ -11,55 +11,112 @@ const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
 /** What a stack consisted of. */
 export interface StackBefore {
   readonly services: readonly ApiService[];
-  /** Names of its secrets, configs and networks. */
-  readonly others: ReadonlySet<string>;
+  /** IDs of its secrets, configs and networks, by `noun/name`. */
+  readonly others: ReadonlyMap<string, string>;
 }
 
 export async function stackBefore(api: StackApi): Promise<StackBefore> {
   const services = await api.list<ApiService>('services');
   const lists = await Promise.all(
     contents.map(async (noun) =>
-      (await api.list<ApiObject>(noun)).map((one) => `${noun}/${nameOf(one)}`),
+      (await api.list<ApiObject>(noun)).map(
+        (one) => [`${noun}/${nameOf(one)}`, idOf(one)] as const,
+      ),
     ),
   );
-  return { services, others: new Set(lists.flat()) };
+  return { services, others: new Map(lists.flat()) };
 }
 
-/** Gives the services of a stack their earlier specs, and removes what is new. Resolves with what it did. */
-export async function rollBack(api: StackApi, before: StackBefore): Promise<readonly string[]> {
-  const done: string[] = [];
-  const now = await api.list<ApiService>('services');
+const update = (
+  api: StackApi,
+  { ID, Version }: ApiService,
+  spec: object,
+  query = '',
+): Promise<void> =>
+  api.send('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
+
+/**
+ * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
+ * or pinned images. Jobs are left alone, because an update would run them.
+ */
+export async function suspend(api: StackApi, service: ApiService): Promise<void> {
+  const { Spec: spec } = service;
+  if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) return;
+  const labels = Object.entries(spec.Labels ?? {}).filter(
+    ([name]) => !name.startsWith('natswarm.'),
+  );
+  const stopped = spec.Mode.Replicated
+    ? { Mode: { Replicated: { Replicas: 0 } } }
+    : { TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints: ['node.id==pruned'] } } };
+  await update(api, service, {
+    ...spec,
+    ...stopped,
+    Labels: Object.fromEntries(labels),
+    EndpointSpec: {},
+  });
+}
+
+/** Autoscaling changes the number of replicas without an update. */
+const isSameSpec = (spec: ApiService['Spec'], other: ApiService['Spec'] | undefined): boolean => {
+  const autoscales = Object.keys(spec.Labels ?? {}).some((name) =>
+    name.startsWith('natswarm.scale.'),
+  );
+  return sameData(spec, autoscales ? { ...other, Mode: spec.Mode } : other);
+};
+
+/** Restores the stack's services, secrets and configs, and removes what is new. Resolves with the steps that failed. */
+export async function rollBack(
+  api: StackApi,
+  before: StackBefore,
+  say: (line: string) => void,
+): Promise<readonly string[]> {
+  const failures: string[] = [];
+  const step = (name: string, result: string, work: Promise<void>): Promise<unknown> =>
+    work.then(
+      () => say(`${name}: ${result}`),
+      (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
+    );
   const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
-  // new ones first: they may hold ports of those that come back
-  for (const { ID, Spec } of now.filter((service) => !old.has(service.ID))) {
-    await api.send('DELETE', `/services/${ID}`);
-    done.push(`${Spec.Name}: removed`);
-  }
-  for (const { ID, Spec } of before.services) {
-    const present = now.find((service) => service.ID === ID);
-    if (present !== undefined && sameData(present.Spec, Spec)) continue;
-    const path =
-      present === undefined
-        ? '/services/create'
-        : `/services/${ID}/update?version=${present.Version.Index}&registryAuthFrom=previous-spec`;
-    await api.send('POST', path, Spec);
-    done.push(`${Spec.Name}: as before`);
+  // services that hold ports come first: the others may need those back
+  const rank = ({ ID, Spec }: ApiService): number =>
+    !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
+  for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
+    (a, b) => rank(a) - rank(b),
+  )) {
+    const spec = old.get(ID);
+    if (spec === undefined) await step(Spec.Name, 'removed', api.send('DELETE', `/services/${ID}`));
+    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'as before', restore(api, ID, spec));
   }
   for (const noun of contents)
-    for (const object of await api.list<ApiObject>(noun))
-      if (!before.others.has(`${noun}/${nameOf(object)}`))
-        done.push(`${nameOf(object)}: ${await removed(api, `/${noun}/${idOf(object)}`)}`);
-  return done;
+    for (const object of await api.list<ApiObject>(noun)) {
+      const Name = nameOf(object);
+      const id = before.others.get(`${noun}/${Name}`);
+      const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&restore=${id}`;
+      if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
+      else if (id !== idOf(object)) await step(Name, 'as before', api.send('POST', path, { Name }));
+    }
+  return failures;
+}
+
+/** The swarm's own rollback restores credentials and pinned images, and waits for no gate or window. */
+async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
+  const present = await api.get<ApiService>(`/services/${id}`);
+  if (!isSameSpec(spec, present.Spec))
+    await update(
+      api,
+      present,
+      spec,
+      isSameSpec(spec, present.PreviousSpec) ? '&rollback=previous' : '',
+    );
 }
 
 /** Networks are in use until the last task of the removed services has ended. */
-async function removed(api: StackApi, path: string): Promise<string> {
+async function remove(api: StackApi, path: string): Promise<void> {
   for (let tries = 30; ; tries--) {
     try {
-      await api.send('DELETE', path);
-      return 'removed';
+      return await api.send('DELETE', path);
     } catch (error) {
-      if (tries === 0) return `still there: ${errorText(error)}`;
+      if (tries === 0) throw error;
       await wait(1_000);
     }
   }

@@ -2,6 +2,7 @@ import { Fault } from '../errors.ts';
 import { dependenciesLevel, pluginsLevel } from '../format/levels.ts';
 import type { Dependency, DependencyKind } from '../model/dependency.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { specsInUse } from '../orchestrate/release.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
@@ -51,10 +52,10 @@ export const removeOf = (kind: DependencyKind): Command => ({
     const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
     const ids = new Set(versions.map(({ id }) => id));
     const users = [...view.list('service')]
-      .filter(({ spec: { TaskTemplate } }) =>
-        referencesOf(TaskTemplate.ContainerSpec).some(
-          (one) => one.kind === kind && ids.has(one.id),
-        ),
+      .filter((service) =>
+        specsInUse(service)
+          .flatMap(({ TaskTemplate }) => referencesOf(TaskTemplate.ContainerSpec))
+          .some((one) => one.kind === kind && ids.has(one.id)),
       )
       .map((service) => service.spec.Name);
     if (users.length > 0)

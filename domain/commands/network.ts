@@ -4,6 +4,7 @@ import { isOverlay } from '../model/network.ts';
 import type { Network } from '../model/objects.ts';
 import { usesMesh } from '../model/ports.ts';
 import { levelFor, levelReason } from '../network/level.ts';
+import { specsInUse } from '../orchestrate/release.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
 import { existsFault, networkPluginIn, networkSpecFrom } from '../spec/network.ts';
 import { clusterNetworks } from '../spec/networks.ts';
@@ -66,7 +67,7 @@ function requireUnused(view: View, { id, spec }: Network): void {
   for (const service of view.list('service')) {
     if (spec.Ingress && usesMesh(service.spec.EndpointSpec))
       refuse(`ingress network cannot be removed because service ${service.id} depends on it`);
-    if (clusterNetworks(service.spec.TaskTemplate).includes(id))
+    if (specsInUse(service).some((one) => clusterNetworks(one.TaskTemplate).includes(id)))
       refuse(`network ${id} is in use by service ${service.id}`);
   }
   if (spec.Ingress) return;

@@ -3,6 +3,7 @@ import type { Dependency, DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
+import { isGated } from '../orchestrate/release.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -17,15 +18,17 @@ import { requireFeature } from './feature.ts';
 import { withSpec } from './service.ts';
 
 /**
- * `{spec, noRoll?}` → `{id, services}`: adds a new version of a secret or config under its name. Services that use it are updated by
+ * `{spec, noRoll?, keep?, restore?}` → `{id, services}`: adds a new version of a secret or config under its name. Services that use it are updated by
  * their own rules, so `docker service rollback` restores the previous version. Jobs without a schedule are not updated, because that
  * would run them. Unused versions are deleted. Only name and data of the spec are used.
+ * `keep` retains the replaced version even if it is unused. `restore` is the ID of a retained version that gets the name back.
  */
 export const renewOf = (kind: DependencyKind): Command => ({
   decide(view, ctx, input) {
     const body = new Body(`${kind}.renew`, input);
     const { Name, Data } = dependencySpecFrom(kind, body.raw('spec'), '');
-    checkData(kind, { Data });
+    const restore = body.text('restore');
+    if (restore === '') checkData(kind, { Data });
     requireFeature(view, versionsLevel, `new versions of ${kind}s under their names`);
     const [known] = view.where(kind, 'name', Name.toLowerCase());
     if (known === undefined) throw objectNotFound(kind, Name);
@@ -34,8 +37,10 @@ export const renewOf = (kind: DependencyKind): Command => ({
       throw invalid(
         `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
       );
-    const isSame = known.spec.Data === Data;
-    const id = isSame ? known.id : ctx.newId();
+    const versions = versionsOf(view, kind, known);
+    if (restore !== '' && !versions.some((version) => version.id === restore))
+      throw objectNotFound(kind, restore);
+    const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
     const users = body.flag('noRoll')
       ? []
       : [...view.list('service')].filter(
@@ -43,16 +48,18 @@ export const renewOf = (kind: DependencyKind): Command => ({
             (!isJob(service) || scheduleOf(service.spec) !== undefined) &&
             usesOther(service.spec, kind, known.spec.Name, id),
         );
-    const made: Change = { op: 'put', kind, object: { id, spec: { ...known.spec, Data } } };
+    const made: Change = restore
+      ? { op: 'patch', kind, id, fields: { replacedBy: undefined } }
+      : { op: 'put', kind, object: { id, spec: { ...known.spec, Data } } };
     const updates = users.map((service) =>
       withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
     );
-    const old = versionsOf(view, kind, known).filter((version) => version.id !== id);
+    const old = versions.filter((version) => version.id !== id);
     return {
       changes: [
-        ...(isSame ? [] : [made]),
+        ...(id === known.id ? [] : [made]),
         ...updates,
-        ...retire(view, kind, old, id, new Set(users)),
+        ...retire(view, kind, old, id, new Set(users), body.flag('keep') ? known : undefined),
       ],
       result: { id, services: users.map(({ spec }) => spec.Name) },
     };
@@ -66,19 +73,20 @@ function retire(
   versions: readonly Dependency[],
   newest: string,
   updated: ReadonlySet<Service>,
+  kept: Dependency | undefined,
 ): readonly Change[] {
   const containers = new Set<ContainerSpec>();
   for (const service of view.list('service')) {
     containers.add(service.spec.TaskTemplate.ContainerSpec);
     // the present spec of a service that is updated becomes its previous one
-    const previous = updated.has(service) ? undefined : service.previousSpec;
+    const previous = updated.has(service) && !isGated(service) ? undefined : service.previousSpec;
     if (previous !== undefined) containers.add(previous.TaskTemplate.ContainerSpec);
   }
   for (const { spec, status } of view.list('task'))
     if (!isTerminal(status.state)) containers.add(spec.ContainerSpec);
   const used = new Set([...containers].flatMap((one) => referencesOf(one).map(({ id }) => id)));
   return versions.flatMap((version): readonly Change[] => {
-    if (!used.has(version.id)) return [{ op: 'delete', kind, id: version.id }];
+    if (!used.has(version.id) && version !== kept) return [{ op: 'delete', kind, id: version.id }];
     const fields = { replacedBy: newest };
     return version.replacedBy === undefined ? [{ op: 'patch', kind, id: version.id, fields }] : [];
   });

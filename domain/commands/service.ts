@@ -13,7 +13,7 @@ import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { awakeAs } from '../orchestrate/sleep.ts';
+import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
@@ -133,15 +133,19 @@ function checkFixed(service: Service, spec: ServiceSpec): void {
     throw new Fault('Unimplemented', 'renaming services is not supported');
 }
 
+type ServiceFields = Extract<Change, { op: 'patch'; kind: 'service' }>['fields'];
+
 /** Swaps the two specs. The rollback's own settings apply. */
-function rolledBack(view: View, service: Service, now: number): Partial<Service> {
-  if (service.previousSpec === undefined)
+function rolledBack(view: View, service: Service, now: number): ServiceFields {
+  const spec = rollbackSpecOf(service);
+  if (spec === undefined)
     throw new Fault('FailedPrecondition', `service ${service.id} does not have a previous spec`);
-  checkConnections(view, service.previousSpec, service);
-  checkDependencies(view, service.previousSpec);
+  checkConnections(view, spec, service);
+  checkDependencies(view, spec);
   return {
-    spec: awakeAs(service.previousSpec, service),
-    previousSpec: service.spec,
+    spec,
+    // a second rollback must not roll out a spec that has not passed its gates
+    previousSpec: isGated(service) ? undefined : service.spec,
     // a job runs again at once, not step by step
     ...(!isJob(service) && {
       updateStatus: {
@@ -153,18 +157,8 @@ function rolledBack(view: View, service: Service, now: number): Partial<Service>
   };
 }
 
-const newSpec = ({ spec: previousSpec }: Service, spec: ServiceSpec) => ({
-  spec,
-  previousSpec,
-  updateStatus: undefined,
-});
-
 /** Creates the next version of the service, to which its tasks are updated. */
-const withFields = (
-  service: Service,
-  fields: Extract<Change, { op: 'patch'; kind: 'service' }>['fields'],
-  now: number,
-): Change => ({
+const withFields = (service: Service, fields: ServiceFields, now: number): Change => ({
   op: 'patch',
   kind: 'service',
   id: service.id,
@@ -182,7 +176,7 @@ const withFields = (
 });
 
 export const withSpec = (service: Service, spec: ServiceSpec, now: number): Change =>
-  withFields(service, newSpec(service, spec), now);
+  withFields(service, updatedTo(service, spec), now);
 
 /**
  * `{id, version, spec, rollback?, registryAuth?, registryAuthFrom?, apiVersion?}` → `{warnings}`. The object is
@@ -212,9 +206,13 @@ export const serviceUpdate: Command = {
     checkSchedule(spec, ctx.now, ctx.nextRun);
     checkUpdateWindows(spec, ctx.now, ctx.nextRun);
     checkFixed(service, spec);
-    const next = rollback ? rolledBack(view, service, ctx.now) : newSpec(service, spec);
+    const next = rollback ? rolledBack(view, service, ctx.now) : updatedTo(service, spec);
     checkSpecVersion(service, body.version());
-    return { changes: [withFields(service, next, ctx.now)], result: { warnings: null } };
+    const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
+    const change: Change = scaled
+      ? { op: 'patch', kind: 'service', id, fields: scaled }
+      : withFields(service, next, ctx.now);
+    return { changes: [change], result: { warnings: null } };
   },
 };
 
@@ -229,13 +227,13 @@ export const serviceMove: Command = {
     requireFeature(view, movesLevel, 'moves of tasks');
     if (isJob(service) || isGlobal(service))
       throw new Fault('InvalidArgument', 'only tasks of replicated services can move');
-    if (isActive(service) || isPaused(service))
+    if (isActive(service) || isPaused(service) || isGated(service))
       throw new Fault('FailedPrecondition', `service ${service.spec.Name} is being updated`);
     if (moving.length > limits.movesMax)
       throw new Fault('InvalidArgument', `more than ${limits.movesMax} tasks at a time`);
     const isOther = moving.find((task) => view.task(task)?.serviceId !== id);
     if (isOther !== undefined) throw objectNotFound('task', isOther);
-    const fields = { moving, updateStatus: undefined };
+    const fields = { moving, updateStatus: undefined, scaled: service.scaled };
     return { changes: [withFields(service, fields, ctx.now)], result: {} };
   },
 };

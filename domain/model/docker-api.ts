@@ -69,6 +69,7 @@ export interface Spec {
 }
 export interface ApiService extends Versioned {
   readonly Spec: Spec;
+  readonly PreviousSpec?: Spec;
   readonly Endpoint?: { readonly Ports?: readonly Port[] | null };
   readonly ServiceStatus?: {
     readonly RunningTasks: number;
@@ -85,6 +86,7 @@ export interface ApiTask {
   readonly ServiceID: string;
   readonly Slot?: number;
   readonly CreatedAt: string;
+  readonly DesiredState?: string;
   readonly JobIteration?: { readonly Index?: number };
   readonly Status: { readonly State: string; readonly Message?: string; readonly Err?: string };
   readonly NodeID?: string;

@@ -234,6 +234,10 @@ export interface UpdateProgress {
   readonly job?: { readonly id: string; readonly run: number; readonly isDone: boolean };
   /** The address that has to answer before the update goes beyond its first tasks. Times in ms. */
   readonly check?: UpdateCheckState;
+  /** The job, the canaries and the check have passed. */
+  readonly hasPassed?: true;
+  /** The `specVersion` of `previousSpec`; by default the one before the present one. */
+  readonly stableVersion?: number;
 }
 
 export interface UpdateCheckState {

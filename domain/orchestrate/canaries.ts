@@ -1,55 +1,115 @@
-import type { Service } from '../model/objects.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { Template } from '../model/template.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
 import { updateCheckOf } from '../spec/release-labels.ts';
+import { isWanted } from '../task-state.ts';
+import { isUnprepared } from './job-before.ts';
+import { isGated, stableTemplateOf, stableVersionOf } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import type { Slot } from './slot.ts';
-import { isActive, isRollback, type Rollout, rolloutOf } from './update-state.ts';
 import { stopUpdate } from './update-failure.ts';
-import { ranAt, stepOf } from './update-steps.ts';
+import { isActive, isPaused, rolloutOf, updateVersionOf } from './update-state.ts';
+import { hasFailedForGood, ranAt } from './update-steps.ts';
 
-/** Rollbacks and moves of tasks do not begin with canaries. */
-const hasCanaries = (service: Service): boolean =>
-  !isRollback(service) && service.moving === undefined;
-
-/**
- * Returns the slots that may be updated now: the others follow when the first ones have run for a time, and when the address that is to
- * be checked has answered.
- */
-export function canariesFirst(
-  builder: ServicePlanBuilder,
-  slots: readonly Slot[],
-  fresh: readonly Slot[],
-  { monitorMs }: Rollout,
-): readonly Slot[] {
-  const { service, now } = builder;
-  const canary = canaryOf(service.spec.Labels);
-  const check = updateCheckOf(service.spec.Labels);
-  if ((canary ?? check) === undefined || !hasCanaries(service)) return fresh;
-  const total = service.updateProgress?.total ?? fresh.length;
-  // the check decides about the only task, too
-  const count = Math.max(canary?.countOf(total) ?? 0, check === undefined ? 0 : 1);
-  const steps = slots.flatMap((slot) => stepOf(builder, slot) ?? []);
-  if (steps.length < count) return fresh.slice(0, count - steps.length);
-  const ran = steps.flatMap((step) => ranAt(step) ?? []).toSorted((a, b) => a - b);
-  const last = ran[count - 1];
-  const waitMs = canary === undefined ? 0 : (canary.waitMs ?? monitorMs);
-  const until = last === undefined ? undefined : last + waitMs;
-  if (count === 0 || (until !== undefined && until <= now))
-    return isChecked(builder, fresh.length) ? fresh : [];
-  if (until !== undefined) builder.wake(until);
-  if (fresh.length > 0) builder.note({ kind: 'update-canary', canaries: count }, fresh.length);
-  return [];
+/** How many slots may run the new spec before the gates have passed. */
+function canaryCountOf({ spec: { Labels }, updateProgress }: Service): number {
+  const canary = canaryOf(Labels);
+  if ((canary ?? updateCheckOf(Labels)) === undefined) return 0;
+  return Math.max(1, canary?.countOf(updateProgress?.total ?? 0) ?? 0);
 }
 
-/** The update goes no further, and does not end, before its address has answered. */
+const isNew = (builder: ServicePlanBuilder, task: Task): boolean =>
+  task.specVersion > stableVersionOf(builder.service) && !builder.isDirty(task);
+
+export const canaryIn = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
+  slot.tasks.find((task) => isWanted(task.desired) && isNew(builder, task));
+
+/** A canary that is still stopping, or has failed, keeps its place. */
+const canarySlots = (builder: ServicePlanBuilder): readonly Slot[] =>
+  [...builder.slots.values()].filter(
+    (slot) =>
+      hasFailedForGood(builder, slot) ||
+      slot.tasks.some(
+        (task) => isNew(builder, task) && (isWanted(task.desired) || builder.mayStillRun(task)),
+      ),
+  );
+
+/** The template for a new task of the slot if a gate keeps it from the present spec; otherwise undefined. */
+export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template | undefined {
+  const { service } = builder;
+  if (!isGated(service)) return undefined;
+  const canaries = canarySlots(builder);
+  const hasPlace =
+    canaries.includes(slot) || (!isPaused(service) && canaries.length < canaryCountOf(service));
+  return hasPlace && !isUnprepared(builder) ? undefined : stableTemplateOf(service);
+}
+
+/** Puts all canaries under the update's monitor, also those that a restart, scaling or an earlier update created. */
+export function monitorCanaries(builder: ServicePlanBuilder): void {
+  const { service } = builder;
+  if (!isGated(service) || !isActive(service)) return;
+  for (const slot of builder.slots.values()) {
+    const task = canaryIn(builder, slot);
+    if (task !== undefined && updateVersionOf(task) !== service.specVersion)
+      builder.patch(slot, task, { byUpdate: true, takenOverBy: service.specVersion });
+  }
+}
+
+/** Returns those of the `outdated` slots that may be updated now, and records when the gates have passed. */
+export function canariesFirst(
+  builder: ServicePlanBuilder,
+  outdated: readonly Slot[],
+): readonly Slot[] {
+  const { service } = builder;
+  const { updateProgress: progress } = service;
+  if (progress === undefined || !isGated(service)) return outdated;
+  if (!isActive(service)) return [];
+  const count = canaryCountOf(service);
+  if (count > 0) {
+    const canaries = canarySlots(builder);
+    if (canaries.length < count && outdated.length > 0)
+      return outdated.slice(0, count - canaries.length);
+    if (canaries.length === 0 && progress.stableVersion !== undefined) {
+      // nothing can be tested: the update begins again when the service has tasks
+      const { check: _, ...rest } = progress;
+      builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
+      return [];
+    }
+    const waiting = Math.max(1, outdated.length);
+    if (
+      canaries.length > 0 &&
+      !(haveRun(builder, canaries, waiting) && isChecked(builder, waiting))
+    )
+      return [];
+  }
+  builder.patchService({ updateProgress: { ...progress, hasPassed: true } });
+  return outdated;
+}
+
+/** Whether every canary runs, and has done so without interruption for the wait. */
+function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting: number): boolean {
+  const { service, now } = builder;
+  const canary = canaryOf(service.spec.Labels);
+  const waitMs = canary === undefined ? 0 : (canary.waitMs ?? rolloutOf(service).monitorMs);
+  let until = 0;
+  for (const slot of canaries) {
+    const task = canaryIn(builder, slot);
+    const since = task && builder.mayStillRun(task) ? ranAt(task) : undefined;
+    until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
+  }
+  if (until <= now) return true;
+  builder.wake(until);
+  builder.note({ kind: 'update-canary', canaries: canaries.length }, waiting);
+  return false;
+}
+
 export const awaitsCheck = (service: Service): boolean =>
-  hasCanaries(service) &&
-  service.updateProgress !== undefined &&
-  service.updateProgress.check?.passedAt === undefined &&
+  isGated(service) &&
+  service.updateProgress?.check?.passedAt === undefined &&
   updateCheckOf(service.spec.Labels) !== undefined;
 
-/** Has the check begun if it is due. The leader asks, and writes down what comes of it (`update-check.ts`). */
-function isChecked(builder: ServicePlanBuilder, count: number): boolean {
+/** Starts the check if it is due. The leader sends the requests and records the result (`update-check.ts`). */
+function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   const check = updateCheckOf(service.spec.Labels);
@@ -58,11 +118,11 @@ function isChecked(builder: ServicePlanBuilder, count: number): boolean {
   if (progress.check === undefined)
     builder.patchService({ updateProgress: { ...progress, check: { since } } });
   builder.wake(since + check.timeoutMs);
-  builder.note({ kind: 'update-check', url: check.url, error }, Math.max(1, count));
+  builder.note({ kind: 'update-check', url: check.url, error }, waiting);
   return false;
 }
 
-/** Stops an update whose address has not answered in time. */
+/** Stops an update whose check has not passed in time. */
 export function stopUnchecked(builder: ServicePlanBuilder): void {
   const { service, now } = builder;
   const check = updateCheckOf(service.spec.Labels);

@@ -4,6 +4,7 @@ import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
+import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { endedItself, type Slot } from './slot.ts';
 import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './update-state.ts';
@@ -23,7 +24,7 @@ export function staysForNow(builder: ServicePlanBuilder, task: Task): boolean {
   return true;
 }
 
-/** An update that is paused, or waits for its window, replaces nothing. */
+/** An update that is paused, or waits for a gate or its window, replaces nothing. */
 function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
   const { view, service } = builder;
   return (
@@ -34,6 +35,7 @@ function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
       ? rolloutOf(service).startFirst
       : service.spec.UpdateConfig?.Order === 'start-first') &&
     !isPaused(service) &&
+    !isGated(service) &&
     !isHeldUp(builder) &&
     levelOf(view.cluster()) >= movesLevel
   );

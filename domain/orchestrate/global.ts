@@ -2,6 +2,7 @@ import { isGivenUp, isSuspended } from '../assign/node-state.ts';
 import type { Node } from '../model/objects.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
+import { heldTemplate } from './canaries.ts';
 import { newTask, wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from './slot.ts';
@@ -23,11 +24,12 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
       const slot = builder.slot(node.id);
       if (newestOf(slot) !== undefined) slots.push(slot);
       else if (builder.isFull) builder.wake(builder.now);
-      else
-        builder.create(
-          slot,
-          newTask(service, node.id, builder.now, { desired: wantedAs(service) }),
-        );
+      else {
+        const extras = { desired: wantedAs(service) };
+        const held = heldTemplate(builder, slot);
+        builder.create(slot, newTask(service, node.id, builder.now, extras, held));
+        slots.push(slot);
+      }
     }
   }
   for (const slot of builder.slots.values())

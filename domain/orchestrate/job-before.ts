@@ -4,20 +4,21 @@ import { jobStateOf } from '../schedule/job-state.ts';
 import { serviceMeant } from '../schedule/start-order.ts';
 import { jobBefore } from '../spec/release-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
+import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';
-import { isActive, isPaused, isRollback, rolloutOf } from './update-state.ts';
+import { isActive, rolloutOf } from './update-state.ts';
 
 /** `docker stack deploy` may change the job a moment after the service, ms. */
 const settleMs = 2_000;
 /** Between two looks at a job that runs, ms: its changes wake its own plan only. */
 const lookEveryMs = 1_000;
 
-/** The job that has to run before the service is updated. Rollbacks and moves of tasks need none. */
+/** The job that has to run before the service is updated. */
 function jobOf({ view, service }: ServicePlanBuilder) {
   const { Labels } = service.spec;
   const name = jobBefore(Labels);
-  if (name === undefined || isRollback(service) || service.moving !== undefined) return undefined;
+  if (name === undefined || !isGated(service)) return undefined;
   const found = serviceMeant(view, Labels, name);
   return { name, job: found !== undefined && isJob(found) ? found : undefined };
 }
@@ -43,12 +44,9 @@ export function isPrepared(builder: ServicePlanBuilder, count: number): boolean 
   return false;
 }
 
-/** The job before an update has not succeeded, or has failed: tasks that are restarted meanwhile keep their version. */
-export function isUnprepared(builder: ServicePlanBuilder): boolean {
-  const { service } = builder;
-  const isBegun = isActive(service) || isPaused(service);
-  return isBegun && service.updateProgress?.job?.isDone !== true && jobOf(builder) !== undefined;
-}
+/** The job before an update has not succeeded yet, or has failed. */
+export const isUnprepared = (builder: ServicePlanBuilder): boolean =>
+  builder.service.updateProgress?.job?.isDone !== true && jobOf(builder) !== undefined;
 
 /** Whether the job's present run is the one that the update began, or a later one. */
 function isBegun({ service }: ServicePlanBuilder, job: Service): boolean {

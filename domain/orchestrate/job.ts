@@ -7,7 +7,7 @@ import { isWanted, taskStateRank } from '../task-state.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
 import { newTask } from './new-task.ts';
-import { mayStillRun, repairSlot } from './restart.ts';
+import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, type Slot } from './slot.ts';
 
@@ -94,7 +94,7 @@ function stopFormerRuns(builder: ServicePlanBuilder): boolean {
         builder.shutdown(slot, task);
       else builder.remove(slot, task);
     for (const task of slot.tasks)
-      if (mayStillRun(builder, task)) waitsUntil = Math.max(waitsUntil, stoppedBy(task));
+      if (builder.mayStillRun(task)) waitsUntil = Math.max(waitsUntil, stoppedBy(task));
   }
   if (waitsUntil <= builder.now) return true;
   builder.wake(waitsUntil);

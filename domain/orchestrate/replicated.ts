@@ -1,3 +1,4 @@
+import { heldTemplate } from './canaries.ts';
 import { newTask } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, runs, type Slot, wantedOf } from './slot.ts';
@@ -27,7 +28,8 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
       break;
     }
     const slot = builder.slot(key);
-    builder.create(slot, newTask(builder.service, key, builder.now, { desired: 'running' }));
+    const held = heldTemplate(builder, slot);
+    builder.create(slot, newTask(builder.service, key, builder.now, { desired: 'running' }, held));
     made.push(slot);
   }
   return made;

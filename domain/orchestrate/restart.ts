@@ -1,10 +1,9 @@
-import { isGivenUp, mayRunOn } from '../assign/node-state.ts';
+import { isGivenUp } from '../assign/node-state.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
-import { templateOf } from '../model/template.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
+import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
-import { isUnprepared } from './job-before.ts';
 import { newTask, wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
@@ -81,7 +80,7 @@ function retainBest(
 
 function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
   const waits = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
-  if (endedItself(task) && waits > builder.now && !isOvertaken(builder, task)) {
+  if (endedItself(task) && waits > builder.now && !isOvertaken(builder, slot, task)) {
     // A task that failed during preparation waits out its own delay; otherwise a missing image would cause a busy loop.
     builder.wake(waits);
     builder.note({ kind: 'restart-delay' });
@@ -133,10 +132,11 @@ function mayRestart(task: Task, slot: Slot): boolean {
 /** Creates the successor of `last` in its slot. */
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
-  const staysOld = builder.isDirty(last) && isUnprepared(builder);
-  const sameVersion = staysOld || last.specVersion === service.specVersion;
-  const updated = isOvertaken(builder, last);
+  const held = heldTemplate(builder, slot);
+  const sameVersion = held !== undefined || last.specVersion === service.specVersion;
+  const updated = isOvertaken(builder, slot, last);
   const unfinished =
+    held === undefined &&
     updateVersionOf(last) === service.specVersion &&
     !endedItself(last) &&
     last.runningAt === undefined;
@@ -154,7 +154,7 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
         ...((updated || unfinished) && { byUpdate: true }),
         ...(restarts > 0 && { restarts }),
       },
-      staysOld ? templateOf(last) : undefined,
+      held,
     ),
   );
 }
@@ -163,8 +163,8 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
  * Whether a running update would replace the task anyway. Its successor is then a step of that update, and starts without a
  * restart delay.
  */
-const isOvertaken = (builder: ServicePlanBuilder, task: Task): boolean =>
-  isActive(builder.service) && builder.isDirty(task) && !isUnprepared(builder);
+const isOvertaken = (builder: ServicePlanBuilder, slot: Slot, task: Task): boolean =>
+  isActive(builder.service) && builder.isDirty(task) && heldTemplate(builder, slot) === undefined;
 
 /**
  * When the successor of a task that ended may start: after the restart delay, and no sooner than a minimum interval after the
@@ -205,12 +205,6 @@ function mustWait(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean 
     (other) =>
       other !== task &&
       (other.id === task.replaces || other.desired === 'shutdown') &&
-      mayStillRun(builder, other),
+      builder.mayStillRun(other),
   );
-}
-
-/** Its node is reachable and has not reported its end. */
-export function mayStillRun(builder: ServicePlanBuilder, task: Task): boolean {
-  const node = builder.nodeOf(task);
-  return node !== undefined && mayRunOn(node) && !isTerminal(task.status.state);
 }

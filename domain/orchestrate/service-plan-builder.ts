@@ -1,3 +1,4 @@
+import { mayRunOn } from '../assign/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
@@ -71,6 +72,12 @@ export class ServicePlanBuilder {
 
   nodeOf(task: Task): Node | undefined {
     return task.nodeId === '' ? undefined : this.view.node(task.nodeId);
+  }
+
+  /** Its node is reachable and has not reported its end. */
+  mayStillRun(task: Task): boolean {
+    const node = this.nodeOf(task);
+    return node !== undefined && mayRunOn(node) && !isTerminal(task.status.state);
   }
 
   isDirty(task: Task): boolean {

@@ -1,5 +1,4 @@
 import type { Service } from '../model/objects.ts';
-import type { ServiceSpec } from '../model/spec.ts';
 import { entrancesOf } from '../network/entrances.ts';
 import { idleMsOf, isAsleep } from '../spec/scale-labels.ts';
 import type { Change } from '../store/changes.ts';
@@ -7,10 +6,6 @@ import type { View } from '../store/view.ts';
 import { isActive, isPaused } from './update-state.ts';
 
 export const replicasOf = ({ spec }: Service): number => spec.Mode.Replicated?.Replicas ?? 1;
-
-/** A spec from a time when the service slept must not end the tasks that it has now. */
-export const awakeAs = (spec: ServiceSpec, now: Service): ServiceSpec =>
-  isAsleep(spec) ? { ...spec, Mode: now.spec.Mode } : spec;
 
 /** Since when it sleeps, ms. */
 export const asleepSince = ({ scaled, meta }: Service): number =>
@@ -44,9 +39,9 @@ export function planSleep(view: View, id: string, usedAt: number, now: number): 
   return entrancesOf(view, service).length === 0 ? [] : [scaledTo(service, 0, now)];
 }
 
-/** A client waits for a sleeping service. During an update its next packet asks again. */
+/** A client waits for a sleeping service. */
 export function planWake(view: View, id: string, now: number): readonly Change[] {
   const service = view.service(id);
-  const isDue = service !== undefined && isAsleep(service.spec) && !isActive(service);
+  const isDue = service !== undefined && isAsleep(service.spec);
   return isDue ? [scaledTo(service, 1, now)] : [];
 }

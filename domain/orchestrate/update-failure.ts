@@ -1,6 +1,7 @@
 import { limits } from '../limits.ts';
 import type { Service, Task, UpdateState } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
+import { isGated, rollbackSpecOf } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { endedItself } from './slot.ts';
 import { isActive, isRollback, type Rollout, rolloutOf, updateVersionOf } from './update-state.ts';
@@ -34,17 +35,19 @@ export function countUpdateFailures(builder: ServicePlanBuilder): boolean {
   return counted.length === early.length;
 }
 
+/** A canary is monitored until the gates have passed. */
 function endedEarly(service: Service, task: Task, monitorMs: number): boolean {
   if (updateVersionOf(task) !== service.specVersion) return false;
   if (!isWanted(task.desired) || !endedItself(task)) return false;
-  return task.runningAt === undefined || task.meta.updatedAt - task.runningAt <= monitorMs;
+  if (task.runningAt === undefined || isGated(service)) return true;
+  return task.meta.updatedAt - task.runningAt <= monitorMs;
 }
 
 /** Applies the failure action. A rollback is never rolled back. */
 export function stopUpdate(builder: ServicePlanBuilder, { action }: Rollout, cause: string): void {
   const { service } = builder;
   // moves of tasks have no previous spec
-  const previous = service.moving === undefined ? service.previousSpec : undefined;
+  const previous = service.moving === undefined ? rollbackSpecOf(service) : undefined;
   if (action === 'rollback' && !isRollback(service) && previous !== undefined) {
     setStatus(builder, 'rollback_started', `${rolledBack} ${cause}`);
     builder.patchService({

@@ -1,7 +1,7 @@
 import type { Task } from '../model/objects.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import type { Slot } from './slot.ts';
+import { endedItself, newestOf, type Slot } from './slot.ts';
 
 /** The update's newest task in the slot, if there is one. */
 export const stepOf = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
@@ -12,3 +12,10 @@ export const ranAt = (task: Task): number | undefined =>
 
 export const isOnItsWay = (task: Task): boolean =>
   ranAt(task) === undefined && isWanted(task.desired) && !isTerminal(task.status.state);
+
+/** The slot's task of the present spec has ended and was not restarted. */
+export function hasFailedForGood(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const task = newestOf(slot);
+  if (task === undefined || isWanted(task.desired) || !endedItself(task)) return false;
+  return (task.takenOverBy ?? task.specVersion) === builder.service.specVersion;
+}

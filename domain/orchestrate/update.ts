@@ -1,10 +1,11 @@
 import type { Task } from '../model/objects.ts';
-import { awaitsCheck, canariesFirst } from './canaries.ts';
-import { isPrepared } from './job-before.ts';
+import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
+import { isPrepared, isUnprepared } from './job-before.ts';
 import { newTask } from './new-task.ts';
+import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from './slot.ts';
-import { rollbackMessage, setStatus } from './update-failure.ts';
+import { rollbackMessage, setStatus, stopUpdate } from './update-failure.ts';
 import {
   isActive,
   isPaused,
@@ -14,7 +15,7 @@ import {
   rolloutOf,
   updateVersionOf,
 } from './update-state.ts';
-import { isOnItsWay, ranAt, stepOf } from './update-steps.ts';
+import { hasFailedForGood, isOnItsWay, ranAt, stepOf } from './update-steps.ts';
 
 /**
  * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
@@ -24,14 +25,19 @@ import { isOnItsWay, ranAt, stepOf } from './update-steps.ts';
 /** Starts the update that a new spec requires. The command that set the spec has cleared the status. */
 export function begin(builder: ServicePlanBuilder, slots: readonly Slot[]): void {
   const { service } = builder;
-  if (service.updateProgress !== undefined && isActive(service)) return;
-  if (service.updateStatus !== undefined && !isActive(service)) return;
-  const total = slots.filter(
-    (slot) => needsUpdate(builder, slot) || isHalfway(builder, slot),
-  ).length;
-  if (total === 0) return;
-  if (service.updateStatus === undefined) setStatus(builder, 'updating', 'update in progress');
-  builder.patchService({ updateProgress: { failed: 0, total } });
+  const { updateProgress: progress, updateStatus } = service;
+  if (updateStatus !== undefined && (!isActive(service) || (progress?.total ?? 0) > 0)) return;
+  const concerned = new Set(
+    slots.filter((slot) => needsUpdate(builder, slot) || isHalfway(builder, slot)),
+  );
+  if (isGated(service))
+    for (const slot of builder.slots.values()) if (canaryIn(builder, slot)) concerned.add(slot);
+  const total = concerned.size;
+  if (updateStatus === undefined && (total > 0 || isUnprepared(builder)))
+    setStatus(builder, 'updating', 'update in progress');
+  if (total > 0) builder.patchService({ updateProgress: { failed: 0, ...progress, total } });
+  else if (updateStatus === undefined && progress?.hasPassed)
+    builder.patchService({ updateProgress: undefined });
 }
 
 /**
@@ -44,6 +50,7 @@ export function advanceUpdate(
   open: readonly Slot[],
 ): void {
   const rollout = rolloutOf(builder.service);
+  monitorCanaries(builder);
   for (const slot of open) {
     if (isActive(builder.service)) takeOver(builder, slot);
     finish(builder, slot, rollout);
@@ -54,16 +61,34 @@ export function advanceUpdate(
   const due = new Set(open.filter((slot) => isDue(builder, slot, rollout)));
   for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
   const busy = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
-  const isOpen = fresh.length === 0 || mayTakeMore(builder, fresh.length);
-  const next = isOpen ? canariesFirst(builder, slots, fresh.sort(downFirst), rollout) : [];
+  const isOpen =
+    (fresh.length === 0 && !isUnprepared(builder)) ||
+    mayTakeMore(builder, Math.max(1, fresh.length));
+  const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst)) : [];
   const waiting = [...begun.sort(downFirst), ...next];
   for (const slot of waiting.slice(0, Math.max(0, rollout.parallelism - busy))) {
     if (builder.isFull) return builder.wake(builder.now);
     take(builder, slot, rollout);
   }
   if (waiting.length > 0) builder.note({ kind: 'update-queued' });
-  else if (isOpen && isActive(builder.service) && !awaitsCheck(builder.service))
+  else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
     completeInTime(builder, slots, rollout);
+}
+
+/** Stops an update that tolerates failures but can never end: a canary has failed for good, or the successor of an old task that still runs. */
+function stopIfStuck(
+  builder: ServicePlanBuilder,
+  slots: readonly Slot[],
+  rollout: Rollout,
+): boolean {
+  const isCanary = isGated(builder.service);
+  const stuck = slots.find(
+    (slot) => hasFailedForGood(builder, slot) && (isCanary || !isIdle(slot)),
+  );
+  if (stuck === undefined) return false;
+  stopUpdate(builder, rollout, `failure or early termination of task ${newestOf(stuck)?.id}`);
+  builder.wake(builder.now);
+  return true;
 }
 
 /** Whether more slots may be updated now. Rollbacks ignore update windows. */
@@ -184,15 +209,25 @@ function completeInTime(
   slots: readonly Slot[],
   { monitorMs }: Rollout,
 ): void {
+  if (isGated(builder.service)) return;
   if (builder.service.updateProgress === undefined) return complete(builder);
   const steps = slots.flatMap((slot) => stepOf(builder, slot) ?? []);
-  if (steps.some(isOnItsWay)) return builder.note({ kind: 'update-starting' });
+  if (steps.some(isOnItsWay) || [...builder.slots.values()].some((slot) => isBehind(builder, slot)))
+    return builder.note({ kind: 'update-starting' });
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));
   const completeAt = lastDoneAt + monitorMs;
   if (completeAt <= builder.now) return complete(builder);
   builder.wake(completeAt);
   builder.note({ kind: 'update-monitored' });
+}
+
+/** The slot keeps an old task, or its first new one has not run yet. Paused nodes keep their tasks of global services, as in Swarm. */
+function isBehind(builder: ServicePlanBuilder, slot: Slot): boolean {
+  if (builder.view.node(String(slot.key))?.spec.Availability === 'pause') return false;
+  return wantedOf(slot).some(
+    (task) => builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined),
+  );
 }
 
 function complete(builder: ServicePlanBuilder): void {

@@ -152,6 +152,52 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
   });
 
+  test('a rollback restores contents and pruned services, and ends when the new tasks have stopped', async () => {
+    const compose = (version: number, more: string): string => `
+services:
+  bad:
+    image: ${SLEEP}
+    entrypoint: ${version === 1 ? '[sleep, "999"]' : '["false"]'}
+    stop_grace_period: 0s
+    deploy: { update_config: { failure_action: rollback } }
+  slow:
+    image: ${SLEEP}
+    entrypoint: [sleep, "99${version}"]
+    stop_grace_period: 4s
+    secrets: [token]
+    deploy: { replicas: 2 }
+  ${more}: { image: "${SLEEP}", ports: ["8099:80"], stop_grace_period: 0s }
+secrets: { token: { file: ./token } }
+`;
+    const state = async () => ({
+      services: await daemon.mustDocker(
+        'stack',
+        'services',
+        '--format={{.ID}} {{.Replicas}} {{.Ports}}',
+        'undo',
+      ),
+      secret: await daemon.mustDocker('secret', 'inspect', '--format={{.ID}}', 'undo_token'),
+      commands: (await engine.mustDocker('ps', '--filter=name=undo_', '--format={{.Command}}'))
+        .split('\n')
+        .toSorted(),
+    });
+    await writeFile(join(dir, 'shop/token'), 'first');
+    await writeFile(file(), compose(1, 'old'));
+    expect(await deploy('undo')).toMatchObject({ code: 0 });
+    const before = await state();
+    await writeFile(join(dir, 'shop/token'), 'second');
+    await writeFile(file(), compose(2, 'renamed'));
+    const failed = await deploy('--prune', '--rollback-on-failure', 'undo');
+    expect(failed.stderr).toContain('undo was rolled back');
+    expect(await state()).toEqual(before);
+
+    await writeFile(join(dir, 'shop/token'), 'first');
+    await writeFile(file(), compose(1, 'renamed'));
+    expect(await deploy('--prune', '--rollback-on-failure', 'undo')).toMatchObject({ code: 0 });
+    expect(await daemon.docker('service', 'inspect', 'undo_old')).toMatchObject({ code: 1 });
+    await daemon.mustDocker('stack', 'rm', 'undo');
+  });
+
   test('the job before an update is written first, and --prune keeps it', async () => {
     const service = (name: string, more = ''): string =>
       `  ${name}: { image: "${SLEEP}", scale: 0, ${more} }\n`;

@@ -1,5 +1,4 @@
 import type { NetworkPlugin } from '../../../../domain/commands/command.ts';
-import { commands } from '../../../../domain/commands/mod.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
 import { clusterDraft } from '../commands/helpers.ts';
 import { World } from '../orchestrate/world.ts';
@@ -19,10 +18,7 @@ export class NetworkWorld extends World {
     random: () => number = () => 0,
     networkPlugin?: NetworkPlugin,
   ): { readonly id: string } {
-    const ctx = { ...this.ctx(), random, networkPlugin } as never;
-    const decision = commands[name]?.decide(this.store, ctx, body);
-    this.apply(decision?.changes ?? []);
-    return decision?.result as { readonly id: string };
+    return this.send(name, body, { random, networkPlugin });
   }
 
   /** Answers its ID. */

@@ -1,25 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
-import { newestLevel } from '../../../../domain/format/levels.ts';
-import type { Cluster, Task } from '../../../../domain/model/objects.ts';
-import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
-import { forever, replicas, World } from './world.ts';
+import { clusterOf, forever, replicas, World } from './world.ts';
 
 const startFirst = (Parallelism = 1, Order: 'start-first' | 'stop-first' = 'start-first') => ({
   UpdateConfig: { Parallelism, Order, MaxFailureRatio: 0 },
 });
-/** All of its managers can move tasks. */
-function clusterOf(nodes: number): World {
-  const world = new World(nodes);
-  const object = {
-    id: 'c',
-    spec: clusterDefaults,
-    featureLevel: newestLevel,
-  } as unknown as Cluster;
-  world.apply([{ op: 'put', kind: 'cluster', object }]);
-  return world;
-}
 const runs = ({ status, desired }: Task): boolean =>
   status.state === 'running' && isWanted(desired);
 

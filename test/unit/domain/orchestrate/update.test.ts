@@ -347,7 +347,7 @@ test('a step of the update that is lost with its node is done again and watched'
 
 test.each([
   ['pause', 'paused', 1],
-  ['continue', 'completed', 0],
+  ['continue', 'updating', 0],
 ] as const)(
   'start-first, action %s: a new task that fails leaves the old one',
   (FailureAction, state, restarts) => {
@@ -384,9 +384,10 @@ test('start-first: failures that are allowed are restarted beside the old tasks'
   world.update('web', { image: 'app:2', ...config({ Order: 'start-first', MaxFailureRatio: 1 }) });
   world.run(60_000);
   expect(images(world)).toEqual(['1 app:1', '2 app:1']);
-  expect(status(world)?.state).toBe('completed');
+  expect(status(world)?.state).toBe('updating');
   world.fate = () => forever;
   world.run(10_000);
+  expect(status(world)?.state).toBe('completed');
   expect(images(world)).toEqual(['1 app:2', '2 app:2']);
 });
 

@@ -1,8 +1,13 @@
+import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
 import { Allocator } from '../../../../domain/allocate/allocator.ts';
 import { nodeReady, nodesSilent } from '../../../../domain/assign/node-status.ts';
+import type { CommandContext } from '../../../../domain/commands/command.ts';
+import { commands } from '../../../../domain/commands/mod.ts';
+import { withSpec } from '../../../../domain/commands/service.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type {
+  Cluster,
   Node,
   NodeDescription,
   Service,
@@ -15,6 +20,7 @@ import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { type RealUse, unknownUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
+import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { assertSuccession } from '../../../../domain/store/succession.ts';
@@ -28,7 +34,7 @@ export type Fate =
   | { readonly runsMs: number; readonly ends: 'complete' | 'failed' };
 export const forever: Fate = { runsMs: Number.POSITIVE_INFINITY, ends: 'complete' };
 
-type SpecPatch = Partial<Omit<ServiceSpec, 'TaskTemplate'>> & {
+export type SpecPatch = Partial<Omit<ServiceSpec, 'TaskTemplate'>> & {
   readonly task?: Partial<TaskSpec>;
   readonly image?: string;
 };
@@ -36,7 +42,7 @@ type SpecPatch = Partial<Omit<ServiceSpec, 'TaskTemplate'>> & {
 /** A cluster in one thread with a virtual clock: the store, the leader's plans, and agents that obey at once. */
 export class World {
   readonly store = new Store();
-  readonly scheduler: Scheduler;
+  scheduler: Scheduler;
   allocator: Allocator;
   /** As the leader does, a pass is made only when there may be something to do. */
   isAllocationDue = true;
@@ -119,17 +125,34 @@ export class World {
 
   /** As the update command does. */
   update(id: string, patch: SpecPatch): void {
-    const { spec, specVersion } = this.service(id);
-    const fields = {
+    const service = this.service(id);
+    this.apply([withSpec(service, merge(service.spec, patch), this.now)]);
+  }
+
+  /** Runs a real command. */
+  send(name: string, body: object, more: Partial<CommandContext> = {}): { readonly id: string } {
+    const ctx = { ...this.ctx(), random: () => 0, nextRun, ...more } as CommandContext;
+    const { changes, result } = commands[name]!.decide(this.store, ctx, body);
+    this.apply(changes);
+    return result as { readonly id: string };
+  }
+
+  /** Sends `service.update`. */
+  request(id: string, patch: SpecPatch, rollback = ''): void {
+    const { spec, meta } = this.service(id);
+    this.send('service.update', {
+      id,
+      version: meta.version,
       spec: merge(spec, patch),
-      previousSpec: spec,
-      specVersion: specVersion + 1,
-      updateStatus: undefined,
-      updateProgress: undefined,
-      moving: undefined,
-      updateWindow: undefined,
-    };
-    this.apply([{ op: 'patch', kind: 'service', id, fields }]);
+      rollback,
+    });
+  }
+
+  /** A new leader has the store and nothing else. */
+  changeLeader(): void {
+    this.scheduler = new Scheduler(this.store, unknownUse);
+    this.allocator = new Allocator(this.store);
+    this.isAllocationDue = true;
   }
 
   /** As `docker service rollback` does. */
@@ -266,6 +289,22 @@ export class World {
     return at;
   }
 }
+
+/** A world whose managers support all features. */
+export function clusterOf(nodes: number): World {
+  const world = new World(nodes);
+  const object = {
+    id: 'c',
+    spec: clusterDefaults,
+    featureLevel: newestLevel,
+    defaultAddrPool: ['10.0.0.0/8'],
+    subnetSize: 24,
+  } as unknown as Cluster;
+  world.apply([{ op: 'put', kind: 'cluster', object }]);
+  return world;
+}
+
+export const specOf = (name: string, patch: SpecPatch): ServiceSpec => merge(baseSpec(name), patch);
 
 const baseSpec = (name: string): ServiceSpec => ({
   Name: name,

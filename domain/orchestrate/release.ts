@@ -1,0 +1,87 @@
+// Gates are what an update waits for before it reaches all slots: a pre-update job, canaries and a check. Until they have passed,
+// `previousSpec` remains the last release that passed its own, whatever other updates arrive.
+
+import type { Service } from '../model/objects.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { type Template, templateFrom } from '../model/template.ts';
+import { sameData } from '../same-data.ts';
+import { canaryOf } from '../spec/canary-labels.ts';
+import { jobBefore, updateCheckOf } from '../spec/release-labels.ts';
+import { isAsleep, scaleRuleOf } from '../spec/scale-labels.ts';
+import { specDifference } from './dirty.ts';
+import { isActive, isPaused, isRollback } from './update-state.ts';
+
+const hasGates = ({ Labels }: ServiceSpec): boolean =>
+  (jobBefore(Labels) ?? canaryOf(Labels) ?? updateCheckOf(Labels)) !== undefined;
+
+/** The service's spec has not passed its gates. Rollbacks and moves of tasks have none. */
+export function isGated({ spec, updateStatus, updateProgress, moving }: Service): boolean {
+  if (updateProgress === undefined || updateProgress.hasPassed || moving) return false;
+  const { state = 'updating' } = updateStatus ?? {};
+  return (state === 'updating' || state === 'paused') && hasGates(spec);
+}
+
+export const stableVersionOf = ({ updateProgress, specVersion }: Service): number =>
+  updateProgress?.stableVersion ?? specVersion - 1;
+
+/** The template of a gated service's tasks that are not canaries. */
+export const stableTemplateOf = (service: Service): Template | undefined =>
+  service.previousSpec &&
+  templateFrom({ ...service, spec: service.previousSpec, specVersion: stableVersionOf(service) });
+
+/** The specs from which new tasks may be created. */
+export const specsInUse = (service: Service): readonly ServiceSpec[] =>
+  isGated(service) && service.previousSpec ? [service.spec, service.previousSpec] : [service.spec];
+
+const isSameRelease = (spec: ServiceSpec, other: ServiceSpec): boolean =>
+  !specDifference({ spec }, templateFrom({ id: '', spec: other, specVersion: 0 })).rest;
+
+const isReleasing = (service: Service): boolean =>
+  hasGates(service.spec) &&
+  service.moving === undefined &&
+  (isActive(service) || isPaused(service));
+
+/** The fields of a service that an update to `spec` replaces. */
+export function updatedTo(service: Service, spec: ServiceSpec) {
+  const { updateProgress: progress } = service;
+  const isSame = isSameRelease(spec, service.spec);
+  const continues =
+    isSame && !isGated(service) && (isReleasing(service) || progress?.hasPassed === true);
+  const kept =
+    isGated(service) || (continues && !isRollback(service)) ? service.previousSpec : undefined;
+  const fields = { spec, previousSpec: kept ?? service.spec, updateStatus: undefined };
+  if (!hasGates(spec) || (isSame && !continues && kept === undefined))
+    return { ...fields, updateProgress: undefined };
+  const isReturn = !isSame && isSameRelease(spec, fields.previousSpec);
+  const updateProgress = {
+    failed: 0,
+    total: 0,
+    stableVersion: kept === undefined ? service.specVersion : stableVersionOf(service),
+    ...(isSame && progress?.job?.isDone === true && { job: progress.job }),
+    ...((continues || isReturn) && { hasPassed: true as const }),
+  };
+  return { ...fields, updateProgress };
+}
+
+/**
+ * The fields for an update that only scales a service during a release with gates: it neither restarts nor resumes the release, and
+ * a rollback keeps the new size. Undefined for other updates.
+ */
+export function scaledDuringRelease(service: Service, spec: ServiceSpec) {
+  const { Mode } = spec;
+  if (!(isGated(service) || isReleasing(service)) || sameData(Mode, service.spec.Mode))
+    return undefined;
+  if (!sameData(templateFrom({ ...service, spec }), templateFrom(service))) return undefined;
+  const previousSpec = service.previousSpec && { ...service.previousSpec, Mode };
+  return { spec, previousSpec, scaled: undefined };
+}
+
+/** The spec that a rollback restores: the previous release, at the size that autoscaling has reached since. */
+export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
+  if (previousSpec === undefined) return undefined;
+  const resized = { ...previousSpec, Mode: spec.Mode };
+  const keepsSize =
+    isAsleep(previousSpec) ||
+    (scaled?.to === 0 ? isAsleep(resized) : scaled !== undefined && scaleRuleOf(previousSpec));
+  return keepsSize ? resized : previousSpec;
+}

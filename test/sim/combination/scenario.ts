@@ -1,0 +1,133 @@
+import { schedules } from '../../../actors/manager/leader/reconcile/schedules.ts';
+import type { Task } from '../../../domain/model/objects.ts';
+import type { UpdateConfig } from '../../../domain/model/spec.ts';
+import { checked, dueCheckOf } from '../../../domain/orchestrate/update-check.ts';
+import {
+  clusterOf,
+  type Fate,
+  forever,
+  replicas,
+  seconds,
+  specOf,
+} from '../../unit/domain/orchestrate/world.ts';
+import { Random } from '../world/random.ts';
+
+export const nodeIds = ['n1', 'n2', 'n3', 'n4'];
+export const canaryWaitMs = 40_000;
+export const replicasMax = 9;
+/** The update window is open in the first half of this period. */
+export const windowPeriodMs = 120_000;
+
+/** The name of an image says how its tasks behave. */
+const fates: Readonly<Record<string, (task: Task) => Fate>> = {
+  broken: () => ({ fails: 'starting' }),
+  late: () => ({ runsMs: 25_000, ends: 'failed' }),
+  partial: ({ slot }) => (slot === 1 ? forever : { fails: 'starting' }),
+  finishing: () => ({ runsMs: 8_000, ends: 'complete' }),
+};
+export const imageOf = ({ spec }: Pick<Task, 'spec'>): string => spec.ContainerSpec.Image;
+
+function drawFeatures(random: Random) {
+  const isGlobal = random.chance(0.2);
+  return {
+    isGlobal,
+    canaries: random.pick([0, 1, 1, 2]),
+    hasCheck: random.chance(0.4),
+    hasJob: random.chance(0.4),
+    hasWindow: random.chance(0.25),
+    autoscales: !isGlobal && random.chance(0.5),
+  };
+}
+
+/** A cluster in which the service `web` uses a random subset of the features. */
+export class Scenario {
+  readonly world = clusterOf(nodeIds.length);
+  readonly random: Random;
+  readonly features: ReturnType<typeof drawFeatures>;
+  /** Images that have responded to a check. */
+  readonly checkedImages = new Set<string>();
+
+  constructor(seed: number) {
+    const { world } = this;
+    this.random = new Random(seed, 'combination');
+    this.features = drawFeatures(this.random);
+    world.fate = (task) => fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
+    world.stopMs = () => this.random.pick([0, 0, 4_000]);
+    world.create('migrate', {
+      Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+      image: 'finishing:1',
+      task: { RestartPolicy: { Condition: 'none' } },
+    });
+    world.create('urgent', {
+      ...replicas(0),
+      Labels: { 'natswarm.priority': '10' },
+      task: { Resources: { Reservations: { NanoCPUs: 8e9 } } },
+    });
+    this.#createWeb();
+    this.run(10_000);
+  }
+
+  #createWeb(): void {
+    const { world, random, features } = this;
+    const secret = world.send('secret.create', { spec: { Name: 'key', Data: 'MA==' } });
+    const File = { Name: 'key', UID: '0', GID: '0', Mode: 0o400 };
+    const UpdateConfig: UpdateConfig = {
+      Parallelism: random.pick([0, 1, 2]),
+      Monitor: 15 * seconds,
+      FailureAction: random.pick(['pause', 'continue', 'rollback', 'rollback'] as const),
+      MaxFailureRatio: random.pick([0, 0, 0.4]),
+      Order: random.pick(['start-first', 'stop-first'] as const),
+    };
+    const spec = specOf('web', {
+      ...(features.isGlobal ? { Mode: { Global: {} } } : replicas(4)),
+      Labels: this.#labels(),
+      UpdateConfig,
+      task: {
+        ContainerSpec: {
+          Image: 'good:0',
+          Secrets: [{ SecretID: secret.id, SecretName: 'key', File }],
+        },
+        Resources: { Reservations: { NanoCPUs: 1e9 } },
+        Networks: [{ Target: 'back' }],
+      },
+    });
+    world.send('network.create', { spec: { Name: 'back', Driver: 'overlay' } });
+    world.send('service.create', { spec }, { newId: () => 'web' });
+  }
+
+  #labels(): Record<string, string> {
+    const { canaries, hasCheck, hasJob, hasWindow, autoscales } = this.features;
+    return {
+      ...(canaries > 0 && {
+        'natswarm.update.canary': `${canaries}`,
+        'natswarm.update.canary.wait': `${canaryWaitMs / 1_000}s`,
+      }),
+      ...(hasCheck && { 'natswarm.update.check': 'http://:80/' }),
+      ...(hasJob && { 'natswarm.update.before': 'migrate' }),
+      ...(hasWindow && {
+        'natswarm.update-window': '*/2 * * * *',
+        'natswarm.update-window.duration': '1m',
+      }),
+      ...(autoscales && {
+        'natswarm.scale.min': '0',
+        'natswarm.scale.max': `${replicasMax}`,
+        'natswarm.scale.cpu': '70%',
+      }),
+    };
+  }
+
+  /** Lets time pass, with the leader's periodic work. */
+  run(ms: number): void {
+    const { world } = this;
+    for (let left = ms; left >= 0; left -= 5_000) {
+      world.run(Math.min(left, 5_000));
+      world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);
+      const due = dueCheckOf(world.store, 'web');
+      const [image] = due?.tasks.map(imageOf) ?? [];
+      if (due === undefined || image === undefined) continue;
+      const error = image.startsWith('unhealthy') ? 'status 500' : undefined;
+      if (error === undefined) this.checkedImages.add(image);
+      world.apply(checked(world.store, 'web', due.specVersion, error, world.now));
+    }
+  }
+}

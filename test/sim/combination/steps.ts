@@ -1,0 +1,63 @@
+import { planScale } from '../../../domain/orchestrate/autoscale.ts';
+import { planSleep, planWake } from '../../../domain/orchestrate/sleep.ts';
+import { Balance } from '../../../domain/schedule/balance.ts';
+import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
+import { range } from '../../support/tier.ts';
+import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { nodeIds, replicasMax, type Scenario } from './scenario.ts';
+
+/** What users, the load and faults do to a cluster. A new feature adds its operations here, and its rules to `guarantees.ts`. */
+export const steps = {
+  release({ world, random }) {
+    const kind = random.weighted({ good: 4, broken: 1, late: 1, partial: 1, unhealthy: 1 });
+    world.request('web', { image: `${kind}:${world.newId()}` });
+  },
+  changeJob({ world, random }) {
+    world.update('migrate', { image: `${random.weighted({ finishing: 3, broken: 1 })}:1` });
+  },
+  relabel({ world }) {
+    world.request('web', { Labels: { ...world.service('web').spec.Labels, note: world.newId() } });
+  },
+  rollback: ({ world }) => world.request('web', {}, 'previous'),
+  rotateSecret({ world }) {
+    world.send('secret.renew', { spec: { Name: 'key', Data: btoa(world.newId()) } });
+  },
+  scale({ world, random, features }) {
+    if (!features.isGlobal) world.request('web', replicas(random.int(0, replicasMax)));
+  },
+  autoscale({ world, random }) {
+    const [target] = scaleRuleOf(world.service('web').spec)?.targets ?? [];
+    if (target === undefined) return;
+    const count = random.int(1, 2 * replicasMax);
+    const demands = range(world.now - 300_000, world.now + 1, 10_000).map((at) => ({
+      at,
+      least: count,
+      most: count,
+      target,
+      used: 1,
+    }));
+    world.apply(planScale(world.store, 'web', demands, world.now));
+  },
+  sleep: ({ world }) => world.apply(planSleep(world.store, 'web', 0, world.now)),
+  wake: ({ world }) => world.apply(planWake(world.store, 'web', world.now)),
+  preempt: ({ world, random }) => world.update('urgent', replicas(random.int(0, 3))),
+  rebalance({ world }) {
+    const moves = [...new Balance(world.store, world.now).movesOf(world.service('web'))];
+    const tasks = moves.flatMap((move) => move?.task.id ?? []);
+    if (tasks.length > 0) world.send('service.move', { id: 'web', tasks });
+  },
+  drain({ world, random }) {
+    const Availability = random.weighted({ drain: 2, pause: 1, active: 3 });
+    world.node(random.pick(nodeIds), { spec: { Availability } });
+  },
+  crash({ world, random }) {
+    const running = world.tasks('web').filter(({ status }) => status.state === 'running');
+    if (running.length > 0) world.report(random.pick(running), 'failed');
+  },
+  loseNode: ({ world, random }) => world.lose(random.pick(nodeIds)),
+  restoreNodes({ world }) {
+    world.back(...nodeIds.filter((id) => world.store.node(id)?.status.state === 'down'));
+    for (const id of nodeIds) world.node(id, { spec: { Availability: 'active' } });
+  },
+  changeLeader: ({ world }) => world.changeLeader(),
+} satisfies Record<string, (scenario: Scenario) => void>;
