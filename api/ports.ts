@@ -1,18 +1,19 @@
 import type { Socket } from 'node:net';
 import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
+import type { MeantImages } from '../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
 import type { LogReading, NodeAway } from '../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../actors/manager/remote/trees.ts';
 import type { NodeLoad } from '../bus/protocol.ts';
 import type { TaskPort } from '../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../domain/assign/attachment.ts';
+import type { PinnedImage } from '../domain/images/offer.ts';
 import type { LogChunk } from '../domain/logs/frames.ts';
 import type { LocalState } from '../domain/members/local-state.ts';
 import type { LogStatus } from '../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../domain/members/requests.ts';
 import type { Cluster } from '../domain/model/objects.ts';
-import type { LocalImage } from '../domain/model/spec.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
@@ -66,9 +67,13 @@ export interface LocalSwarm {
   /** Removes images of these nodes that came from others and that no service uses; with `isDry` it only finds them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;
   /** What the name of an image means at this time, as far as nodes have it and no registry. */
-  imagesMeant(image: string): Promise<readonly LocalImage[]>;
+  imagesMeant(image: string): Promise<MeantImages>;
   /** Brings an image to these nodes, or returns how far they are: callers repeat it. */
-  pushImage(image: string, nodeIds: readonly string[]): Promise<readonly PushOfNode[]>;
+  pushImage(
+    image: string,
+    nodeIds: readonly string[],
+    pins: readonly PinnedImage[],
+  ): Promise<readonly PushOfNode[]>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */
   watch(listener: (changes: readonly Applied[]) => void): () => void;
   /** Future reports of the nodes' load; only managers receive them. */

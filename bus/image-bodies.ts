@@ -25,9 +25,21 @@ const offer = v.object({
   isPart: lenient(v.boolean()),
 }) satisfies v.GenericSchema<unknown, ImageOffer>;
 
-/** A node's answer to a manager; without an offer it does not have the image, or keeps it. */
-const offerReply = v.object({ ok: v.literal(true), offer: v.exactOptional(offer) });
-export const offerFrom = (body: unknown): ImageOffer | undefined => readAs(offerReply, body)?.offer;
+const platformsMax = 16;
+const pins = cutList(v.object({ id: imageId, key }), platformsMax);
+export const pinsFrom = reader(pins);
+
+/** A node's response to a manager. Earlier versions read only the first offer. */
+const offerReply = v.object({
+  ok: v.literal(true),
+  offer: v.exactOptional(offer),
+  more: v.optional(cutList(offer, platformsMax), []),
+});
+/** Undefined for anything but a valid response. */
+export function offersFrom(body: unknown): readonly ImageOffer[] | undefined {
+  const reply = readAs(offerReply, body);
+  return reply && (reply.offer === undefined ? [] : [reply.offer, ...reply.more]);
+}
 
 const source = v.object({
   ...offer.entries,
@@ -43,7 +55,7 @@ const sources = cutList(source, limits.imageSourcesMax);
  * to remove some of these.
  */
 const imageAsk = v.union([
-  v.object({ image }),
+  v.object({ image, pins: v.exactOptional(pins) }),
   v.object({ push: image, sources }),
   v.object({ list: countWithin(1, limits.imagesListedMax) }),
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),

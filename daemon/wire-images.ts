@@ -22,6 +22,7 @@ interface ImagesWiring {
 }
 
 const sweepEveryMs = 60_000;
+const listenEveryMs = 3_000;
 
 /** Images that the node gives to others and gets from them while its agent runs. */
 export function nodeImages(
@@ -48,34 +49,41 @@ export function nodeImages(
     report,
     scope,
   });
-  const listen = async (): Promise<void> => {
-    if (config.imagePort === 0) return;
+  const listen = (): Promise<ImageListener> =>
+    listenForImages({
+      host: listenHost(listenAddr),
+      port: config.imagePort,
+      tls,
+      memberOf,
+      find: (id, ticket) => images.find(id, ticket),
+      bytesPerS: config.imageMbPerS * 1e6,
+      report,
+    });
+  let announce = (): void => undefined;
+  let problem = '';
+  const tryListen = async (): Promise<void> => {
     try {
-      listener = await listenForImages({
-        host: listenHost(listenAddr),
-        port: config.imagePort,
-        tls,
-        memberOf,
-        find: (id, ticket) => images.find(id, ticket),
-        bytesPerS: config.imageMbPerS * 1e6,
-        report,
-      });
+      listener = await listen();
+      // the certificate may have changed meanwhile
+      listener.renew();
+      announce();
     } catch (error) {
       const todo = 'free the port, or choose another one with --image-port';
-      report('images_not_served', { error: errorText(error), todo }, 'warn');
+      if (problem !== errorText(error))
+        report('images_not_served', { error: (problem = errorText(error)), todo }, 'warn');
     }
   };
+  const needsPort = (): boolean => listener === undefined && config.imagePort !== 0;
   const serve = async (serving: AbortSignal): Promise<void> => {
-    await listen();
-    const takeCertificate = (): void => listener?.renew();
-    const forget = files.onCertificates(takeCertificate);
+    const forget = files.onCertificates(() => listener?.renew());
     try {
-      // it may have changed since the listener began
-      takeCertificate();
-      for (; !serving.aborted; await pause(systemClock, sweepEveryMs, serving))
+      while (!serving.aborted) {
+        if (needsPort()) await tryListen();
         await store
           .sweep()
           .catch((error: unknown) => report('image_parts_left', { error }, 'warn'));
+        await pause(systemClock, needsPort() ? listenEveryMs : sweepEveryMs, serving);
+      }
     } finally {
       forget();
       await listener?.close();
@@ -86,5 +94,7 @@ export function nodeImages(
     engine.close();
     return rm(dir, { recursive: true, force: true });
   };
-  return Object.assign(images, { serve, watch: followImages.bind(undefined, engine), close });
+  const watch: NodeImages['watch'] = (onChange, until) =>
+    followImages(engine, (announce = onChange), until);
+  return Object.assign(images, { serve, watch, close });
 }

@@ -14,6 +14,7 @@ import {
   NoContainer,
 } from '../actors/agent/ports/executor.ts';
 import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
+import type { LocatedImage } from '../actors/agent/ports/images.ts';
 import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
 import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
@@ -90,13 +91,17 @@ export class DockerController implements Controller {
       this.#hooks.prepare(task, host, scope),
       this.#traced('pull', () => images.refresh(bare.Image, auth, scope)),
     ]);
-    if (!isPulled) await this.#hooks.imageMeant(task, scope);
+    const pull = () => this.#traced('pull', () => images.fetch(bare.Image, auth, scope));
+    const pinned = isPulled
+      ? undefined
+      : await this.#hooks.pinnedImage(task, { ...host, pull }, scope);
     const body = withParts(bare, parts, host.confines);
+    if (pinned !== undefined) return createdOf(await this.#createPinned(body, pinned, scope));
     try {
       return createdOf(await this.#create(body, scope));
     } catch (error) {
       if (!isMissingImage(error)) throw error;
-      const refusal = await this.#traced('pull', () => images.fetch(body.Image, auth, scope));
+      const refusal = await pull();
       const failure = refusal && (await this.#hooks.image(task, scope));
       // Swarm shows only the first half, and its users look for an image that exists (moby#31063)
       if (failure !== undefined) {
@@ -156,6 +161,16 @@ export class DockerController implements Controller {
       { image: this.#task.spec.ContainerSpec.Image },
       work,
     );
+  }
+
+  /** Uses the image's name, which `docker ps` shows, unless it refers to another build at this moment. */
+  async #createPinned(body: object, image: LocatedImage, scope: AbortSignal): Promise<string> {
+    if (image.hasName) {
+      const id = await this.#create(body, scope);
+      if ((await this.#container().inspect({ abortSignal: scope })).Image === image.id) return id;
+      await this.remove(scope);
+    }
+    return this.#create({ ...body, Image: image.id }, scope);
   }
 
   /** Resolves with the container's ID. */

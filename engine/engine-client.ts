@@ -22,6 +22,8 @@ export interface EngineRequest {
 /** A call of the API, as dockerode makes it. */
 export interface EngineCall {
   readonly method?: string;
+  /** For calls that need a newer API version. */
+  readonly version?: string;
   /** Without the version. The caller escapes parts that come from outside. */
   readonly path: string;
   readonly query?: object;
@@ -125,7 +127,7 @@ export class EngineClient {
     const answer = await this.fetch(
       {
         method,
-        path: `/${apiVersion}${path}?${queryText(query)}`,
+        path: `/${call.version ?? apiVersion}${path}?${queryText(query)}`,
         headers,
         signal,
         reuse: isRepeatable(method) && isStream !== true,

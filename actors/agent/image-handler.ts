@@ -63,8 +63,8 @@ export class ImageHandler {
     if ('names' in ask) return this.#names(ask.names);
     if ('fetched' in ask) return firstOf(await this.#images.fetched(), ask.fetched);
     if ('remove' in ask) return { removed: await this.#remove(ask.remove) };
-    const offer = await this.#images.offer(ask.image);
-    return offer === undefined ? {} : { offer };
+    const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? []);
+    return offer === undefined ? {} : { offer, more };
   }
 
   async #names(count: number): Promise<ImageNamesReply> {
@@ -100,7 +100,8 @@ export class ImageHandler {
     if (source === undefined) throw new Fault('NotFound', `no node can give ${image}`);
     const running = this.#pushes.get(image);
     if (running?.state.state !== 'fetching') this.#pushes.delete(image);
-    if (running !== undefined && running.sources[0]?.key === source.key) {
+    // an image that has arrived may have been removed since
+    if (running?.sources[0]?.key === source.key && running.state.state !== 'here') {
       running.sources = sources;
       return running.state;
     }

@@ -3,11 +3,11 @@ import type { NodeLoad } from '../../bus/protocol.ts';
 import type { TaskPort } from '../../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import { daemonFault } from '../../domain/errors.ts';
+import type { PinnedImage } from '../../domain/images/offer.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LocalState } from '../../domain/members/local-state.ts';
 import type { LogStatus } from '../../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../../domain/members/requests.ts';
-import type { LocalImage } from '../../domain/model/spec.ts';
 import { type RealUse, unknownUse } from '../../domain/schedule/real-use.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -22,7 +22,7 @@ import type { Reach } from '../mailboxes.ts';
 import { isNoLeader, noLeader } from '../manager/faults.ts';
 import { watchLoads } from '../manager/loads.ts';
 import type { Manager } from '../manager/manager.ts';
-import { ImageNames } from '../manager/remote/image-names.ts';
+import { ImageNames, type MeantImages } from '../manager/remote/image-names.ts';
 import { findImage, nodesWithImages } from '../manager/remote/image-search.ts';
 import {
   type ImagesOfNode,
@@ -320,15 +320,19 @@ export class SwarmNode {
     const manager = await this.#awaitManager();
     return pruneImages(this.#reach.bus, manager.view(), nodeIds, isDry);
   }
-  async imagesMeant(image: string): Promise<readonly LocalImage[]> {
+  async imagesMeant(image: string): Promise<MeantImages> {
     const manager = await this.#awaitManager();
     return this.#names.meant(manager.bus, nodesWithImages(manager.view()), image);
   }
-  async pushImage(image: string, nodeIds: readonly string[]): Promise<readonly PushOfNode[]> {
+  async pushImage(
+    image: string,
+    nodeIds: readonly string[],
+    pins: readonly PinnedImage[],
+  ): Promise<readonly PushOfNode[]> {
     const manager = await this.#awaitManager();
     const view = manager.view();
-    const found = await findImage(this.#reach, nodesWithImages(view), image);
-    return pushImage(this.#reach.bus, view, image, found, nodeIds);
+    const found = await findImage(this.#reach, nodesWithImages(view), image, { pins });
+    return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
   watch(listener: (changes: readonly Applied[]) => void): () => void {
     this.#listeners.add(listener);

@@ -1,4 +1,5 @@
 import type { ImagesOfNode } from '../../actors/manager/remote/images.ts';
+import { pinsFrom } from '../../bus/image-bodies.ts';
 import type { View } from '../../domain/store/view.ts';
 import { readJson } from '../http/body.ts';
 import { type Deps, okList, type RouteReply, type Routes } from '../call.ts';
@@ -10,6 +11,8 @@ interface Asked {
   readonly Image?: string;
   /** IDs or hostnames; an empty list means all nodes. */
   readonly Nodes?: readonly string[];
+  /** The `Pin`s of the previous response. */
+  readonly Pins?: unknown;
   /** Only lists what would be removed. */
   readonly DryRun?: boolean;
 }
@@ -26,17 +29,22 @@ export const imageRoutes = ({ swarm }: Deps): Routes => ({
     return listed(view, await swarm.pruneImages(nodesOf(view, Nodes), DryRun === true));
   },
   'POST /natswarm/images/push': async ({ req }) => {
-    const { Image, Nodes = [] } = (await readJson(req)) as Asked;
+    const { Image, Nodes = [], Pins = [] } = (await readJson(req)) as Asked;
     if (typeof Image !== 'string' || Image === '')
       throw new HttpError(400, '"Image" must be the name of an image');
+    const pins = pinsFrom(Pins);
+    if (pins === undefined)
+      throw new HttpError(400, '"Pins" must be a list of the pins of a response');
     const view = await swarm.read();
     return okList(
-      await swarm.pushImage(Image, nodesOf(view, Nodes)),
+      await swarm.pushImage(Image, nodesOf(view, Nodes), pins),
       ({ nodeId, error, ...push }) => ({
         ...namesOf(view, nodeId),
         State: push.state,
         Percent: push.percent,
         From: push.from,
+        Pin: push.pin,
+        Temporary: tooOld(view, nodeId, 'images') === undefined ? push.isTemporary : undefined,
         ...(error !== undefined && { Error: tooOld(view, nodeId, 'images') ?? error }),
       }),
     );

@@ -72,14 +72,16 @@ async function imagesMeant(
   { swarm }: Deps,
   spec: unknown,
   before?: ServiceSpec,
-): Promise<{ readonly images?: readonly LocalImage[] }> {
+): Promise<{ readonly images?: readonly LocalImage[]; readonly warnings?: readonly string[] }> {
   const template = fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
   const { Image: image } = fieldsOrNone(template['ContainerSpec']);
   // a registry knows it by its digest
   if (typeof image !== 'string' || image === '' || isPinned(image)) return {};
   if (!mayMeanOther(before, image, template['ForceUpdate'])) return {};
-  // without a leader, the command fails with the right error
-  return { images: await swarm.imagesMeant(image).catch(() => []) };
+  const { images, silent } = await swarm.imagesMeant(image);
+  if (silent.length === 0) return { images };
+  const warning = `node ${silent[0]} did not report its images. If it has a newer build of ${image}, run "docker service update --force" when it responds again`;
+  return { images, warnings: [warning] };
 }
 
 const statusOf = (view: View, service: Service) => ({
@@ -117,10 +119,10 @@ export const serviceActions: ObjectActions = {
   async create(deps, caller, given) {
     checkServiceBody(given.spec);
     const spec = await withNetworks(deps, given.spec);
-    const images = await imagesMeant(deps, spec);
+    const { warnings = null, ...images } = await imagesMeant(deps, spec);
     const body = { ...given, ...images, spec, ...caller };
     const made = await deps.swarm.command('service.create', body);
-    const { id, warnings = null } = made as { readonly id: string; readonly warnings?: unknown };
+    const { id } = made as { readonly id: string };
     return { status: 201, body: { ID: id, Warnings: warnings } };
   },
 
@@ -133,11 +135,9 @@ export const serviceActions: ObjectActions = {
       convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
       throw unknownObject('service', given.id);
     }
-    const images = await imagesMeant(deps, spec, service.spec);
+    const { warnings = null, ...images } = await imagesMeant(deps, spec, service.spec);
     const body = { ...given, ...images, id: service.id, spec, ...caller };
-    const { warnings = null } = (await deps.swarm.command('service.update', body)) as {
-      readonly warnings?: unknown;
-    };
+    await deps.swarm.command('service.update', body);
     return ok({ Warnings: warnings });
   },
 

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { errorText } from '../../domain/errors.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -19,12 +20,10 @@ export function volumeRoutes(deps: Deps): Routes {
   };
 }
 
-/** Volumes of the cluster, which only managers of a swarm know; undefined for requests that the engine can answer alone. */
-async function clusterView({ swarm }: Deps, { version }: RouteCall): Promise<View | undefined> {
+/** Only managers know the volumes of the cluster; the engine responds to other requests alone. */
+function hasClusterVolumes({ swarm }: Deps, { version }: RouteCall): boolean {
   const local = swarm.local();
-  if (local.state !== 'active' || !local.manager || minorOf(version) < 42) return undefined;
-  // the engine's volumes do not need a leader
-  return swarm.read().catch(() => undefined);
+  return local.state === 'active' && local.manager && minorOf(version) >= 42;
 }
 
 const isCli = ({ headers }: IncomingMessage): boolean =>
@@ -45,21 +44,25 @@ function pass(deps: Deps, { req, res, raw }: RouteCall, body?: Buffer): undefine
 }
 
 async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const view = await clusterView(deps, call);
-  if (view === undefined || view.count('volume') === 0) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
+  // the engine's volumes do not need a leader
+  const view = await deps.swarm.read().catch(errorText);
+  if (typeof view !== 'string' && view.count('volume') === 0) return pass(deps, call);
   const found = (await deps.engine.json(call.raw)) as { readonly Volumes?: readonly unknown[] };
+  if (typeof view === 'string')
+    return ok({ ...found, Warnings: [`cluster volumes are not listed: ${view}`] });
   const show = isCli(call.req) ? listedForCli : volumeView;
   const volumes = [...view.list('volume')].map((volume) => show(volume, view));
   return ok({ ...found, Volumes: [...(found.Volumes ?? []), ...volumes] });
 }
 
 async function show(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const view = await clusterView(deps, call);
-  if (view === undefined) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
   try {
     return ok(await deps.engine.json(call.raw));
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
+    const view = await deps.swarm.read();
     return ok(volumeView(find(view, call.id), view));
   }
 }
@@ -88,19 +91,20 @@ async function update(
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const view = await clusterView(deps, call);
-  if (view === undefined) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
   const force = call.query.flag('force');
-  const failure = await deps.engine.json(call.raw, undefined, 'DELETE').then(
-    () => undefined,
-    (error: unknown) => error,
-  );
-  // with `force` the engine does not say whether there was such a volume
+  try {
+    // with `force`, a removal does not say whether there was such a volume
+    await deps.engine.json(call.raw);
+    return pass(deps, call);
+  } catch (error) {
+    if (!hasStatus(error, 404)) throw error;
+  }
+  const view = await deps.swarm.read();
   const named = [...view.list('volume')].some(
     ({ id, spec }) => id.startsWith(call.id) || spec.Name === call.id,
   );
-  if (failure !== undefined && !hasStatus(failure, 404)) throw failure;
-  if (failure === undefined && !(force && named)) return { status: 204 };
+  if (force && !named) return { status: 204 };
   const { id } = find(view, call.id);
   await deps.swarm.command('volume.remove', { id, force, ...call.caller });
   return { status: 204 };

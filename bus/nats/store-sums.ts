@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../lib/missing.ts';
 import { replaceFile } from '../durable-file.ts';
 
 /** Checksums of a store's blocks after its server has ended, in the format of `sha256sum`. */
@@ -20,7 +21,7 @@ export async function rememberStore(storeDir: string): Promise<void> {
 export async function checkStore(storeDir: string): Promise<readonly string[]> {
   const file = join(storeDir, sumsFile);
   // without checksums there is nothing to compare
-  const lines = (await readFile(file, 'utf8').catch(() => '')).split('\n').filter(Boolean);
+  const lines = (await readFile(file, 'utf8').catch(ifMissing(''))).split('\n').filter(Boolean);
   const changed: string[] = [];
   for (const line of lines) {
     const [sum = '', name = ''] = line.split('  ');
@@ -38,7 +39,7 @@ export async function mistrustStore(storeDir: string): Promise<void> {
 
 async function filesOf(storeDir: string, end: string): Promise<readonly string[]> {
   // a missing store has no files
-  const names = await readdir(storeDir, { recursive: true }).catch(() => []);
+  const names = await readdir(storeDir, { recursive: true }).catch(ifMissing([]));
   return names.filter((name) => name.endsWith(end));
 }
 

@@ -1,7 +1,9 @@
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
+import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
-import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { askDaemon, askDaemonJson, askJson, findHost } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
@@ -19,10 +21,14 @@ interface Push {
   readonly State: 'here' | 'fetching' | 'failed';
   readonly Percent: number;
   readonly From: readonly string[];
+  readonly Pin?: { readonly key: string };
+  readonly Temporary?: boolean;
   readonly Error?: string;
 }
 
 const askEveryMs = 1_000;
+/** How long a push waits for a node or the daemon that restarts, ms. */
+const outageMs = 60_000;
 
 export function addImageCommands(program: Command): void {
   const image = program
@@ -124,24 +130,36 @@ async function push(
   const { signal } = new AbortController();
   const told = new Map<string, string>();
   const ended = new Map<string, Push>();
+  const tell = (about: string, line: string): void => {
+    if (told.get(about) !== line)
+      process.stderr.write(`${line}
+`);
+    told.set(about, line);
+  };
+  const daemon = await findHost(host);
+  const pins = new Map<string, object>();
   let left = Nodes;
-  for (;;) {
-    const asked = { Image, Nodes: left };
-    const states = await askDaemonJson<readonly Push[]>(
-      host,
-      '/natswarm/images/push',
-      'POST',
-      asked,
-    );
-    for (const state of states) {
-      const line = pushLine(state);
-      if (told.get(state.NodeID) !== line) process.stderr.write(`${line}\n`);
-      told.set(state.NodeID, line);
-      if (state.State !== 'fetching') ended.set(state.NodeID, state);
+  for (let healthyAt = systemClock.now(); ; await pause(systemClock, askEveryMs, signal)) {
+    const mayRetry = systemClock.now() - healthyAt < outageMs;
+    const body = { Image, Nodes: left, Pins: [...pins.values()] };
+    let states: readonly Push[];
+    try {
+      states = await askJson(daemon, { method: 'POST', path: '/natswarm/images/push', body });
+    } catch (error) {
+      const isOutage = pins.size > 0 && (!(error instanceof HttpError) || error.status >= 500);
+      if (!isOutage || !mayRetry) throw error;
+      tell('', `waiting: ${errorText(error)}`);
+      continue;
     }
-    left = states.filter(({ State }) => State === 'fetching').map(({ NodeID }) => NodeID);
+    if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
+    for (const state of states) {
+      tell(state.NodeID, pushLine(state));
+      if (state.Pin !== undefined) pins.set(state.Pin.key, state.Pin);
+      if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
+        ended.set(state.NodeID, state);
+    }
+    left = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
     if (left.length === 0) break;
-    await pause(systemClock, askEveryMs, signal);
   }
   const failed = [...ended.values()].filter(({ State }) => State === 'failed');
   if (failed.length > 0)

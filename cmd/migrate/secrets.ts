@@ -1,10 +1,12 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { ApiInfo } from '../../api/view/info.ts';
+import { errorText } from '../../domain/errors.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import { askHost } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
-import { type Ask, asker, waitFor } from './ask.ts';
+import { type Ask, asker, progress, waitFor } from './ask.ts';
 import { filtered, type ApiFile, type ApiNode } from '../../domain/model/docker-api.ts';
 
 export const helperName = 'natswarm-migrate-secrets';
@@ -123,5 +125,10 @@ async function contentOf(host: DaemonHost, container: string, secretId: string):
 }
 
 async function removeHelper(ask: Ask): Promise<void> {
-  await ask('DELETE', `/services/${helperName}`).catch(() => undefined);
+  await ask('DELETE', `/services/${helperName}`).catch((error: unknown) => {
+    if (!(error instanceof HttpError && error.status === 404))
+      progress(
+        `The service ${helperName}, which mounts all secrets, may still exist (${errorText(error)}): remove it.`,
+      );
+  });
 }

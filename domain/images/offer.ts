@@ -35,7 +35,25 @@ export interface InspectedImage {
   readonly Size: number;
   readonly RootFS?: { readonly Layers?: readonly string[] };
   readonly Config?: Readonly<Record<string, unknown>> | null;
+  /** Of the containerd store only. */
+  readonly Manifests?: readonly {
+    readonly Available: boolean;
+    readonly ImageData?: { readonly Platform: object };
+  }[];
 }
+
+export type PinnedImage = Pick<LocalImage, 'id' | 'key'>;
+
+/** Without pins, all sources. */
+export const onlyPinned = (
+  sources: readonly ImageSource[],
+  pins: readonly PinnedImage[],
+): readonly ImageSource[] =>
+  sources.filter(({ key }) => pins.length === 0 || pins.some((pin) => pin.key === key));
+
+/** The tag of a pinned image on a node where a newer build has its name. */
+export const aliasOf = (name: string, key: string): string =>
+  `${name.replace(/:[^/]*$/, '')}:natswarm-${key.slice(0, 12)}`;
 
 /** Fields of an image's configuration that every store shows in the same way. */
 const configFields = ['Cmd', 'Entrypoint', 'Env', 'Labels', 'User', 'WorkingDir'] as const;
@@ -72,7 +90,7 @@ const origin = 'containerd.io/distribution.source.';
 export const isOfRegistry = (annotations: Readonly<Record<string, string>>): boolean =>
   Object.keys(annotations).some((name) => name.startsWith(origin) && name !== `${origin}127.0.0.1`);
 
-const nameOf = ({ os, architecture }: ImageOffer['platform']): string =>
+export const platformName = ({ os, architecture }: ImageOffer['platform']): string =>
   Object.values(normalizedPlatform(os, architecture)).join('/');
 
 /**
@@ -82,10 +100,10 @@ const nameOf = ({ os, architecture }: ImageOffer['platform']): string =>
 export function sourcesOfOne(
   sources: readonly ImageSource[],
   platform: ImageOffer['platform'] | undefined,
-  meant: readonly LocalImage[] = [],
+  meant: readonly PinnedImage[] = [],
 ): readonly ImageSource[] {
   const fitting = sources.filter(
-    (source) => platform === undefined || nameOf(source.platform) === nameOf(platform),
+    (source) => platform === undefined || platformName(source.platform) === platformName(platform),
   );
   const isMeant = ({ key }: ImageSource): boolean => meant.some((image) => image.key === key);
   const [newest] = fitting.toSorted(
@@ -101,7 +119,7 @@ export function sourcesOfOne(
 
 /** What a name means at this time: the newest image of each platform. */
 export function imagesMeant(sources: readonly ImageSource[]): readonly LocalImage[] {
-  const byPlatform = new Map(sources.map(({ platform }) => [nameOf(platform), platform]));
+  const byPlatform = new Map(sources.map(({ platform }) => [platformName(platform), platform]));
   return [...byPlatform]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([name, platform]) => {

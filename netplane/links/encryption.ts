@@ -2,6 +2,7 @@ import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { errorText } from '../../domain/errors.ts';
 import { joinHostPort } from '../../domain/members/endpoint.ts';
 import type { NodeRow } from '../../domain/network/rows.ts';
+import { ifMissing } from '../../lib/missing.ts';
 import { mtuMax } from './overlay.ts';
 import type { Machine } from '../ports.ts';
 import type { PlaneParts } from '../presence.ts';
@@ -170,7 +171,7 @@ export class Encryption {
   async #readKeys(): Promise<OwnKeys | undefined> {
     if (!(await this.#tunnelOver(mtuMax).isPossible())) return undefined;
     const { keyFile } = this.#options;
-    const known = await readFile(keyFile, 'utf8').catch(() => undefined);
+    const known = await readFile(keyFile, 'utf8').catch(ifMissing(undefined));
     if (known === undefined) return this.#write({ used: newWireguardKeys(), next: undefined });
     const [used = '', next] = known.split('\n');
     return { used: keysOf(used), next: next === undefined ? undefined : keysOf(next) };

@@ -19,9 +19,13 @@ interface Kept {
 export class BlobStore {
   readonly #dir: string;
   readonly #blobs = new Map<string, Kept>();
+  /** Blobs that have passed the check for free space. Their files are sparse until they are filled. */
+  readonly #reserved = new WeakSet<Blob>();
+  readonly #space: typeof spaceOf;
 
-  constructor(dir: string) {
+  constructor(dir: string, space = spaceOf) {
     this.#dir = dir;
+    this.#space = space;
     rmSync(dir, { recursive: true, force: true });
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   }
@@ -54,8 +58,9 @@ export class BlobStore {
     }
   }
 
-  async #make({ file: path, size }: Blob): Promise<void> {
-    await this.requireRoom(size);
+  async #make(blob: Blob): Promise<void> {
+    const { file: path, size } = blob;
+    await this.#reserve(blob);
     const file = await open(path, 'w', 0o600);
     try {
       await file.truncate(size);
@@ -84,12 +89,12 @@ export class BlobStore {
     kept.usedAt = performance.now();
   }
 
-  /** Rejects with an `EngineError` if the disk has no room for so many bytes more. */
-  async requireRoom(bytes: number): Promise<void> {
-    if ((await this.#free()) >= bytes) return;
+  /** Rejects with an `EngineError` if the disk has no room for the blob. */
+  async #reserve(blob: Blob): Promise<void> {
+    if (await this.#tryReserve(blob)) return;
     await this.sweep(0);
-    if ((await this.#free()) >= bytes) return;
-    const mb = Math.ceil(bytes / 1e6);
+    if (await this.#tryReserve(blob)) return;
+    const mb = Math.ceil(blob.size / 1e6);
     throw new EngineError(`no room for ${mb} MB of an image in ${this.#dir}`, false);
   }
 
@@ -103,7 +108,12 @@ export class BlobStore {
     }
   }
 
-  async #free(): Promise<number> {
-    return (await spaceOf(this.#dir)).free - limits.imageDiskFreeBytes;
+  async #tryReserve(wanted: Blob): Promise<boolean> {
+    let { free } = await this.#space(this.#dir);
+    for (const { blob } of this.#blobs.values())
+      if (this.#reserved.has(blob)) free -= Math.min(blob.size, blob.left * blob.pieceBytes);
+    if (free - wanted.size < limits.imageDiskFreeBytes) return false;
+    this.#reserved.add(wanted);
+    return true;
   }
 }

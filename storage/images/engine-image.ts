@@ -1,11 +1,39 @@
-import type { EngineClient } from '../../engine/engine-client.ts';
+import { createHash } from 'node:crypto';
+import {
+  aliasOf,
+  type InspectedImage,
+  likeness,
+  type PinnedImage,
+} from '../../domain/images/offer.ts';
 import { withTag } from '../../engine/docker-config.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
-import type { InspectedImage } from '../../domain/images/offer.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
 
 type Engine = Pick<EngineClient, 'send'>;
 
+/** The parts of the engine's `GET /images/json` that are used here. */
+export interface ListedImage {
+  readonly Id: string;
+  readonly RepoTags?: readonly string[] | null;
+  readonly RepoDigests?: readonly string[] | null;
+  readonly Size: number;
+  readonly Created: number;
+  /** With `shared-size`; -1 if it is unknown. */
+  readonly SharedSize?: number;
+}
+
 const pathOf = (name: string): string => `/images/${encodeURIComponent(name)}`;
+/** Untagged images that are searched for a pinned one, the newest first. */
+const untaggedMax = 32;
+
+export const keyOf = (image: InspectedImage): string =>
+  createHash('sha256').update(likeness(image)).digest('hex');
+
+export const createdAtOf = ({ Created = '' }: InspectedImage): number =>
+  Math.max(0, Date.parse(Created) || 0);
+
+export const listImages = (engine: Engine, query: object = {}): Promise<readonly ListedImage[]> =>
+  engine.send({ path: '/images/json', query }) as Promise<readonly ListedImage[]>;
 
 /** Resolves with undefined if the engine does not have the image. */
 export async function inspectImage(
@@ -13,28 +41,75 @@ export async function inspectImage(
   name: string,
 ): Promise<InspectedImage | undefined> {
   try {
-    return (await engine.send({ path: `${pathOf(name)}/json` })) as InspectedImage;
+    return (await engine.send({
+      path: `${pathOf(name)}/json`,
+      query: { manifests: 1 },
+    })) as InspectedImage;
   } catch (error) {
     if (hasStatus(error, 404)) return undefined;
     throw error;
   }
 }
 
-/** Gives a pulled image its real name, and takes the one away under which it was pulled. */
+/** The image for each platform whose content the engine has. Only the containerd store can have several, or none. */
+export async function variantsOf(
+  engine: Engine,
+  image: InspectedImage,
+): Promise<readonly InspectedImage[]> {
+  if (!image.Manifests?.length) return [image];
+  const platforms = image.Manifests.flatMap(
+    ({ Available, ImageData }) => (Available && ImageData?.Platform) || [],
+  );
+  if (platforms.length < 2) return platforms.map(() => image);
+  const inspect = async (platform: object): Promise<InspectedImage> => {
+    const call = {
+      version: 'v1.49',
+      path: `${pathOf(image.Id)}/json`,
+      query: { platform: JSON.stringify(platform) },
+    };
+    return { ...((await engine.send(call)) as InspectedImage), Id: image.Id };
+  };
+  try {
+    return await Promise.all(platforms.map(inspect));
+  } catch (error) {
+    // Engine 28.0 can only inspect its own platform
+    if (hasStatus(error, 400)) return [image];
+    throw error;
+  }
+}
+
+/** Images that may be a pinned one after another build has taken its name. */
+export async function* formerImages(
+  engine: Engine,
+  name: string,
+  pins: readonly PinnedImage[],
+): AsyncGenerator<InspectedImage> {
+  const untagged = await listImages(engine, { filters: JSON.stringify({ dangling: ['true'] }) });
+  const references = new Set([
+    ...pins.flatMap(({ id, key }) => [id, aliasOf(name, key)]),
+    // the two image stores give the same image different IDs
+    ...untagged.slice(0, untaggedMax).map(({ Id }) => Id),
+  ]);
+  for (const reference of references) {
+    const found = await inspectImage(engine, reference);
+    if (found !== undefined) yield found;
+  }
+}
+
+/** Tags a pulled image and removes its temporary reference. Unless `isForced`, a newer image keeps the name, and this one gets an alias. */
 export async function renameImage(
   engine: Engine,
   pulled: string,
-  name: string,
-  isNewer: boolean,
-): Promise<string> {
-  const { Id: id } = (await engine.send({ path: `${pathOf(pulled)}/json` })) as InspectedImage;
-  const full = withTag(name);
-  const colon = full.lastIndexOf(':');
-  // somebody may have built or loaded it meanwhile
-  if (isNewer || (await inspectImage(engine, name)) === undefined) {
-    const query = { repo: full.slice(0, colon), tag: full.slice(colon + 1) };
-    await engine.send({ method: 'POST', path: `${pathOf(id)}/tag`, query });
-  }
+  wanted: string,
+  isForced: boolean,
+): Promise<Record<'id' | 'name', string>> {
+  const image = (await engine.send({ path: `${pathOf(pulled)}/json` })) as InspectedImage;
+  const present = isForced ? undefined : await inspectImage(engine, wanted);
+  const isOlder = present !== undefined && createdAtOf(image) < createdAtOf(present);
+  const name = isOlder ? aliasOf(wanted, keyOf(image)) : withTag(wanted);
+  const colon = name.lastIndexOf(':');
+  const query = { repo: name.slice(0, colon), tag: name.slice(colon + 1) };
+  await engine.send({ method: 'POST', path: `${pathOf(image.Id)}/tag`, query });
   await engine.send({ method: 'DELETE', path: pathOf(pulled) });
-  return id;
+  return { id: image.Id, name };
 }

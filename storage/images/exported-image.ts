@@ -4,7 +4,7 @@ import { background, type Report } from '../../lib/report.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Blob } from './blob.ts';
 import type { SharedImage } from './image-listener.ts';
-import type { PackedImage } from './pack-image.ts';
+import { type PackedImage, RegistryImage } from './pack-image.ts';
 
 interface ExportPorts {
   readonly store: Pick<BlobStore, 'get'>;
@@ -30,6 +30,10 @@ export class ExportedImage implements SharedImage {
     this.#packed = packed;
   }
 
+  get isOfRegistry(): boolean {
+    return this.#failure.error instanceof RegistryImage;
+  }
+
   async root(): Promise<Blob | undefined> {
     const { root } = await this.#pack();
     return this.#ports.store.get(root);
@@ -49,7 +53,7 @@ export class ExportedImage implements SharedImage {
       if (isHere) return this.#packed;
     }
     const { at, error } = this.#failure;
-    if (systemClock.now() - at < limits.pullRememberedMs) throw error;
+    if (this.isOfRegistry || systemClock.now() - at < limits.pullRememberedMs) throw error;
     this.#packing ??= pack().finally(() => {
       this.#packing = undefined;
     });

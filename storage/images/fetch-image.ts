@@ -8,15 +8,17 @@ import { background, type Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Blob } from './blob.ts';
+import { inspectImage, variantsOf } from './engine-image.ts';
 import { serveEngine } from './engine-registry.ts';
 import type { SharedImage } from './image-listener.ts';
+import { loadLayers } from './load-layers.ts';
 import { digestOf, type Manifest, manifestFrom } from './manifest.ts';
 import type { PackedImage } from './pack-image.ts';
 import type { ImagePeer } from './peer.ts';
 import type { ImagePeers } from './peers.ts';
 
 export interface FetchPorts {
-  readonly engine: Pick<EngineClient, 'send'>;
+  readonly engine: Pick<EngineClient, 'send' | 'open'>;
   readonly store: BlobStore;
   readonly report: Report;
 }
@@ -73,6 +75,9 @@ export class ImageFetch implements SharedImage {
       await this.#keep(root);
       this.#root = root;
       const pulled = await this.#pull(root.digest);
+      await this.#complete(pulled, root).catch((error: unknown) =>
+        this.#ports.report('image_incomplete', { error }, 'warn'),
+      );
       return { pulled, packed: this.#packed(root) };
     } finally {
       clearInterval(watching);
@@ -80,6 +85,21 @@ export class ImageFetch implements SharedImage {
       this.#peers.close();
       for (const blob of this.#held) this.#ports.store.release(blob);
     }
+  }
+
+  /** The containerd store skips layers that it has unpacked from another compression. It can run such an image, but not export it. */
+  async #complete(pulled: string, root: Manifest): Promise<void> {
+    const { engine } = this.#ports;
+    const image = await inspectImage(engine, pulled);
+    if (image === undefined || (await variantsOf(engine, image)).length > 0) return;
+    const skipped: Blob[] = [];
+    for (const { digest } of [...this.#manifests.values()].flatMap(({ layers }) => layers)) {
+      if ([...this.#held].some((blob) => blob.digest === digest)) continue;
+      const blob = await this.#layer(digest);
+      if (blob !== undefined) skipped.push(blob);
+    }
+    for (const blob of skipped) await this.#fill(blob);
+    await loadLayers(engine, pulled, root, skipped, this.#scope);
   }
 
   /** Undefined without the layers that the engine had already: to give the image to others, it has to be exported. */

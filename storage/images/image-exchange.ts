@@ -1,8 +1,12 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
-import type { ImageExchange, ImageProgress } from '../../actors/agent/ports/images.ts';
+import type {
+  ImageExchange,
+  ImageProgress,
+  LocatedImage,
+} from '../../actors/agent/ports/images.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import type { ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
@@ -10,8 +14,8 @@ import {
   type ImageOffer,
   type ImageSource,
   type InspectedImage,
-  likeness,
   mayBeGiven,
+  type PinnedImage,
 } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
 import { entryIn } from '../../domain/maps.ts';
@@ -21,7 +25,15 @@ import { systemClock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
-import { inspectImage, renameImage } from './engine-image.ts';
+import {
+  createdAtOf,
+  formerImages,
+  inspectImage,
+  keyOf,
+  listImages,
+  renameImage,
+  variantsOf,
+} from './engine-image.ts';
 import { ExportedImage } from './exported-image.ts';
 import { ImageFetch } from './fetch-image.ts';
 import type { SharedImage } from './image-listener.ts';
@@ -30,7 +42,7 @@ import { type PackedImage, packImage } from './pack-image.ts';
 import { ImagePeers } from './peers.ts';
 
 export interface ImageExchangeOptions {
-  readonly engine: Pick<EngineClient, 'send'>;
+  readonly engine: Pick<EngineClient, 'send' | 'open'>;
   readonly store: BlobStore;
   /** The images that came from other nodes, oldest first: `natswarm image prune` removes no others. */
   readonly fetched: StoredList<{ readonly name: string; readonly id: string }>;
@@ -43,19 +55,10 @@ export interface ImageExchangeOptions {
   readonly scope: AbortSignal;
 }
 
-/** The parts of the engine's `GET /images/json` that are used here. */
-interface ListedImage {
-  readonly Id: string;
-  readonly RepoTags?: readonly string[] | null;
-  readonly RepoDigests?: readonly string[] | null;
-  readonly Size: number;
-  readonly Created: number;
-  /** With `shared-size`; -1 if it is unknown. */
-  readonly SharedSize?: number;
-}
-
-const keyOf = (image: InspectedImage): string =>
-  createHash('sha256').update(likeness(image)).digest('hex');
+const isAmong =
+  (pins: readonly PinnedImage[]) =>
+  (image: InspectedImage): boolean =>
+    pins.some(({ key }) => key === keyOf(image));
 
 interface Shared {
   readonly ticket: string;
@@ -65,6 +68,7 @@ interface Shared {
 
 /** An image that is being fetched, for all tasks that wait for it. */
 interface Transfer {
+  readonly image: string;
   readonly fetch: ImageFetch;
   /** As the first node has offered it. */
   readonly offer: ImageOffer;
@@ -80,7 +84,7 @@ export class EngineImages implements ImageExchange {
   readonly #shared = new Map<string, Shared>();
   /** By the ID of the image. */
   readonly #exports = new Map<string, ExportedImage>();
-  /** By the name of the image. */
+  /** By the name and the key of the image: a name may be built again during a transfer. */
   readonly #transfers = new Map<string, Transfer>();
   /** Inspections that have begun, by the name of the image. */
   readonly #looks = new Map<string, ReturnType<typeof inspectImage>>();
@@ -89,40 +93,60 @@ export class EngineImages implements ImageExchange {
     this.#options = options;
   }
 
-  async offer(image: string): Promise<ImageOffer | undefined> {
-    const { engine, port: portNow } = this.#options;
-    const port = portNow();
-    if (port === undefined) return undefined;
-    const transfer = this.#transfers.get(image);
-    if (transfer?.fetch.isStarted === true) {
-      const { offer, fetch } = transfer;
-      return { ...offer, isPart: true, port, ticket: this.#share(offer.id, fetch) };
+  async offers(image: string, pins: readonly PinnedImage[]): Promise<readonly ImageOffer[]> {
+    const port = this.#options.port();
+    if (port === undefined) return [];
+    const arriving = [...this.#transfers.values()]
+      .filter((transfer) => transfer.image === image && transfer.fetch.isStarted)
+      .map(({ offer, fetch }) => ({
+        ...offer,
+        isPart: true,
+        port,
+        ticket: this.#share(offer.id, fetch),
+      }));
+    const variants = await this.#variants(image, pins);
+    const whole = variants
+      .filter((one) => !arriving.some(({ key }) => key === keyOf(one)))
+      .map((found) => ({
+        id: found.Id,
+        key: keyOf(found),
+        platform: { architecture: found.Architecture, os: found.Os },
+        createdAt: createdAtOf(found),
+        port,
+        ticket: this.#share(found.Id, this.#exported(found.Id)),
+      }));
+    return [...arriving, ...whole];
+  }
+
+  async #variants(image: string, pins: readonly PinnedImage[]): Promise<readonly InspectedImage[]> {
+    const { engine } = this.#options;
+    const given = async (found?: InspectedImage) =>
+      found && this.#mayGive(found) ? variantsOf(engine, found) : [];
+    const named = await given(await inspectImage(engine, image));
+    if (pins.length === 0 || named.some(isAmong(pins))) return named;
+    for await (const former of formerImages(engine, image, pins)) {
+      const variants = await given(former);
+      if (variants.some(isAmong(pins))) return variants;
     }
-    const found = await inspectImage(engine, image);
-    if (found === undefined || !mayBeGiven(found)) return undefined;
-    const { Id: id, Created = '', Architecture: architecture, Os: os } = found;
-    return {
-      id,
-      key: keyOf(found),
-      platform: { architecture, os },
-      createdAt: Math.max(0, Date.parse(Created) || 0),
-      port,
-      ticket: this.#share(id, this.#exported(id)),
-    };
+    return named;
+  }
+
+  #mayGive(image: Pick<InspectedImage, 'Id' | 'RepoDigests'>): boolean {
+    return mayBeGiven(image) && this.#exports.get(image.Id)?.isOfRegistry !== true;
   }
 
   async list(): Promise<ImageList['images']> {
-    const found = await this.#options.engine.send({ path: '/images/json' });
-    return (found as readonly ListedImage[]).flatMap(({ Id: id, RepoTags, Size, Created }) =>
+    const found = await listImages(this.#options.engine);
+    return found.flatMap(({ Id: id, RepoTags, Size, Created }) =>
       (RepoTags ?? []).map((name) => ({ name, id, bytes: Size, createdAt: Created * 1_000 })),
     );
   }
 
   async names(): Promise<ImageNamesReply['names']> {
     if (this.#options.port() === undefined) return [];
-    const found = await this.#options.engine.send({ path: '/images/json' });
-    return (found as readonly ListedImage[])
-      .filter(mayBeGiven)
+    const found = await listImages(this.#options.engine);
+    return found
+      .filter((image) => this.#mayGive(image))
       .flatMap(({ Id: id, RepoTags }) => (RepoTags ?? []).map((name) => ({ name, id })));
   }
 
@@ -130,8 +154,7 @@ export class EngineImages implements ImageExchange {
     const { engine, fetched } = this.#options;
     const known = new Map(fetched.read().map(({ name, id }) => [name, id]));
     if (known.size === 0) return [];
-    const query = { 'shared-size': 'true' };
-    const found = (await engine.send({ path: '/images/json', query })) as readonly ListedImage[];
+    const found = await listImages(engine, { 'shared-size': 'true' });
     return found.flatMap(({ Id: id, RepoTags, Size, SharedSize = 0, Created }) =>
       (RepoTags ?? [])
         // somebody may have built another one under that name
@@ -154,11 +177,23 @@ export class EngineImages implements ImageExchange {
   }
 
   async has(image: string, key: string): Promise<boolean> {
-    // tasks that start together need one inspection
-    const found = await entryIn(this.#looks, image, () =>
+    const found = await this.#inspect(image);
+    return found !== undefined && keyOf(found) === key;
+  }
+
+  async locate(image: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined> {
+    const named = await this.#inspect(image);
+    if (named !== undefined && isAmong(pins)(named)) return { id: named.Id, hasName: true };
+    for await (const former of formerImages(this.#options.engine, image, pins))
+      if (isAmong(pins)(former)) return { id: former.Id, hasName: false };
+    return undefined;
+  }
+
+  /** Tasks that start together need one inspection. */
+  #inspect(image: string): ReturnType<typeof inspectImage> {
+    return entryIn(this.#looks, image, () =>
       inspectImage(this.#options.engine, image).finally(() => this.#looks.delete(image)),
     );
-    return found !== undefined && keyOf(found) === key;
   }
 
   /** The image of this ID, if the node that requests it has the ticket. */
@@ -175,9 +210,13 @@ export class EngineImages implements ImageExchange {
     sources: () => Promise<readonly ImageSource[]>,
     onProgress: (progress: ImageProgress) => void,
     scope: AbortSignal,
-    isNewer = false,
+    isForced = false,
   ): Promise<void> {
-    const transfer = this.#transfers.get(image) ?? (await this.#begin(image, sources, isNewer));
+    const [offer] = await sources();
+    if (offer === undefined) throw new EngineError('no node of the cluster has it now', false);
+    const transfer = entryIn(this.#transfers, `${image} ${offer.key}`, () =>
+      this.#begin(image, offer, sources, isForced),
+    );
     transfer.waiting.add(onProgress);
     try {
       await within(scope, transfer.done, abortedError);
@@ -187,15 +226,12 @@ export class EngineImages implements ImageExchange {
     }
   }
 
-  async #begin(
+  #begin(
     image: string,
+    offer: ImageOffer,
     sources: () => Promise<readonly ImageSource[]>,
-    isNewer: boolean,
-  ): Promise<Transfer> {
-    const [offer] = await sources();
-    const running = this.#transfers.get(image);
-    if (running !== undefined) return running;
-    if (offer === undefined) throw new EngineError('no node of the cluster has it now', false);
+    isForced: boolean,
+  ): Transfer {
     const { nodeId, tls, memberOf, report } = this.#options;
     const end = new AbortController();
     const scope = firstToEnd([this.#options.scope, end.signal]);
@@ -214,26 +250,24 @@ export class EngineImages implements ImageExchange {
       report,
     });
     const fetch = new ImageFetch(this.#options, peers, onProgress, scope);
-    const done = this.#bring(image, fetch, peers, isNewer).finally(() =>
-      this.#transfers.delete(image),
+    const done = this.#bring(image, fetch, peers, isForced).finally(() =>
+      this.#transfers.delete(`${image} ${offer.key}`),
     );
-    const transfer = { fetch, offer, done, end, waiting };
-    this.#transfers.set(image, transfer);
-    return transfer;
+    return { image, fetch, offer, done, end, waiting };
   }
 
   async #bring(
     image: string,
     fetch: ImageFetch,
     peers: ImagePeers,
-    isNewer: boolean,
+    isForced: boolean,
   ): Promise<void> {
     const { engine, fetched, report } = this.#options;
     const beganAt = systemClock.now();
     const { pulled, packed } = await fetch.run();
-    const id = await renameImage(engine, pulled, image, isNewer);
+    const { id, name: tag } = await renameImage(engine, pulled, image, isForced);
     try {
-      const name = shortImageName(image);
+      const name = shortImageName(tag);
       const others = fetched.read().filter((one) => one.name !== name);
       fetched.write([...others, { name, id }].slice(-limits.imagesFetchedKept));
     } catch (error) {

@@ -21,6 +21,9 @@ export interface PackedImage {
   readonly digests: ReadonlySet<string>;
 }
 
+/** The containerd store reveals only in an export that an image comes from a registry. */
+export class RegistryImage extends Error {}
+
 const blobName = /^blobs\/sha256\/([0-9a-f]{64})$/;
 
 /** Exports an image of the engine into the store. Since version 25 the engine writes an OCI layout. */
@@ -50,7 +53,7 @@ export async function packImage(
   const image = exportedFrom(index ?? Buffer.alloc(0));
   if (image === undefined || !digests.has(image.digest))
     throw new EngineError('the engine exports no OCI layout: it is older than 25.0', false);
-  if (isOfRegistry(image.annotations)) throw new EngineError('a registry has the image', false);
+  if (isOfRegistry(image.annotations)) throw new RegistryImage('a registry has the image');
   return { root: image.digest, digests };
 }
 

@@ -176,7 +176,8 @@ export class ImagePeers {
         const isLeft = this.#usable(only).length > 0;
         // then another one sends all of it
         if (!isLeft && only !== undefined) return;
-        if (!isLeft || now - movedAt > stalledMs) throw this.#failure();
+        // a sender that restarts is offered again, with a new ticket
+        if (this.#candidates.size === 0 || now - movedAt > stalledMs) throw this.#failure();
         await pause(systemClock, idleMs, scope);
       }
     };

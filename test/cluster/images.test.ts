@@ -1,138 +1,145 @@
-// Images that no registry has, between nodes.
+// Images that no registry has, between nodes with either image store.
 
-import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
-import { randomBytes } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
-import { join as path } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SLEEP, until } from '../support/engine.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { join, nodeIdOf, swarmOfManagers } from '../support/swarm-hosts.ts';
+import {
+  build,
+  containerdStore,
+  createOn,
+  markOf,
+  runningMark,
+  stateOf,
+  untilState,
+} from '../support/images.ts';
+import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
 
-let hosts: Hosts;
-let one: Host;
-let two: Host;
+describe.each([
+  ['classic', []],
+  ['containerd', [1, 2, 3]],
+  ['mixed', [2]],
+])('%s stores', (_, containerd: number[]) => {
+  let hosts: Hosts;
+  let [one, two, three] = [] as unknown as [Host, Host, Host];
+  const push = (image: string) => one.daemon.natswarm({}, 'image', 'push', image, '--to', 'h2');
 
-beforeAll(async () => {
-  hosts = await startHosts(3);
-  [one, two] = [hosts.host(1), hosts.host(2)];
-  await one.loadImage();
-  await hosts.startDaemons();
-  await swarmOfManagers([one]);
-  for (const host of hosts.all.slice(1)) await join(host, one, 'worker');
-});
+  beforeAll(async () => {
+    hosts = await startHosts(3, {}, (index) =>
+      containerd.includes(index) ? { engineArgs: [containerdStore] } : {},
+    );
+    [one, two, three] = hosts.all as [Host, Host, Host];
+    await Promise.all([one.loadImage(), three.loadImage(), hosts.startDaemons()]);
+    await swarmOfManagers([one]);
+    for (const host of [two, three]) await join(host, one, 'worker');
+  });
+  afterEach(() => hosts.throttle(two, 0));
+  afterAll(() => hosts?.down());
 
-afterEach(async () => {
-  await hosts.heal();
-});
+  test('a node gets an image that it lacks from the one that has it', async () => {
+    const mark = await build(one, 'app:1');
+    await createOn(one, two, 'app', 'app:1');
+    expect(await runningMark(one, two, 'app')).toBe(mark);
+    expect(await two.engine.mustDocker('image', 'ls', '--format={{.Repository}}:{{.Tag}}')).toBe(
+      'app:1',
+    );
+    expect(await two.engine.mustDocker('ps', '--format={{.Image}}')).toBe('app:1');
+  });
 
-afterAll(async () => {
-  await hosts?.down();
-});
+  test('a transfer resumes after a cut; a rebuild meanwhile reaches only the next service', async () => {
+    const first = await build(one, 'big:1', 40_000_000);
+    await hosts.throttle(two, 40_000);
+    await createOn(one, two, 'big', 'big:1');
+    await untilState(one, 'big', /fetching big:1 from h1, [1-9]\d? %/);
+    const second = await build(one, 'big:1');
+    await createOn(one, two, 'rebuilt', 'big:1');
+    expect(await runningMark(one, two, 'rebuilt')).toBe(second);
+    await hosts.cut(two, one);
+    await sleep(1_000);
+    await hosts.heal();
+    expect(await runningMark(one, two, 'big')).toBe(first);
+    expect(await markOf(two, 'big:1')).toBe(second);
+    const [, received] =
+      /"image":"big:1".*"bytes":(\d{8,}).*"image_fetched"/.exec(two.daemon.log()) ?? [];
+    expect(Number(received)).toBeGreaterThan(40_000_000);
+    expect(Number(received)).toBeLessThan(45_000_000);
+  });
 
-/** Builds an image that only this host has, with a layer of so many random bytes. Returns its ID. */
-async function build(host: Host, name: string, bytes: number): Promise<string> {
-  const from = await host.engine.mustDocker('create', SLEEP);
-  const file = path(host.dir, 'content');
-  await writeFile(file, randomBytes(bytes));
-  await host.engine.mustDocker('cp', file, `${from}:/content`);
-  await host.engine.mustDocker('commit', from, name);
-  await host.engine.mustDocker('rm', from);
-  return host.engine.mustDocker('image', 'inspect', '--format={{.Id}}', name);
-}
+  test('a push replaces an older image, and brings back a removed one', async () => {
+    await build(one, 'next:1');
+    expect(await push('next:1')).toMatchObject({ code: 0 });
+    const mark = await build(one, 'next:1');
+    for (const _round of [1, 2]) {
+      expect(await push('next:1')).toMatchObject({ code: 0 });
+      expect(await markOf(two, 'next:1')).toBe(mark);
+      await two.engine.mustDocker('rmi', 'next:1');
+    }
+  });
 
-const taskOn = async (host: Host, service: string, image: string): Promise<void> => {
-  const place = `--constraint=node.id==${await nodeIdOf(host)}`;
-  await one.mustDocker('service', 'create', '--detach', '--name', service, place, image);
-};
+  test('a push resumes when its sender has restarted', async () => {
+    const mark = await build(three, 'next:1', 30_000_000);
+    await hosts.throttle(two, 40_000);
+    const pushed = push('next:1');
+    const progress = () =>
+      one.daemon.api('POST', '/natswarm/images/push', { Image: 'next:1', Nodes: ['h2'] });
+    await until(
+      async () => /"Percent":[1-9]/.test((await progress()).text),
+      20_000,
+      'the first bytes',
+    );
+    await three.stopDaemon();
+    await three.startDaemon();
+    expect(await pushed).toMatchObject({ code: 0 });
+    expect(await markOf(two, 'next:1')).toBe(mark);
+    const { text } = await one.daemon.api('GET', '/natswarm/images');
+    expect(text.match(/next:1/g)).toHaveLength(3);
+  });
 
-const stateOf = (service: string): Promise<string> =>
-  one.mustDocker('service', 'ps', '--no-trunc', '--format={{.CurrentState}} {{.Error}}', service);
+  test('nodes with different images of one name all run the newest one', async () => {
+    await two.loadImage();
+    await build(one, 'same:1');
+    const mark = await build(two, 'same:1');
+    await one.mustDocker('service', 'create', '--detach', '--name=same', '--mode=global', 'same:1');
+    await untilState(one, 'same', /(Running[^]*){3}/);
+    for (const host of hosts.all)
+      expect(await markOf(host, await containerOf(host, 'same'))).toBe(mark);
+    // built again on another node, a moment before each service
+    for (const service of ['next', 'last']) {
+      await build(two, 'same:1');
+      await one.mustDocker(
+        'service',
+        'create',
+        '--detach',
+        `--name=${service}`,
+        '--replicas=0',
+        'same:1',
+      );
+      const { body } = await one.daemon.api('GET', `/v1.51/services/${service}`);
+      const ID = await two.engine.mustDocker('image', 'inspect', '--format={{.Id}}', 'same:1');
+      expect(body).toMatchObject({ LocalImages: [{ ID }] });
+    }
+  });
 
-/** Fails with what the first failed task says. */
-async function untilRunning(service: string): Promise<void> {
-  const isRunning = async (): Promise<boolean> => {
-    const states = await stateOf(service);
-    if (/Rejected|Failed/.test(states)) throw new Error(states);
-    return states.startsWith('Running');
-  };
-  await until(isRunning, 60_000, `the task of ${service}`);
-}
+  test('a task waits for its pinned build instead of starting an older or a newer one', async () => {
+    await build(two, 'exact:1');
+    const mark = await build(three, 'exact:1');
+    await createOn(one, two, 'exact', '--replicas=0', 'exact:1');
+    await build(three, 'exact:1');
+    await three.stopDaemon();
+    await one.mustDocker('service', 'scale', '--detach', 'exact=1');
+    await untilState(one, 'exact', /waiting for exact:1/);
+    await one.stopDaemon();
+    await one.startDaemon();
+    expect(await stateOf(one, 'exact')).toMatch(/^Preparing/);
+    await three.startDaemon();
+    expect(await runningMark(one, two, 'exact')).toBe(mark);
+  });
 
-test('a node gets an image that it lacks from the one that has it', async () => {
-  const id = await build(one, 'app:1', 1_000);
-  await taskOn(two, 'app', 'app:1');
-  await untilRunning('app');
-  const there = await two.engine.mustDocker(
-    'image',
-    'ls',
-    '--no-trunc',
-    '--digests',
-    '--format={{.ID}} {{.Repository}}:{{.Tag}} {{.Digest}}',
-  );
-  expect(there).toBe(`${id} app:1 <none>`);
-});
-
-test('a transfer goes on after a cut, and its task shows how far it is', async () => {
-  await build(one, 'big:1', 40_000_000);
-  await hosts.throttle(two, 40_000);
-  await taskOn(two, 'big', 'big:1');
-  const isOnItsWay = async (): Promise<boolean> =>
-    /fetching big:1 from h1, [1-9]\d? %/.test(await stateOf('big'));
-  await until(isOnItsWay, 30_000, 'the first chunks');
-  await hosts.cut(two);
-  await sleep(2_000);
-  await hosts.heal();
-  await untilRunning('big');
-  await hosts.throttle(two, 0);
-  const [, received] =
-    /"image":"big:1".*"bytes":(\d+).*"image_fetched"/.exec(two.daemon.log()) ?? [];
-  expect(Number(received)).toBeGreaterThan(40_000_000);
-  expect(Number(received)).toBeLessThan(45_000_000);
-});
-
-test('an image is brought to a node before a deploy, also a newer one of the same name', async () => {
-  const push = async (): Promise<string> => {
-    const asked = { Image: 'next:1', Nodes: ['h2'] };
-    const { text } = await one.daemon.api('POST', '/natswarm/images/push', asked);
-    return text;
-  };
-  for (const bytes of [1_000, 2_000]) {
-    const id = await build(one, 'next:1', bytes);
-    await until(async () => (await push()).includes('"here"'), 20_000, 'the image');
-    expect(await two.engine.mustDocker('image', 'inspect', '--format={{.Id}}', 'next:1')).toBe(id);
-  }
-  const { text } = await one.daemon.api('GET', '/natswarm/images');
-  expect(text.match(/next:1/g)).toHaveLength(2);
-});
-
-test('nodes with different images of one name all run the newest one', async () => {
-  await two.loadImage();
-  await build(one, 'same:1', 1_000);
-  const id = await build(two, 'same:1', 2_000);
-  const args = ['--detach', '--name=same', '--mode=global', '--quiet'];
-  await one.mustDocker('service', 'create', ...args, 'same:1');
-  await until(async () => (await stateOf('same')).match(/Running/g)?.length === 3, 60_000, 'three');
-  for (const host of hosts.all) {
-    const task = await host.engine.mustDocker('ps', '--quiet', '--filter=name=same');
-    expect(await host.engine.mustDocker('inspect', '--format={{.Image}}', task)).toBe(id);
-  }
-  const { body } = await one.daemon.api('GET', '/v1.51/services/same');
-  expect(body).toMatchObject({ LocalImages: [{ ID: id }] });
-  // built again on another node, a moment before each service
-  for (const service of ['next', 'last']) {
-    const newer = await build(two, 'same:1', 3_000);
-    await one.mustDocker('service', 'create', '--detach', `--name=${service}`, 'same:1');
-    const { body: shown } = await one.daemon.api('GET', `/v1.51/services/${service}`);
-    expect(shown).toMatchObject({ LocalImages: [{ ID: newer }] });
-  }
-});
-
-test('images from other nodes go when nothing uses them; a node’s own stay', async () => {
-  const asked = { Nodes: ['h2'] };
-  const { text } = await one.daemon.api('POST', '/natswarm/images/prune', asked);
-  expect(JSON.parse(text)).toMatchObject([{ Hostname: 'h2', Images: [{ Name: 'next:1' }] }]);
-  const left = await two.engine.mustDocker('image', 'ls', '--format={{.Repository}}');
-  expect(left.split('\n').toSorted()).toEqual(expect.arrayContaining(['app', 'big', 'same']));
-  expect(left).not.toContain('next');
+  test('images from other nodes go when nothing uses them; a node’s own stay', async () => {
+    const { text } = await one.daemon.api('POST', '/natswarm/images/prune', { Nodes: ['h2'] });
+    expect(JSON.parse(text)).toMatchObject([{ Hostname: 'h2', Images: [{ Name: 'next:1' }] }]);
+    const left = await two.engine.mustDocker('image', 'ls', '--format={{.Repository}}');
+    expect(left.split('\n')).toEqual(expect.arrayContaining(['app', 'big', 'same']));
+    expect(left).not.toContain('next');
+  });
 });

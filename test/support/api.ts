@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { LogChunk, LogOptions } from '../../actors/agent/ports/executor.ts';
 import type { ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../../actors/byte-stream.ts';
+import type { MeantImages } from '../../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../../actors/manager/remote/images.ts';
 import type { LogReading, NodeAway } from '../../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../../actors/manager/remote/trees.ts';
@@ -24,7 +25,6 @@ import type { Cluster, Network, Node, Service, Task } from '../../domain/model/o
 import { type RealUse, unknownUse } from '../../domain/schedule/real-use.ts';
 import { clusterDefaults } from '../../domain/spec/cluster.ts';
 import { convertServiceSpec } from '../../domain/spec/service.ts';
-import type { LocalImage } from '../../domain/model/spec.ts';
 import type { Applied, Change } from '../../domain/store/changes.ts';
 import { Store } from '../../domain/store/store.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -249,8 +249,11 @@ export class FakeSwarm implements LocalSwarm {
   pruneImages(ids: readonly string[]): Promise<readonly ImagesOfNode[]> {
     return this.images(ids);
   }
-  async imagesMeant(image: string): Promise<readonly LocalImage[]> {
-    return image === 'built:1' ? [{ platform: 'linux/amd64', key: 'a', id: 'sha256:a' }] : [];
+  async imagesMeant(image: string): Promise<MeantImages> {
+    return {
+      images: image === 'built:1' ? [{ platform: 'linux/amd64', key: 'a', id: 'sha256:a' }] : [],
+      silent: [],
+    };
   }
   async pushImage(image: string, ids: readonly string[]): Promise<readonly PushOfNode[]> {
     return ids.map((nodeId) => ({ nodeId, state: 'fetching', percent: 40, from: [image] }));

@@ -21,6 +21,9 @@ export interface HostsOptions extends HostOptions {
   readonly subnet?: string;
 }
 
+/** Options of a single host, by its number. */
+type OwnOptions = (index: number) => HostOptions;
+
 export class Hosts {
   /** What all names of this set begin with. */
   readonly prefix: string;
@@ -31,7 +34,7 @@ export class Hosts {
   readonly #folders: readonly string[];
 
   /** Use `startHosts`. */
-  constructor(count: number, options: HostsOptions) {
+  constructor(count: number, options: HostsOptions, own: OwnOptions) {
     this.prefix = `natswarm-h-${randomBytes(4).toString('hex')}`;
     this.dir = join(tmpdir(), this.prefix);
     const subnet = options.subnet ?? `10.77.${randomInt(256)}`;
@@ -45,7 +48,9 @@ export class Hosts {
     });
     this.#folders = options.stateRoot === undefined ? [] : places.map(({ stateDir }) => stateDir);
     this.#fabric = new Fabric(this.prefix, subnet, [...this.#folders, this.dir]);
-    this.all = places.map((place) => new Host(place, this.#fabric, options));
+    this.all = places.map(
+      (place) => new Host(place, this.#fabric, { ...options, ...own(place.index) }),
+    );
   }
 
   /** By number, from 1, as in their names. */
@@ -150,9 +155,13 @@ export class Hosts {
  * Starts `count` hosts with their engines, but without natswarm. The caller must call `down`; if the process dies, they end and
  * everything is removed, too.
  */
-export async function startHosts(count: number, options: HostsOptions = {}): Promise<Hosts> {
+export async function startHosts(
+  count: number,
+  options: HostsOptions = {},
+  own: OwnOptions = () => ({}),
+): Promise<Hosts> {
   await sweep();
-  const hosts = new Hosts(count, options);
+  const hosts = new Hosts(count, options, own);
   try {
     await hosts.up();
   } catch (error) {

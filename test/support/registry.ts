@@ -44,12 +44,23 @@ require('node:http').createServer((req, res) => {
     const blob = blobs.get(name);
     return blob ? found('application/octet-stream', blob) : answer(404, {}, '{"errors":[]}');
   });
-}).listen(Number(process.argv[1]), '127.0.0.1', () => console.log('listens'));
+}).listen(Number(process.argv[1]), process.argv[2], () => console.log('listens'));
 `;
 
 /** Runs until the engine's namespaces end. */
-export async function startRegistry(engine: Engine, port: number): Promise<void> {
-  const [command, ...args] = [...engine.enter, process.execPath, '-e', program, String(port)];
+export async function startRegistry(
+  engine: Engine,
+  port: number,
+  address = '127.0.0.1',
+): Promise<void> {
+  const [command, ...args] = [
+    ...engine.enter,
+    process.execPath,
+    '-e',
+    program,
+    String(port),
+    address,
+  ];
   const child = spawn(command ?? '', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   await once(child.stdout, 'data');
   child.stdout.destroy();

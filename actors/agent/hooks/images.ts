@@ -1,21 +1,32 @@
 import { sourcesReplyFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { errorText } from '../../../domain/errors.ts';
-import type { ImageSource } from '../../../domain/images/offer.ts';
+import {
+  type ImageSource,
+  onlyPinned,
+  type PinnedImage,
+  platformName,
+} from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { backoffMs } from '../../../lib/async.ts';
+import { pause } from '../../../lib/clock.ts';
 import { abortedError, EngineError } from '../ports/executor.ts';
-import type { TaskHook } from '../ports/hooks.ts';
-import type { ImageExchange, ImageProgress } from '../ports/images.ts';
+import type { PullingHost, TaskHook } from '../ports/hooks.ts';
+import type { ImageExchange, ImageProgress, LocatedImage } from '../ports/images.ts';
 import type { RequestPorts } from '../uplink.ts';
 
 interface ImagesHookPorts extends RequestPorts {
   readonly note: (taskId: string, message: string) => void;
+  readonly hasSession: () => boolean;
 }
 
 /** Timeout of a request to the leader, which asks all nodes, ms. */
 const answerMs = 10_000;
 /** Each message is a record in the log of the state: shortest time between two, ms. */
 const noteEveryMs = 2_000;
+const retry = { firstMs: 500, maxMs: 5_000 } as const;
+/** For an image that is not pinned. Searches without a leader do not count. */
+const searchesMax = 4;
 
 /** Gets images that no registry gives from other nodes of the cluster. */
 export class ImagesHook implements TaskHook {
@@ -27,36 +38,80 @@ export class ImagesHook implements TaskHook {
     this.#images = images;
   }
 
-  image(task: Task, scope: AbortSignal): Promise<string | undefined> {
-    return this.#fetch(task, () => this.#sourcesFor(task.id), false, scope);
+  async image(task: Task, scope: AbortSignal): Promise<string | undefined> {
+    // only registries know images by digest
+    if (task.spec.ContainerSpec.Image.includes('@')) return '';
+    const wait = this.#waiter(task, scope);
+    for (let tries = 1; ; tries += Number(this.#ports.hasSession())) {
+      const { sources, error } = await this.#search(task, []);
+      if (sources.length > 0) return this.#fetch(task, sources, scope);
+      if (error === undefined) return '';
+      // a leader of an earlier version never responds
+      if (tries === searchesMax) return `other nodes could not be searched: ${error}`;
+      await wait(error);
+    }
   }
 
-  /** Without a node that has the image that is meant, the engine's own one is used. */
-  async imageMeant(task: Task, scope: AbortSignal): Promise<void> {
-    const { Image: image, LocalImages: meant = [] } = task.spec.ContainerSpec;
-    for (const { key } of meant) if (await this.#images.has(image, key)) return;
-    if (meant.length === 0) return;
-    const isMeant = ({ key }: ImageSource): boolean => meant.some((one) => one.key === key);
-    const sources = async () => (await this.#sourcesFor(task.id)).filter(isMeant);
-    const failure = await this.#fetch(task, sources, true, scope);
-    if (failure)
-      throw new EngineError(
-        `this node has another ${image} than the service means: ${failure}`,
-        false,
-      );
+  async pinnedImage(
+    task: Task,
+    { node, pull }: PullingHost,
+    scope: AbortSignal,
+  ): Promise<LocatedImage | undefined> {
+    const { Image: image, LocalImages: all = [] } = task.spec.ContainerSpec;
+    const own = platformName({ os: node.Platform.OS, architecture: node.Platform.Architecture });
+    const pins = all.filter(({ platform }) => platform === own);
+    if (pins[0] === undefined) return undefined;
+    const gone = `no node has the pinned build ${pins[0].id.slice(7, 19)} ("docker service update --force" pins the newest)`;
+    const wait = this.#waiter(task, scope);
+    for (;;) {
+      const here = await this.#images.locate(image, pins);
+      if (here !== undefined) return here;
+      const { sources, error } = await this.#search(task, pins);
+      if (error !== undefined) {
+        await wait(error);
+        continue;
+      }
+      const failure = sources.length === 0 ? gone : await this.#fetch(task, sources, scope);
+      const fetched = failure === undefined ? await this.#images.locate(image, pins) : undefined;
+      if (fetched !== undefined) return fetched;
+      // nodes do not pass on a registry's image
+      const refusal = await pull();
+      if (refusal === undefined) return undefined;
+      const reason = `${failure ?? 'a node sent another image'}; the registry: ${refusal}`;
+      // after a failed transfer the task may do better on another node
+      if (failure !== gone) throw new EngineError(`cannot get ${image}: ${reason}`, false);
+      await wait(reason);
+    }
   }
 
+  /** Returns a function that pauses before the next attempt, and shows its reason if that is new. */
+  #waiter(task: Task, scope: AbortSignal): (reason: string) => Promise<void> {
+    const { clock, note } = this.#ports;
+    let shown = '';
+    let tries = 0;
+    return async (reason) => {
+      if (reason !== shown)
+        note(task.id, `waiting for ${task.spec.ContainerSpec.Image}: ${reason}`);
+      shown = reason;
+      await pause(clock, backoffMs(retry, tries++), scope);
+      if (scope.aborted) throw abortedError();
+    };
+  }
+
+  /** Resolves with undefined on success, otherwise with the reason. */
   async #fetch(
     task: Task,
-    sources: () => Promise<readonly ImageSource[]>,
-    isNewer: boolean,
+    first: readonly ImageSource[],
     scope: AbortSignal,
   ): Promise<string | undefined> {
     const { clock, note } = this.#ports;
     const { Image: image } = task.spec.ContainerSpec;
-    // only registries know images by digest
-    if (image.includes('@')) return '';
-    if ((await sources()).length === 0) return '';
+    let known = first;
+    const sources = async (): Promise<readonly ImageSource[]> => {
+      const found = await this.#search(task, first);
+      if (found.sources.length > 0) known = found.sources;
+      return known;
+    };
     let notedAt = Number.NEGATIVE_INFINITY;
     const onProgress = ({ from, percent }: ImageProgress): void => {
       const now = clock.now();
@@ -65,7 +120,7 @@ export class ImagesHook implements TaskHook {
       note(task.id, `fetching ${image} from ${from.join(', ')}, ${percent} %`);
     };
     try {
-      await this.#images.fetch(image, sources, onProgress, scope, isNewer);
+      await this.#images.fetch(image, sources, onProgress, scope);
       return undefined;
     } catch (error) {
       if (scope.aborted) throw abortedError();
@@ -73,13 +128,17 @@ export class ImagesHook implements TaskHook {
     }
   }
 
-  /** Resolves with an empty list without a leader, or if it runs an older version. */
-  async #sourcesFor(taskId: string): Promise<readonly ImageSource[]> {
+  /** Asks the leader for nodes with the task's image; with `pins`, for these builds only. `error` says why they are unknown. */
+  async #search(
+    task: Task,
+    pins: readonly PinnedImage[],
+  ): Promise<{ readonly sources: readonly ImageSource[]; readonly error?: string }> {
     const { bus, nodeId } = this.#ports;
-    const answer = await bus
-      .request(subjects.agent(nodeId, 'image'), { taskId }, answerMs)
-      .catch(() => undefined);
-    const reply = sourcesReplyFrom(answer);
-    return reply?.ok === true ? reply.sources : [];
+    const reply = await bus
+      .request(subjects.agent(nodeId, 'image'), { taskId: task.id }, answerMs)
+      .then(sourcesReplyFrom, () => undefined);
+    if (reply?.ok !== true)
+      return { sources: [], error: reply?.error.message ?? 'no manager responded' };
+    return { sources: onlyPinned(reply.sources, pins) };
   }
 }

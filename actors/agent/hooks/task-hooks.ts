@@ -5,9 +5,10 @@ import type {
   ContainerParts,
   ControllerHooks,
   FileStore,
+  PullingHost,
   TaskHook,
 } from '../ports/hooks.ts';
-import type { ImageExchange } from '../ports/images.ts';
+import type { ImageExchange, LocatedImage } from '../ports/images.ts';
 import type { Netplane } from '../ports/networks.ts';
 import type { NodeVolumes } from '../ports/volumes.ts';
 import { shortErrorText } from '../task-status.ts';
@@ -85,8 +86,12 @@ export class TaskHooks implements ControllerHooks {
     return reason;
   }
 
-  async imageMeant(task: Task, scope: AbortSignal): Promise<void> {
-    for (const hook of this.#hooks) await hook.imageMeant?.(task, scope);
+  async pinnedImage(
+    task: Task,
+    host: PullingHost,
+    scope: AbortSignal,
+  ): Promise<LocatedImage | undefined> {
+    return this.#hooks.find((hook) => hook.pinnedImage)?.pinnedImage?.(task, host, scope);
   }
 
   async starting(task: Task, scope: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import type { TemplateNode } from '../../../domain/spec/template/data.ts';
+import type { LocatedImage } from './images.ts';
 import type { ContainerEndpoint, LocalEndpoint } from './networks.ts';
 
 export interface ContainerFile {
@@ -48,6 +49,11 @@ export interface ContainerHost {
   readonly root: FileOwner;
 }
 
+export interface PullingHost extends ContainerHost {
+  /** Pulls the task's image from its registry. Resolves with undefined on success, otherwise with the reason. */
+  readonly pull: () => Promise<string | undefined>;
+}
+
 /** Something that tasks need besides their containers. Each step may run again after a restart of the agent. */
 export interface TaskHook {
   /** Runs when the leader's full set names the task: first, and after each hello. Must not reject. */
@@ -57,10 +63,14 @@ export interface TaskHook {
   /** Gets an image that no registry has given. Resolves with undefined if it is here now, otherwise with the reason. */
   image?(task: Task, scope: AbortSignal): Promise<string | undefined>;
   /**
-   * Runs when no registry has given the task's image, although the engine may have one of that name: it replaces one that is not meant.
-   * Rejects with an `EngineError`.
+   * Runs when no registry has given the task's image. Waits for the build that the service has pinned, and resolves with it; or with
+   * undefined if the name decides. Rejects with an `EngineError`.
    */
-  imageMeant?(task: Task, scope: AbortSignal): Promise<void>;
+  pinnedImage?(
+    task: Task,
+    host: PullingHost,
+    scope: AbortSignal,
+  ): Promise<LocatedImage | undefined>;
   /** Runs before the container is started, however long ago it was created. A rejection fails the task. */
   starting?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs when the container has started and is healthy. The task is `running` afterwards; a rejection fails it. */
@@ -73,12 +83,12 @@ export interface TaskHook {
 
 /** The steps of all hooks together, as a controller calls them. */
 export type ControllerHooks = Required<
-  Pick<TaskHook, 'prepare' | 'image' | 'imageMeant' | 'starting' | 'started' | 'stopping'>
+  Pick<TaskHook, 'prepare' | 'image' | 'pinnedImage' | 'starting' | 'started' | 'stopping'>
 >;
 export const noHooks: ControllerHooks = {
   prepare: async () => ({}),
   image: async () => '',
-  imageMeant: async () => undefined,
+  pinnedImage: async () => undefined,
   starting: async () => undefined,
   started: async () => undefined,
   stopping: async () => undefined,

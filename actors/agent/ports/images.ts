@@ -1,10 +1,15 @@
 import type { ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
-import type { ImageOffer, ImageSource } from '../../../domain/images/offer.ts';
+import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 
 export interface ImageProgress {
   /** Names of the nodes that it comes from. */
   readonly from: readonly string[];
   readonly percent: number;
+}
+
+export interface LocatedImage {
+  readonly id: string;
+  readonly hasName: boolean;
 }
 
 export interface ImageExchange {
@@ -18,19 +23,21 @@ export interface ImageExchange {
   remove(image: string): Promise<void>;
   /** Whether the engine has this very image under the name. */
   has(image: string, key: string): Promise<boolean>;
-  /** Resolves with undefined if the engine does not have the image, or this node may not give it away. */
-  offer(image: string): Promise<ImageOffer | undefined>;
+  /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */
+  locate(image: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined>;
+  /** What this node may give to others, for each platform: a pinned image, or else the one with this name. */
+  offers(image: string, pins: readonly PinnedImage[]): Promise<readonly ImageOffer[]>;
   /**
    * Brings an image from other nodes into the engine. Rejects with an `EngineError`.
    * @param sources asks again which nodes have it; called from time to time
-   * @param isNewer whether it takes the name of another image that the engine has
+   * @param isForced whether it takes the name even from a newer image
    */
   fetch(
     image: string,
     sources: () => Promise<readonly ImageSource[]>,
     onProgress: (progress: ImageProgress) => void,
     scope: AbortSignal,
-    isNewer?: boolean,
+    isForced?: boolean,
   ): Promise<void>;
 }
 

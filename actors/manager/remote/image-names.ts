@@ -10,9 +10,11 @@ import type { LocalImage } from '../../../domain/model/spec.ts';
 import { shortImageName } from '../../../domain/spec/image.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { askNodes } from './ask-nodes.ts';
-import { findImage } from './image-search.ts';
+import { findImage, nodeName, type SearchResult } from './image-search.ts';
 
 type NodesBus = Pick<Bus, 'request' | 'subscribe' | 'flush' | 'onConnection'>;
+
+export type MeantImages = Pick<SearchResult, 'silent'> & { readonly images: readonly LocalImage[] };
 
 /** The images that a node can give to others. */
 interface Named {
@@ -48,21 +50,20 @@ export class ImageNames {
   }
 
   /** What the name of the image means now, on these nodes. Never rejects. */
-  async meant(
-    bus: NodesBus,
-    nodes: readonly Node[],
-    image: string,
-  ): Promise<readonly LocalImage[]> {
+  async meant(bus: NodesBus, nodes: readonly Node[], image: string): Promise<MeantImages> {
     // perhaps the beginning of an ID
     const isName = !/^[0-9a-f]+$/.test(image);
-    const asked = isName ? await this.#nodesWith(bus, nodes, image) : nodes;
+    const { asked, silent } = isName
+      ? await this.#nodesWith(bus, nodes, image)
+      : { asked: nodes, silent: [] };
     // few nodes, which have just answered: none of them should be left out
     const patience = { isUrgent: true, ...(isName && { stragglerMs: answerMs }) };
-    return imagesMeant(await findImage({ bus, clock: this.#clock }, asked, image, patience));
+    const found = await findImage({ bus, clock: this.#clock }, asked, image, patience);
+    return { images: imagesMeant(found.sources), silent: [...silent, ...found.silent] };
   }
 
   /** Some nodes with each image of this name, and all nodes that do not say which images they have. */
-  async #nodesWith(bus: NodesBus, nodes: readonly Node[], image: string): Promise<readonly Node[]> {
+  async #nodesWith(bus: NodesBus, nodes: readonly Node[], image: string) {
     this.#follow(bus);
     // notices that have arrived, but were not read yet
     await bus.flush().catch(() => undefined);
@@ -84,7 +85,11 @@ export class ImageNames {
       return named === undefined ? [] : [{ node, named }];
     });
     const others = nodes.filter(({ description }) => levelOf(description) < imageNamesLevel);
-    return [...others, ...someWith(shortImageName(image), holders)];
+    const silent = speaking.filter(({ id }) => !this.#named.has(id) && !answers.has(id));
+    return {
+      asked: [...others, ...someWith(shortImageName(image), holders)],
+      silent: silent.map(nodeName),
+    };
   }
 
   #stop(): void {

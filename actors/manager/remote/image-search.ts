@@ -1,8 +1,8 @@
-import { offerFrom } from '../../../bus/image-bodies.ts';
+import { offersFrom } from '../../../bus/image-bodies.ts';
 import type { Bus } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { imagesLevel, levelOf } from '../../../domain/format/levels.ts';
-import type { ImageSource } from '../../../domain/images/offer.ts';
+import type { ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 import { limits } from '../../../domain/limits.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
@@ -20,50 +20,72 @@ export const nodesWithImages = (view: Pick<View, 'list'>): readonly Node[] =>
     ({ status, description }) => status.state === 'ready' && levelOf(description) >= imagesLevel,
   );
 
-/** Asks these nodes for an image. Resolves with those that can give it, as far as they answered in time (`askNodes`). Never rejects. */
-export function findImage(
+export interface SearchResult {
+  readonly sources: readonly ImageSource[];
+  /** Names of the nodes that did not respond in time. They may have the image. */
+  readonly silent: readonly string[];
+}
+
+export const nodeName = ({ id, description }: Node): string => description?.hostname ?? id;
+
+/** Asks these nodes for an image. Never rejects. */
+export async function findImage(
   { bus, clock }: ImageSearchPorts,
   nodes: readonly Node[],
   image: string,
-  patience: Patience = {},
-): Promise<readonly ImageSource[]> {
-  const sourceAt = async (node: Node): Promise<ImageSource | undefined> => {
-    const answer = await bus
-      .request(subjects.node(node.id, 'image'), { image }, limits.imageSearchMs / 2)
-      .catch(() => undefined);
-    const offer = offerFrom(answer);
-    const name = node.description?.hostname ?? node.id;
-    return offer && { ...offer, nodeId: node.id, name, addr: node.status.addr };
+  { pins = [], ...patience }: Patience & { readonly pins?: readonly PinnedImage[] } = {},
+): Promise<SearchResult> {
+  const ask = async (node: Node) => {
+    const offers = await bus
+      .request(subjects.node(node.id, 'image'), { image, pins }, limits.imageSearchMs / 2)
+      .then(offersFrom, () => undefined);
+    return offers && ([node, offers] as const);
   };
-  return askNodes(clock, nodes, sourceAt, patience);
+  const answers = new Map(await askNodes(clock, nodes, ask, patience));
+  return {
+    sources: [...answers].flatMap(([node, offers]) =>
+      offers.map((offer) => ({
+        ...offer,
+        nodeId: node.id,
+        name: nodeName(node),
+        addr: node.status.addr,
+      })),
+    ),
+    silent: nodes.filter((node) => !answers.has(node)).map(nodeName),
+  };
 }
 
 interface Search {
   readonly beganAt: number;
-  readonly sources: Promise<readonly ImageSource[]>;
+  readonly result: Promise<SearchResult>;
 }
 
 /** Searches of all nodes for one image within a short time are one. */
 export class ImageSearch {
   readonly #ports: ImageSearchPorts;
-  /** By image, oldest first. */
+  /** By image and pins, oldest first. */
   readonly #searches = new Map<string, Search>();
 
   constructor(ports: ImageSearchPorts) {
     this.#ports = ports;
   }
 
-  find(view: Pick<View, 'list'>, image: string): Promise<readonly ImageSource[]> {
+  find(
+    view: Pick<View, 'list'>,
+    image: string,
+    pins: readonly PinnedImage[] = [],
+  ): Promise<SearchResult> {
+    const sought = [image, ...pins.map(({ key }) => key)].join(' ');
     const beganAt = this.#ports.clock.now();
-    const known = this.#searches.get(image);
+    const known = this.#searches.get(sought);
     if (known !== undefined && beganAt - known.beganAt < limits.imageSourcesKnownMs)
-      return known.sources;
-    const sources = findImage(this.#ports, nodesWithImages(view), image);
-    this.#searches.delete(image);
-    this.#searches.set(image, { beganAt, sources });
+      return known.result;
+    const result = findImage(this.#ports, nodesWithImages(view), image, { pins });
+    this.#searches.delete(sought);
+    this.#searches.set(sought, { beganAt, result });
     const [oldest] = this.#searches.keys();
     if (this.#searches.size > limits.imagesSoughtMax && oldest !== undefined)
       this.#searches.delete(oldest);
-    return sources;
+    return result;
   }
 }

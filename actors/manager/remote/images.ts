@@ -10,10 +10,11 @@ import { subjects } from '../../../bus/subjects.ts';
 import { wireFaultFrom } from '../../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../../domain/errors.ts';
 import { imagesInUse } from '../../../domain/images/in-use.ts';
-import { type ImageSource, sourcesOfOne } from '../../../domain/images/offer.ts';
+import { onlyPinned, type PinnedImage, sourcesOfOne } from '../../../domain/images/offer.ts';
 import { limits } from '../../../domain/limits.ts';
 import { plainFields } from '../../../domain/same-data.ts';
 import type { View } from '../../../domain/store/view.ts';
+import type { SearchResult } from './image-search.ts';
 import { inTurn } from './trees.ts';
 
 type Requests = Pick<Bus, 'request'>;
@@ -25,6 +26,10 @@ export interface ImagesOfNode extends ImageList {
 }
 export interface PushOfNode extends PushState {
   readonly nodeId: string;
+  /** The build that is pushed. Callers send it back, so that the push continues with the same one. */
+  readonly pin?: PinnedImage;
+  /** A node did not respond, so the failure may pass. */
+  readonly isTemporary?: boolean;
 }
 
 const answerLimitMs = 5_000;
@@ -87,9 +92,18 @@ export async function pushImage(
   bus: Requests,
   view: Pick<View, 'node'>,
   image: string,
-  found: readonly ImageSource[],
+  { sources: offered, silent }: SearchResult,
   nodeIds: readonly string[],
+  pins: readonly PinnedImage[] = [],
 ): Promise<readonly PushOfNode[]> {
+  const found = onlyPinned(offered, pins);
+  if (pins.length === 0 && silent.length > 0)
+    throw new Fault(
+      'Unavailable',
+      `node ${silent[0]} did not respond, and may have a newer ${image}`,
+    );
+  if (pins.length > 0 && found.every(({ isPart }) => isPart === true))
+    throw new Fault('Unavailable', `the node that sends ${image} did not respond`);
   if (found.length === 0)
     throw new Fault(
       'NotFound',
@@ -99,18 +113,20 @@ export async function pushImage(
     const none = { nodeId, state: 'failed', percent: 0, from: [] } as const;
     const platform = view.node(nodeId)?.description?.platform;
     const fitting = sourcesOfOne(found, platform);
-    if (fitting.length === 0) return { ...none, error: 'the image is for other platforms' };
+    const [first] = fitting;
+    if (first === undefined) return { ...none, error: 'the image is for other platforms' };
+    const pin = { id: first.id, key: first.key };
     if (fitting.some((source) => source.nodeId === nodeId && source.isPart !== true))
-      return { ...none, state: 'here', percent: 100 };
+      return { ...none, pin, state: 'here', percent: 100 };
     const sources = fitting
       .filter((source) => source.nodeId !== nodeId)
       .slice(0, limits.imageSourcesMax);
     const answer = await answerOf(bus, nodeId, { push: image, sources });
-    if (typeof answer === 'string') return { ...none, error: answer };
+    if (typeof answer === 'string') return { ...none, pin, error: answer, isTemporary: true };
     const state = pushStateFrom(answer);
     return state === undefined
       ? { ...none, error: 'the node sent something else' }
-      : { nodeId, ...state };
+      : { nodeId, pin, ...state };
   });
 }
 

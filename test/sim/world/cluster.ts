@@ -155,8 +155,8 @@ export class Cluster {
     const engine = new SimulatedEngine({
       clock: this.clock,
       random: () => random.next(),
-      program: (task) => {
-        images.use(task);
+      program: (task, imageId) => {
+        images.use(task, imageId);
         return programOf(task, random);
       },
       ...(this.options.releases.load && { cpusOf: (task) => this.#cpusOf(task) }),

@@ -29,7 +29,7 @@ export interface SimulatedEngineOptions {
   readonly clock: Clock;
   /** Seeded; draws latencies and what becomes of calls that a dying engine cuts off. */
   readonly random: () => number;
-  readonly program?: (task: Task) => Program;
+  readonly program?: (task: Task, imageId?: string) => Program;
   readonly description?: Partial<NodeDescription>;
   /** Shortest and longest time of a call, ms. */
   readonly latencyMs?: Partial<Readonly<Record<Operation, readonly [number, number]>>>;
@@ -240,12 +240,12 @@ export class SimulatedEngine {
     });
   }
 
-  createNow(task: Task): Container | EngineError {
+  createNow(task: Task, imageId?: string): Container | EngineError {
     const image = task.spec.ContainerSpec.Image;
     if (this.missingImages.has(image)) return new EngineError(`No such image: ${image}`, false);
     const known = this.#containers.get(task.id);
     if (known !== undefined) return known;
-    const program = this.#options.program?.(task) ?? {};
+    const program = this.#options.program?.(task, imageId) ?? {};
     this.#count += 1;
     const container: Container = {
       id: this.#count.toString(16).padStart(64, '0'),

@@ -17,7 +17,6 @@ import { exitError } from '../../../actors/agent/task-status.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import { within } from '../../../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
-import { isBuilt } from './images.ts';
 
 /** The executor of an agent that has just started, on an engine that may know more than the agent. */
 export const simulatedExecutor = (engine: SimulatedEngine): Executor =>
@@ -118,10 +117,10 @@ class SimulatedController implements Controller {
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     await this.#hooks.prepare(this.#task, host, scope);
-    if (isBuilt(this.#task.spec.ContainerSpec.Image))
-      await this.#hooks.imageMeant(this.#task, scope);
+    const pull = async (): Promise<string> => 'not found';
+    const pinned = await this.#hooks.pinnedImage(this.#task, { ...host, pull }, scope);
     try {
-      return await this.#create(scope);
+      return await this.#create(scope, pinned?.id);
     } catch (error) {
       if (!(error instanceof EngineError) || !error.message.startsWith('No such image'))
         throw error;
@@ -131,9 +130,9 @@ class SimulatedController implements Controller {
     }
   }
 
-  async #create(scope: AbortSignal): Promise<ContainerStatus> {
+  async #create(scope: AbortSignal, imageId?: string): Promise<ContainerStatus> {
     return createdOf(
-      await this.#exclusive('create', scope, () => this.#engine.createNow(this.#task)),
+      await this.#exclusive('create', scope, () => this.#engine.createNow(this.#task, imageId)),
     );
   }
 

@@ -1,6 +1,10 @@
 import { abortedError, EngineError } from '../../../actors/agent/ports/executor.ts';
-import type { ImageExchange, ImageProgress } from '../../../actors/agent/ports/images.ts';
-import type { ImageOffer, ImageSource } from '../../../domain/images/offer.ts';
+import type {
+  ImageExchange,
+  ImageProgress,
+  LocatedImage,
+} from '../../../actors/agent/ports/images.ts';
+import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -31,6 +35,8 @@ export interface SimImagesPorts {
 export class SimImages implements ImageExchange {
   readonly #ports: SimImagesPorts;
   readonly #images = new Map<string, Image>();
+  /** By key, also those that have lost their name. */
+  readonly #builds = new Map<string, Image>();
   /** The keys of the images that containers were made of, by task. */
   readonly used = new Map<string, string>();
 
@@ -43,12 +49,13 @@ export class SimImages implements ImageExchange {
     const key = Array.from({ length: 64 }, () => this.#ports.random.int(0, 15).toString(16));
     const image = { key: key.join(''), createdAt: Math.round(this.#ports.clock.now()) };
     this.#images.set(name, image);
+    this.#builds.set(image.key, image);
     return { platform: 'linux/amd64', key: image.key, id: idOf(image) };
   }
 
-  /** A container is made of the image that has the name now. */
-  use({ id, spec }: Pick<Task, 'id' | 'spec'>): void {
-    const key = this.keyOf(spec.ContainerSpec.Image);
+  /** A container is made of the image with this ID, or else of the one that has the name now. */
+  use({ id, spec }: Pick<Task, 'id' | 'spec'>, imageId?: string): void {
+    const key = imageId?.slice('sha256:'.length) ?? this.keyOf(spec.ContainerSpec.Image);
     if (key !== undefined) this.used.set(id, key);
   }
 
@@ -73,11 +80,18 @@ export class SimImages implements ImageExchange {
     return Promise.resolve(this.keyOf(name) === key);
   }
 
-  offer(name: string): Promise<ImageOffer | undefined> {
-    const image = this.#images.get(name);
-    if (image === undefined) return Promise.resolve(undefined);
-    const { key, createdAt } = image;
-    return Promise.resolve({ id: idOf(image), key, platform, createdAt, port: 1, ticket: key });
+  async locate(name: string, pins: readonly PinnedImage[]): Promise<LocatedImage | undefined> {
+    const image = this.#pinned(pins);
+    return image && { id: idOf(image), hasName: this.keyOf(name) === image.key };
+  }
+
+  async offers(name: string, pins: readonly PinnedImage[]): Promise<readonly ImageOffer[]> {
+    const image = this.#pinned(pins) ?? this.#images.get(name);
+    return image ? [{ ...image, id: idOf(image), platform, port: 1, ticket: image.key }] : [];
+  }
+
+  #pinned(pins: readonly PinnedImage[]): Image | undefined {
+    return pins.flatMap(({ key }) => this.#builds.get(key) ?? [])[0];
   }
 
   async fetch(
@@ -92,8 +106,9 @@ export class SimImages implements ImageExchange {
         await this.#pause(this.#ports.random.pick([50, 500, 3_000]));
         if (scope.aborted) throw abortedError();
         const other = this.#ports.of(source.nodeId);
-        const image = other && other.#images.get(name);
-        if (image?.key !== source.key) continue;
+        const image = other && other.#builds.get(source.key);
+        if (image === undefined) continue;
+        this.#builds.set(image.key, image);
         this.#images.set(name, image);
         return;
       }

@@ -51,7 +51,8 @@ export const guardImages = (images: SimImages, process: SimProcess): ImageExchan
   fetched: () => process.guard(images.fetched()),
   remove: () => process.guard(images.remove()),
   has: (name, key) => process.guard(images.has(name, key)),
-  offer: (name) => process.guard(images.offer(name)),
+  locate: (name, pins) => process.guard(images.locate(name, pins)),
+  offers: (name, pins) => process.guard(images.offers(name, pins)),
   fetch: (name, sources, onProgress, scope) =>
     process.guardWork(scope, (own) => images.fetch(name, sources, onProgress, own)),
 });

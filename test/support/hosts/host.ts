@@ -17,7 +17,7 @@ import {
 } from '../engine.ts';
 import type { Fabric } from './fabric.ts';
 import { Disk } from './disk.ts';
-import { freeze, hasEnded, processesOf, thaw, waiterOf } from './processes.ts';
+import { freeze, hasEnded, must, processesOf, thaw, waiterOf } from './processes.ts';
 
 export interface HostOptions {
   /** More dockerd flags, `--live-restore` for example. */
@@ -29,6 +29,8 @@ export interface HostOptions {
   readonly daemonEnv?: Readonly<Record<string, string>>;
   /** Puts natswarm's state directory on a separate file system of this size; see `Hosts.cutPower`. */
   readonly diskMiB?: number;
+  /** By default a host drops incoming packets, except those to the documented ports. */
+  readonly hasFirewall?: boolean;
 }
 
 /** A process that can be stopped and resumed: the natswarm daemon, its nats-server, dockerd. */
@@ -42,6 +44,20 @@ interface Place {
   /** The directories of the other hosts. */
   readonly hiddenDirs: readonly string[];
 }
+
+/** Like ufw with the ports of docs/operations.md. */
+const firewall = `*filter
+:INPUT DROP
+:FORWARD DROP
+-A INPUT -i lo -j ACCEPT
+-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+-A INPUT -p icmp -j ACCEPT
+-A INPUT -p tcp --dport 2377 -j ACCEPT
+-A INPUT -p tcp --dport 7946:7948 -j ACCEPT
+-A INPUT -p udp --dport 4789 -j ACCEPT
+-A INPUT -p udp --dport 7946 -j ACCEPT
+COMMIT
+`;
 
 export class Host {
   /** `h1`, `h2` …; also what it calls itself. */
@@ -57,6 +73,7 @@ export class Host {
   /** Of the state directory; undefined where that is a folder like any other. */
   readonly disk: Disk | undefined;
   readonly #fabric: Fabric;
+  readonly #hasFirewall: boolean;
   /** What is stopped, and the nsenter that waits for it. */
   readonly #frozen = new Map<number, number>();
 
@@ -67,6 +84,7 @@ export class Host {
     this.dir = place.dir;
     this.stateDir = place.stateDir;
     this.#fabric = fabric;
+    this.#hasFirewall = options.hasFirewall ?? true;
     const state = join(this.stateDir, 'natswarm');
     this.disk =
       options.diskMiB === undefined
@@ -103,7 +121,17 @@ export class Host {
     await this.engine.boot();
     await this.disk?.mount(this.engine.enter);
     await this.#fabric.plug(this.name, this.engine.netns, this.ip);
+    if (this.#hasFirewall)
+      await must([...this.engine.enterNetwork, 'iptables-restore'], { input: firewall });
     await this.engine.start();
+  }
+
+  /** Opens a port in the firewall, until the next boot. */
+  async allow(port: number, protocol: 'tcp' | 'udp' = 'tcp'): Promise<void> {
+    await must([
+      ...this.engine.enterNetwork,
+      ...`iptables --wait -A INPUT -p ${protocol} --dport ${port} -j ACCEPT`.split(' '),
+    ]);
   }
 
   /** Before the first power on. */

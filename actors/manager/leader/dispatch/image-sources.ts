@@ -30,10 +30,12 @@ export class ImageSources {
       if (task === undefined || isTerminal(task.status.state))
         throw new Fault('NotFound', `task ${taskId} not found`);
       const { Image, LocalImages } = task.spec.ContainerSpec;
-      const found = await this.#search.find(store, Image);
+      const { sources: found, silent } = await this.#search.find(store, Image, LocalImages);
       const platform = store.node(nodeId)?.description?.platform;
       const others = found.filter((source) => source.nodeId !== nodeId);
       const sources = sourcesOfOne(others, platform, LocalImages).slice(0, limits.imageSourcesMax);
+      if (sources.length === 0 && silent.length > 0)
+        throw new Fault('Unavailable', `node ${silent[0]} did not respond`);
       reply?.({ ok: true, sources });
     } catch (error) {
       reply?.({ ok: false, error: wireFault(error) });

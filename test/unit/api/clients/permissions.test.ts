@@ -57,7 +57,7 @@ const api = {
     },
     local: () => ({ nodeId: 'n', manager: true, state: 'active' }),
     leaderId: () => 'n',
-    imagesMeant: () => Promise.resolve([]),
+    imagesMeant: () => Promise.resolve({ images: [], silent: [] }),
     watch: () => () => undefined,
   },
   engine: { json: () => Promise.resolve([]) },

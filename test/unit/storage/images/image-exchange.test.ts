@@ -10,6 +10,9 @@ test('tasks that start together look once at their image', async () => {
   const paths: string[] = [];
   const images = new EngineImages({
     engine: {
+      open: () => {
+        throw new Error('not needed');
+      },
       send: async ({ path }) => {
         paths.push(path);
         return { Id: 'sha256:1', Architecture: 'amd64', Os: 'linux' };

@@ -1,11 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { ImagesHook } from '../../../../../actors/agent/hooks/images.ts';
 import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
-import type { ImageExchange } from '../../../../../actors/agent/ports/images.ts';
-import { systemClock } from '../../../../../lib/clock.ts';
+import type { ImageExchange, LocatedImage } from '../../../../../actors/agent/ports/images.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
+import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { settleOn } from '../../../../support/virtual-time.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';
 
+const clock = new VirtualClock();
 const source = {
   ...imageOffer,
   nodeId: 'n2',
@@ -13,20 +15,22 @@ const source = {
   addr: '10.0.0.2',
 };
 
-function build(answer: () => unknown, fetch: ImageExchange['fetch'], own = '') {
+function build(answer: () => unknown, fetch: ImageExchange['fetch']) {
   const notes: string[] = [];
   const bus = { request: async () => answer() };
   const note = (taskId: string, message: string): void => void notes.push(`${taskId}: ${message}`);
-  const images: ImageExchange = {
-    fetch,
-    offer: async () => undefined,
-    list: async () => [],
-    names: async () => [],
-    fetched: async () => [],
-    remove: async () => undefined,
-    has: async (_, key) => key === own,
+  let located: LocatedImage | undefined;
+  const images: Pick<ImageExchange, 'fetch' | 'locate'> = {
+    async fetch(...args) {
+      await fetch(...args);
+      located = { id: source.id, hasName: true };
+    },
+    locate: async () => located,
   };
-  const hook = new ImagesHook({ nodeId: 'n1', bus, clock: systemClock, note }, images);
+  const hook = new ImagesHook(
+    { nodeId: 'n1', bus, clock, note, hasSession: () => true },
+    images as ImageExchange,
+  );
   const LocalImages = [{ platform: 'linux/amd64', key: source.key, id: source.id }];
   const spec = { ContainerSpec: { Image: 'app:1', LocalImages }, ForceUpdate: 0 };
   const task = { ...taskDraft('t1', { spec }), meta: { version: 1, createdAt: 0, updatedAt: 0 } };
@@ -37,7 +41,7 @@ async function run(
   ...parts: Parameters<typeof build>
 ): Promise<{ result: string | undefined; notes: readonly string[] }> {
   const { hook, task, notes } = build(...parts);
-  return { result: await hook.image(task, new AbortController().signal), notes };
+  return { result: await settleOn(clock, hook.image(task, new AbortController().signal)), notes };
 }
 
 test('the task shows how far the image has come, not more often than users read', async () => {
@@ -53,13 +57,13 @@ test('the task shows how far the image has come, not more often than users read'
   expect(notes).toEqual(['t1: fetching app:1 from two, 40 %']);
 });
 
-test('without a node that has it, or an answer, there is nothing to add to the engine’s error', async () => {
+test('a search without a response is not taken for an image that no node has', async () => {
   const never: ImageExchange['fetch'] = () => Promise.reject(new Error('not to be called'));
   expect((await run(() => ({ ok: true, sources: [] }), never)).result).toBe('');
   const silent = (): never => {
     throw new Error('no responder');
   };
-  expect((await run(silent, never)).result).toBe('');
+  expect((await run(silent, never)).result).toContain('no manager responded');
 });
 
 test('a transfer that fails says why', async () => {
@@ -70,24 +74,37 @@ test('a transfer that fails says why', async () => {
   expect(result).toBe('no room');
 });
 
-test('another image of that name is replaced by the one that is meant, if a node has it', async () => {
-  const fetched: unknown[] = [];
-  const meant = async (own: string, keys: readonly string[], error?: string) => {
-    const sources = keys.map((key) => ({ ...source, key }));
-    const fetch: ImageExchange['fetch'] = async (_, found, _progress, _scope, isNewer) => {
-      if (error !== undefined) throw new EngineError(error, false);
-      fetched.push((await found()).length, isNewer);
-    };
-    const { hook, task } = build(() => ({ ok: true, sources }), fetch, own);
-    await hook.imageMeant(task, new AbortController().signal);
-  };
-  const other = 'f'.repeat(64);
-  await meant(source.key, [source.key]);
-  await meant('', [other]);
-  expect(fetched).toEqual([]);
-  await meant('', [other, source.key]);
-  expect(fetched).toEqual([1, true]);
-  await expect(meant('', [source.key], 'no room')).rejects.toThrow(
-    'this node has another app:1 than the service means: no room',
+const Platform = { Architecture: 'x86_64', OS: 'linux' };
+const host = {
+  node: { Hostname: 'one', Platform },
+  root: { uid: 0, gid: 0 },
+  pull: async () => 'denied',
+};
+const { signal } = new AbortController();
+
+test('a task waits for its pinned build while no leader responds, and while nodes have only others', async () => {
+  const other = { ...source, key: 'f'.repeat(64) };
+  const answers = [undefined, undefined, { ok: true, sources: [other] }];
+  const { hook, task, notes } = build(
+    () => (answers.length > 0 ? answers.shift() : { ok: true, sources: [other, source] }),
+    async (_, sources) => expect(await sources()).toEqual([source]),
   );
+  expect(await settleOn(clock, hook.pinnedImage(task, host, signal))).toMatchObject({
+    id: source.id,
+  });
+  expect(notes).toEqual([
+    expect.stringContaining('no manager responded'),
+    expect.stringContaining('no node has the pinned build'),
+  ]);
+});
+
+test('after a failed transfer the registry decides', async () => {
+  const { hook, task } = build(
+    () => ({ ok: true, sources: [source] }),
+    () => Promise.reject(new EngineError('no room', false)),
+  );
+  await expect(hook.pinnedImage(task, host, signal)).rejects.toThrow(/no room.*denied/);
+  expect(
+    await hook.pinnedImage(task, { ...host, pull: async () => undefined }, signal),
+  ).toBeUndefined();
 });

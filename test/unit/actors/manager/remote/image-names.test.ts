@@ -26,11 +26,11 @@ class Member {
 
   constructor(hub: MemoryHub, nodeId: string) {
     const bus = hub.connect();
-    const exchange: Pick<ImageExchange, 'names' | 'offer'> = {
+    const exchange: Pick<ImageExchange, 'names' | 'offers'> = {
       names: async () => [...this.images].map(([name, { id }]) => ({ name, id })),
-      offer: async (name) => {
+      offers: async (name) => {
         const image = this.images.get(shortImageName(name));
-        return image && { ...imageOffer, ...image, key: image.id.slice('sha256:'.length) };
+        return image ? [{ ...imageOffer, ...image, key: image.id.slice('sha256:'.length) }] : [];
       },
     };
     this.bus = bus;
@@ -70,7 +70,7 @@ function build(count: number, featureLevel: number) {
   const bus = hub.connect();
   const meant = async (image: string): Promise<readonly string[]> => {
     const found = await settleOn(clock, names.meant(bus, nodes as never, image));
-    return found.map(({ id }) => id);
+    return found.images.map(({ id }) => id);
   };
   return { clock, hub, members, meant, bus };
 }

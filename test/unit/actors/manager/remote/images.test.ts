@@ -25,6 +25,7 @@ const source = {
 function build() {
   const clock = new VirtualClock();
   const hub = new MemoryHub(clock);
+  let isHere = false;
   const removed: string[] = [];
   let progress: (progress: ImageProgress) => void = () => undefined;
   let end: (error?: Error) => void = () => undefined;
@@ -39,8 +40,9 @@ function build() {
       if (image === 'busy:1') throw new Error('a container uses it');
       removed.push(image);
     },
-    has: async (_, key) => key !== source.key,
-    offer: async () => undefined,
+    has: async (_, key) => isHere || key !== source.key,
+    offers: async () => [],
+    locate: async () => undefined,
     fetch: (_, __, onProgress) => {
       progress = onProgress;
       return new Promise((resolve, reject) => {
@@ -53,7 +55,7 @@ function build() {
   const bus = hub.connect();
   const view = { node: () => undefined };
   const push = (...sources: (typeof source)[]) =>
-    settleOn(clock, pushImage(bus, view, 'app:1', sources, ['n1', 'n2', 'n3']));
+    settleOn(clock, pushImage(bus, view, 'app:1', { sources, silent: [] }, ['n1', 'n2', 'n3']));
   return {
     push: async () => (await push(source))[1],
     all: push,
@@ -62,7 +64,13 @@ function build() {
       settleOn(clock, pruneImages(bus, store, ['n2', 'n3'], isDry)),
     ask: (body: object) => settleOn(clock, bus.request(subjects.node('n2', 'image'), body, 1_000)),
     progress: (now: ImageProgress) => progress(now),
-    end: (error?: Error) => end(error),
+    end(error?: Error) {
+      isHere = error === undefined;
+      end(error);
+    },
+    remove() {
+      isHere = false;
+    },
   };
 }
 
@@ -70,9 +78,22 @@ test('a node fetches an image once, and says how far it is until it has it', asy
   const { push, progress, end } = build();
   expect(await push()).toMatchObject({ state: 'fetching', percent: 0 });
   progress({ from: ['one'], percent: 40 });
-  expect(await push()).toEqual({ nodeId: 'n2', state: 'fetching', percent: 40, from: ['one'] });
+  expect(await push()).toMatchObject({
+    nodeId: 'n2',
+    state: 'fetching',
+    percent: 40,
+    from: ['one'],
+  });
   end();
   expect(await push()).toMatchObject({ state: 'here', percent: 100 });
+});
+
+test('an image that was removed after its transfer is fetched again', async () => {
+  const { push, end, remove } = build();
+  await push();
+  end();
+  remove();
+  expect(await push()).toMatchObject({ state: 'fetching' });
 });
 
 test('a transfer that failed says why, and the next request begins another', async () => {
@@ -119,13 +140,14 @@ test('images that came from other nodes are removed if no service or container u
 });
 
 test('a node remembers a bounded number of transfers, and refuses more at a time', async () => {
-  const { ask, end } = build();
+  const { ask, end, remove } = build();
   const push = (name: string) => ask({ push: name, sources: [source] });
   for (let i = 0; i < limits.imagePushesMax; i++)
     expect(await push(`app:${i}`)).toMatchObject({ push: { state: 'fetching' } });
   expect(await push('more:1')).toMatchObject({ error: { code: 'ResourceExhausted' } });
   // the last one
   end();
+  remove();
   expect(await push('more:1')).toMatchObject({ push: { state: 'fetching' } });
   expect(await push('more:2')).toMatchObject({ error: { code: 'ResourceExhausted' } });
 });

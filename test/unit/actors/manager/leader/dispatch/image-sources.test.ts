@@ -69,7 +69,9 @@ test('a node is told of the others that have the image of its task', async () =>
     gone: { ok: true, offer },
   });
   expect(await ask('n1', { taskId: 't1' })).toEqual(['host-n2']);
-  expect(asked.toSorted()).toEqual(['n1', 'n2', 'n3'].map((id) => `${id} {"image":"app:1"}`));
+  expect(asked.toSorted()).toEqual(
+    ['n1', 'n2', 'n3'].map((id) => `${id} {"image":"app:1","pins":[]}`),
+  );
   await ask('n1', { taskId: 't1' });
   expect(asked).toHaveLength(3);
   clock.advance(limits.imageSourcesKnownMs);
@@ -85,8 +87,14 @@ test('a command does not wait for a node that hangs', async () => {
     isUrgent: true,
   });
   const found = await settleOn(clock, find);
-  expect(found.map(({ nodeId }) => nodeId)).toEqual(['n1']);
+  expect(found.silent).toEqual(['host-n3']);
+  expect(found.sources.map(({ nodeId }) => nodeId)).toEqual(['n1']);
   expect(clock.now() - began).toBeLessThan(300);
+});
+
+test('a silent node may have the image', async () => {
+  const { ask } = build({ n1: { ok: true }, n2: { ok: true } });
+  expect(await ask('n1', { taskId: 't1' })).toBe('Unavailable');
 });
 
 test('a node learns nothing of images that its tasks do not need', async () => {
@@ -100,6 +108,7 @@ test('a node learns nothing of images that its tasks do not need', async () => {
 test.each([
   ['nonsense', { ok: true, offer: { ...offer, port: 'x' } }],
   ['a path instead of an ID', { ok: true, offer: { ...offer, id: '../../etc' } }],
+  ['further offers that are none', { ok: true, offer, more: [{ id: '../..' }] }],
   ['a port that is none', { ok: true, offer: { ...offer, port: 70_000 } }],
 ])('a node that answers with %s is no source', async (_, answer) => {
   const { ask } = build({ n2: answer, n3: { ok: true, offer } });

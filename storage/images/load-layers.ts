@@ -1,0 +1,43 @@
+import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { pack } from 'tar-stream';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import type { Blob } from './blob.ts';
+import type { Manifest } from './manifest.ts';
+
+/** Adds layers to an image in the containerd store, by loading an OCI layout that contains only these. */
+export async function loadLayers(
+  engine: Pick<EngineClient, 'open'>,
+  name: string,
+  { mediaType, digest, bytes }: Manifest,
+  layers: readonly Blob[],
+  signal: AbortSignal,
+): Promise<void> {
+  const archive = pack();
+  const write = async (): Promise<void> => {
+    for (const layer of layers) {
+      const header = { name: `blobs/${layer.digest.replace(':', '/')}`, size: layer.size };
+      await pipeline(createReadStream(layer.file), archive.entry(header));
+    }
+    const root = {
+      mediaType,
+      digest,
+      size: bytes.length,
+      annotations: { 'io.containerd.image.name': name },
+    };
+    archive.entry({ name: 'index.json' }, JSON.stringify({ schemaVersion: 2, manifests: [root] }));
+    archive.entry({ name: 'oci-layout' }, JSON.stringify({ imageLayoutVersion: '1.0.0' }));
+    archive.finalize();
+  };
+  const request = engine.open({ method: 'POST', path: '/images/load?quiet=1', signal });
+  const [[response]] = await Promise.all([
+    once(request, 'response') as Promise<[IncomingMessage]>,
+    pipeline(archive, request),
+    write(),
+  ]);
+  const result = await text(response);
+  if (response.statusCode !== 200 || result.includes('"errorDetail"')) throw new Error(result);
+}
