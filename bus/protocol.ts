@@ -45,6 +45,8 @@ const hello = v.pipe(
     session,
     description: nodeDescription,
     engine,
+    /** Identifies the machine until it reboots. */
+    boot: v.exactOptional(name(limits.descriptionNameMax)),
     /** Keys of templates that it got in the log's present generation and still has: they need not be sent again. */
     has: lenient(
       v.object({

@@ -23,7 +23,12 @@ const treeRow = v.object({
 export type TreeRow = Readonly<v.InferOutput<typeof treeRow>>;
 
 /** The actors of a node; `left`: how many more there are than rows. An agent may send anything. */
-const treeAnswer = v.object({ rows: cutList(treeRow, limits.treeRowsMax), left: count });
+const treeAnswer = v.object({
+  rows: cutList(treeRow, limits.treeRowsMax),
+  left: count,
+  /** The node's wall clock, ms. */
+  at: v.exactOptional(count),
+});
 export type TreeAnswer = Readonly<v.InferOutput<typeof treeAnswer>>;
 export const treeAnswerFrom = reader(treeAnswer);
 

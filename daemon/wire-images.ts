@@ -11,7 +11,7 @@ import type { Config } from './config.ts';
 import { listenHost, tlsOf } from './wiring.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { BlobStore } from '../storage/images/blob-store.ts';
-import { followImages } from '../storage/images/engine-changes.ts';
+import { followEvents } from '../engine/engine-changes.ts';
 import { EngineImages } from '../storage/images/image-exchange.ts';
 import { type ImageListener, listenForImages } from '../storage/images/image-listener.ts';
 import { memberReader } from '../storage/images/member.ts';
@@ -95,6 +95,6 @@ export function nodeImages(
     return rm(dir, { recursive: true, force: true });
   };
   const watch: NodeImages['watch'] = (onChange, until) =>
-    followImages(engine, (announce = onChange), until);
+    followEvents(engine, { type: ['image'] }, (announce = onChange), until);
   return Object.assign(images, { serve, watch, close });
 }

@@ -38,6 +38,7 @@ import {
 } from './docker-facts.ts';
 import { Images } from './docker-images.ts';
 import { containerLog } from './docker-logs.ts';
+import { followEvents } from './engine-changes.ts';
 import { EngineClient } from './engine-client.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
@@ -96,6 +97,15 @@ class DockerExecutor implements Executor {
       allowed: options.allowed ?? [],
       host: (scope) => this.#known(scope),
     };
+  }
+
+  watchNetworks(onChange: () => void, scope: AbortSignal): Promise<void> {
+    return followEvents(
+      this.#client,
+      { type: ['network'], event: ['create', 'destroy'] },
+      onChange,
+      scope,
+    );
   }
 
   async describe(scope: AbortSignal): Promise<NodeDescription> {

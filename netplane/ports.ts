@@ -1,5 +1,6 @@
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
+import type { DeviceNames } from './links/names.ts';
 import type { RoutingRule } from './links/routing.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
@@ -84,8 +85,8 @@ export interface Machine {
   open(opening: Opening): Promise<void>;
   close(opening: Opening): Promise<void>;
   /** Makes the machine's other firewalls accept the networks' packets. `bridges` is a wildcard. */
-  acceptPackets(bridges: string): Promise<void>;
-  withdraw(bridges: string): Promise<void>;
+  acceptPackets(devices: Pick<DeviceNames, 'bridges' | 'tunnel'>): Promise<void>;
+  withdraw(devices: Pick<DeviceNames, 'bridges' | 'tunnel'>): Promise<void>;
   /** Allows this machine's own processes to reach containers from 127.0.0.1. */
   routeLoopback(bridge: string): Promise<void>;
   /**

@@ -7,7 +7,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/iptables ENOENT/, 'install iptables, as the engine needs it'],
   [
     /inet firewalld[^]*not permitted|not permitted[^]*inet firewalld/,
-    'firewalld does not let other programs change its rules: firewall-cmd --permanent --zone=trusted --add-interface=ns-+, and firewall-cmd --reload',
+    'firewalld does not let other programs change its rules: firewall-cmd --permanent --zone=trusted --add-interface=ns-+ --add-interface=nsw0, and firewall-cmd --reload',
   ],
   [/Operation not permitted/, 'run natswarm as root, with CAP_NET_ADMIN'],
   [/Unknown device type/, 'load the kernel module vxlan, or use a kernel with CONFIG_VXLAN'],

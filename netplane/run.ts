@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { type ExecException, execFile } from 'node:child_process';
 
 /** Limit of a program's output, bytes: lists of devices and rules. */
 const answerBytesMax = 64 * 2 ** 20;
@@ -27,3 +27,18 @@ export const run: RunProgram = ([program, ...args], input = '') =>
     child.stdin?.on('error', () => undefined);
     child.stdin?.end(input);
   });
+
+/** Whether a program ended without a result: it lacked permissions, or timed out. */
+export function isInconclusive(error: unknown): boolean {
+  const { message, cause } = error as Error;
+  return (
+    (cause as ExecException | undefined)?.killed === true ||
+    /permission denied|not permitted|must be root/i.test(message)
+  );
+}
+
+/** A rejection handler for listing firewall rules: a missing program, table or chain has none. */
+export function ifNoRules(error: unknown): string {
+  if (isInconclusive(error)) throw error;
+  return '';
+}

@@ -49,6 +49,7 @@ export const trees = {
       { id: 'image-watcher' },
       { id: 'session' },
       { id: 'engine' },
+      { id: 'subnet-watcher' },
       { id: 'netplane' },
       { id: 'tasks' },
       { id: 'logs' },

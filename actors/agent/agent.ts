@@ -52,6 +52,10 @@ export interface AgentOptions
   readonly featureLevel?: number;
   /** Receives the ID of each session that a leader accepts, and undefined when it ends. */
   readonly onSession?: (session: string | undefined) => void;
+  /** Identifies this machine until it reboots. */
+  readonly boot?: string;
+  /** Another machine runs with this node's identity. The agent must be stopped. */
+  readonly onCloned?: (reason: string) => void;
   /** Receives every newer leader term that the node obeys. */
   readonly onLeaderTerm?: (epoch: LeaderTerm) => void;
   readonly registry: Registry;
@@ -147,6 +151,7 @@ export class Agent {
       ...this.#options.imageParts,
       session: this.#sessionPart(),
       engine: this.#enginePart(),
+      'subnet-watcher': this.#subnetsPart(),
       netplane: this.#netplanePart(),
       tasks: this.#tasksPart(),
       logs: this.#logsPart(),
@@ -256,6 +261,11 @@ export class Agent {
     const logic = sessionLogic({
       ...this.#options,
       scope: () => scope.signal,
+      onCloned: (reason) => {
+        // the leader would take the notice for the original's
+        this.#stopAnnounced = Promise.resolve();
+        this.#options.onCloned?.(reason);
+      },
       gate: this.#gate,
       featureLevel: this.#options.featureLevel ?? newestLevel,
       templates: (generation) => this.#worker?.templates(generation) ?? [],
@@ -291,6 +301,12 @@ export class Agent {
       },
     });
     return { logic, input: (own) => scope.begin(own) };
+  }
+
+  #subnetsPart(): Part | undefined {
+    const { executor } = this.#options;
+    const watch = executor.watchNetworks?.bind(executor);
+    return watch && asyncChild((scope) => watch(() => this.refresh(), scope));
   }
 
   #netplanePart(): Part | undefined {

@@ -25,6 +25,8 @@ export interface SessionPorts extends UplinkPorts, Pick<Runtime, 'newId' | 'wall
   /** Why the engine is away; undefined while it responds. */
   readonly engine: () => EngineTrouble | undefined;
   readonly gate: TermGate;
+  readonly boot?: string;
+  readonly onCloned?: (reason: string) => void;
   readonly featureLevel: number;
   /** Keys of the specs that a leader in this generation of the log need not send again. */
   readonly templates: (generation: number) => readonly string[];
@@ -173,6 +175,7 @@ const hello = (ports: SessionPorts) =>
       description,
       wire: wireFormat.version,
       featureLevel,
+      ...(ports.boot !== undefined && { boot: ports.boot }),
       ...(templates.length > 0 && { has: { generation, templates } }),
       ...engineIn(ports),
     };
@@ -185,6 +188,7 @@ const hello = (ports: SessionPorts) =>
       const reply = helloReplyFrom(answer);
       if (reply?.ok === true && !gate.isStale(reply)) return reply;
       const error = reply?.ok === false ? reply.error.message : 'stale or unknown answer';
+      if (reply?.ok === false && reply.error.code === 'AlreadyExists') ports.onCloned?.(error);
       if (!signal.aborted) log('hello_refused', { error: shortErrorText(error) }, 'warn');
     } catch (error) {
       if (!bus.isConnected()) return { ok: false, isDisconnected: true };

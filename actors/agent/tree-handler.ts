@@ -26,16 +26,21 @@ const rowOf = ({ since, lastError, ...line }: TreeLine, now: number): TreeRow =>
 
 /** Shows managers the actors of this node. */
 export const treeHandlerLogic = fromCallback<Message, TreeHandlerInput>(
-  ({ input: { registry, clock }, receive }) => {
+  ({ input: { registry, clock, wallNow }, receive }) => {
     receive(({ body, reply }) => {
       const rowsMax = treeAskFrom(body);
-      reply?.(rowsMax === undefined ? malformed : treeOf(registry, clock.now(), rowsMax));
+      reply?.(
+        rowsMax === undefined
+          ? malformed
+          : { ...treeOf(registry, clock.now(), rowsMax), at: Math.round(wallNow()) },
+      );
     });
   },
 );
 interface TreeHandlerInput {
   readonly registry: Registry;
   readonly clock: Clock;
+  readonly wallNow: () => number;
 }
 const malformed = {
   ok: false,

@@ -1,11 +1,12 @@
 import { daemonFault } from '../../domain/errors.ts';
 import type { Applied } from '../../domain/store/changes.ts';
+import { aborted } from '../../lib/clock.ts';
 import { asyncChild } from '../../supervisors/run.ts';
 import type { Supervisor } from '../../supervisors/supervisor.ts';
 import { grow, type Part, trees } from '../../supervisors/trees.ts';
 import type { Agent } from '../agent/agent.ts';
 import type { Manager } from '../manager/manager.ts';
-import { runAgent } from './agent/agent-part.ts';
+import { ClonedNode, runAgent } from './agent/agent-part.ts';
 import { Awaitable } from './awaitable.ts';
 import { isManager, type NodeIdentity } from './identity.ts';
 import { managerParts } from './manager/manager-part.ts';
@@ -105,7 +106,9 @@ export class NodeParts {
       await runAgent(options, scope);
     } catch (error) {
       emit({ type: 'part.failed', part: 'agent', error });
-      throw error;
+      if (!(error instanceof ClonedNode)) throw error;
+      // no restart: the copy would take over when the original reboots
+      await aborted(scope);
     }
   }
 

@@ -309,7 +309,10 @@ export class SwarmNode {
   };
   readonly trees = async (ids: readonly string[], clients: readonly string[] = []) => {
     await this.#awaitManager();
-    const found = [treesOf(this.#reach, ids), treesOfClients(this.#reach, clients)] as const;
+    const found = [
+      treesOf(this.#reach, ids, this.#ports.wallNow),
+      treesOfClients(this.#reach, clients),
+    ] as const;
     return (await Promise.all(found)).flat();
   };
   async images(nodeIds: readonly string[]): Promise<readonly ImagesOfNode[]> {

@@ -47,7 +47,7 @@ export async function listenUnix(
 const cannotListen = (path: string, { code, message }: NodeJS.ErrnoException): Error =>
   new Error(
     existsSync(dirname(path))
-      ? `cannot listen on ${path}: ${code ?? message}`
+      ? `cannot listen on ${path}: ${code === 'EACCES' ? 'permission denied' : (code ?? message)}`
       : `cannot listen on ${path}: its directory does not exist`,
   );
 
@@ -55,6 +55,10 @@ async function removeStale(path: string): Promise<void> {
   // a file that cannot be read is left alone; if it is in the way, listening fails and says why
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined) return;
+  if (found.isDirectory())
+    throw new Error(
+      `cannot listen on ${path}: it is a directory, which Docker creates when a container mounts a missing socket. Stop such containers, run "rmdir ${path}", and try again`,
+    );
   if (!found.isSocket()) throw new Error(`cannot listen on ${path}: it exists and is not a socket`);
   if (await isAnswered(path))
     throw new Error(`cannot listen on ${path}: another daemon is listening there`);

@@ -23,12 +23,13 @@ export function treeRoutes({ swarm }: Deps): Routes {
   };
 }
 
-const treeView = ({ nodeId, client, rows, left, error }: NodeTree, view?: View) => ({
+const treeView = ({ nodeId, client, rows, left, error, clockOffsetMs }: NodeTree, view?: View) => ({
   NodeID: nodeId,
   ...(client !== undefined && { Client: client }),
   Hostname: view?.node(nodeId)?.description?.hostname ?? '',
   Actors: rows.map(rowView),
   More: left,
+  ...(clockOffsetMs !== undefined && { ClockOffsetMs: clockOffsetMs }),
   ...(error !== undefined && { Error: (view && tooOld(view, nodeId, 'tree')) ?? error }),
 });
 

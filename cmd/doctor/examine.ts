@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
+import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
-import { type Finding, renderFindings } from './finding.ts';
+import { skewFindings } from './clocks.ts';
+import { type Finding, renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';
 import { programFindings } from './programs.ts';
@@ -19,13 +21,21 @@ export interface DoctorOptions {
 
 /** `natswarm doctor`. */
 export async function examine({ host, stateDir, runDir, json }: DoctorOptions): Promise<string> {
+  // the PATH of other users than root lacks the network tools
+  process.env['PATH'] += ':/usr/local/sbin:/usr/sbin:/sbin';
   const findings: Finding[] = [];
   const info = await askDaemonJson<ApiInfo>(host, '/info', 'GET').catch((error: unknown) => {
     findings.push(away(errorText(error)));
   });
   if (info !== undefined) findings.push(...daemonFindings(info));
-  if (info?.Swarm.ControlAvailable === true)
-    findings.push(...(await findHost(host).then(swarmFindings).catch(unknownSwarm)));
+  if (info?.Swarm.ControlAvailable === true) {
+    const trees = askDaemonJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1', 'GET');
+    const checks = [
+      findHost(host).then(swarmFindings).catch(unchecked('swarm')),
+      trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clocks')),
+    ];
+    findings.push(...(await Promise.all(checks)).flat());
+  }
   const isWorker = info?.Swarm.LocalNodeState === 'active' && !info.Swarm.ControlAvailable;
   const settings = daemonSettings();
   findings.push(
@@ -35,8 +45,15 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
   const managers = (RemoteManagers ?? []).map(({ Addr }) => Addr);
   findings.push(
-    ...(await managerFindings(managers.filter((addr) => !addr.startsWith(`${NodeAddr}:`)))),
-    ...(await nodeFindings(NodeID, join(runDir, 'network', 'tables'), settings.imagePort)),
+    ...(await managerFindings(
+      managers.filter((addr) => !addr.startsWith(`${NodeAddr}:`)),
+      isWorker,
+    )),
+    ...[
+      await nodeFindings(NodeID, join(runDir, 'network', 'tables'), settings.imagePort).catch(
+        unchecked('other nodes'),
+      ),
+    ].flat(),
   );
   if (findings.some(({ verdict }) => verdict === 'bad')) process.exitCode = 1;
   return json === true ? JSON.stringify(findings) : renderFindings(findings);
@@ -46,15 +63,13 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
 const daemonSettings = (): Config =>
   readConfig(addDaemonOptions(new Command()).parse([], { from: 'user' }));
 
-const unknownSwarm = (error: unknown): readonly Finding[] => [
-  { of: 'swarm', verdict: 'unknown', said: errorText(error) },
-];
-
 const away = (said: string): Finding => ({
   of: 'daemon',
   verdict: 'bad',
   said,
-  todo: 'start natswarm daemon, or name its socket with --host',
+  todo: said.includes('permission denied')
+    ? 'run this as root, or as a member of the group docker'
+    : 'start natswarm daemon, or name its socket with --host',
 });
 
 function daemonFindings({

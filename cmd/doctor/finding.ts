@@ -1,3 +1,5 @@
+import { errorText } from '../../domain/errors.ts';
+
 /** `bad`: a function does not work. `unknown`: the check was not possible. */
 export type FindingLevel = 'ok' | 'warning' | 'bad' | 'unknown';
 
@@ -9,6 +11,19 @@ export interface Finding {
   /** What to do; absent if nothing needs to be done. */
   readonly todo?: string;
 }
+
+/** A rejection handler for a check that could not run. */
+export const unchecked =
+  (of: string) =>
+  (error: unknown): Finding => {
+    const text = errorText(error);
+    const isDenied = /permission denied|not permitted|must be root/i.test(text);
+    return {
+      of,
+      verdict: 'unknown',
+      said: `could not be checked: ${isDenied ? 'permission denied' : text}`,
+    };
+  };
 
 const marks: Readonly<Record<FindingLevel, string>> = {
   ok: 'ok     ',
@@ -27,5 +42,8 @@ export function renderFindings(findings: readonly Finding[], whose = 'this node'
   const bad = findings.filter(({ verdict }) => verdict === 'bad').length;
   const sum =
     bad === 0 ? `No problem found for ${whose}.` : `${bad} of ${findings.length} checks failed.`;
-  return [...lines, '', sum].join('\n');
+  const unknown = findings.filter(({ verdict }) => verdict === 'unknown').length;
+  const hint = process.getuid?.() === 0 ? '' : ' Most checks need root.';
+  const rest = unknown === 0 ? '' : ` ${unknown} could not be checked.${hint}`;
+  return [...lines, '', sum + rest].join('\n');
 }

@@ -1,15 +1,22 @@
+import { readdir } from 'node:fs/promises';
 import { roomOf } from '../../domain/disk-room.ts';
 import { endText } from '../../domain/troubles/cluster.ts';
 import { certificateTimes } from '../../daemon/node-figures.ts';
+import { ifMissing } from '../../lib/missing.ts';
 import { spaceOf } from '../../storage/disk-space.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, unchecked } from './finding.ts';
 import { networksFindings } from './networks.ts';
 
 export const machineFindings = async (stateDir: string): Promise<readonly Finding[]> => [
   ...(await networksFindings(stateDir)),
-  await disk(stateDir),
-  ...certificate(stateDir, Date.now()),
+  await disk(stateDir).catch(unchecked('disk')),
+  ...(await readdir(stateDir)
+    .catch(ifMissing([]))
+    .then(
+      () => certificate(stateDir, Date.now()),
+      (error: unknown) => [unchecked('certificate')(error)],
+    )),
 ];
 
 /** Empty outside of a swarm. */
@@ -28,7 +35,7 @@ export function certificate(stateDir: string, now: number): readonly Finding[] {
 
 async function disk(stateDir: string): Promise<Finding> {
   const of = 'disk';
-  const space = await spaceOf(stateDir).catch(() => undefined);
+  const space = await spaceOf(stateDir).catch(ifMissing(undefined));
   if (space === undefined) return { of, verdict: 'unknown', said: `${stateDir} does not exist` };
   const said = `${Math.round(space.free / 2 ** 20)} MiB are free for ${stateDir}`;
   const room = roomOf(space, 'enough');

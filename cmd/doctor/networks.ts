@@ -3,15 +3,17 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { errorText } from '../../domain/errors.ts';
+import { ifMissing } from '../../lib/missing.ts';
 import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
+import { sealedPort } from '../../netplane/links/overlay.ts';
 import { todoFor } from '../../netplane/problems.ts';
 import { nameserversIn } from '../../netplane/dns/resolv-conf.ts';
 import { changeText, loadText, type Shape } from '../../netplane/firewall/ruleset.ts';
-import { run } from '../../netplane/run.ts';
+import { ifNoRules, isInconclusive, run } from '../../netplane/run.ts';
 import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { isLocal } from '../../daemon/node/addresses.ts';
-import type { Finding } from './finding.ts';
+import { type Finding, unchecked } from './finding.ts';
 
 /** The checks leave nothing behind: the namespace ends with the program. */
 const apart = ['unshare', '--net'] as const;
@@ -47,11 +49,11 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
       return `${await versionOf('conntrack', '--version')} closes them`;
     }),
     forwarding(),
-    engineRules(),
-    firewalls(),
+    engineRules().catch(unchecked('rules of the engine')),
+    firewalls().catch(unchecked('other firewalls')),
     encryption(),
     nameServers(),
-    ownAddress(stateDir),
+    ownAddress(stateDir).catch(unchecked('address of this node')),
   ]);
 
 async function tried(
@@ -62,6 +64,7 @@ async function tried(
   try {
     return { of, verdict: 'ok', said: await probe() };
   } catch (error) {
+    if (isInconclusive(error)) return unchecked(of)(error);
     const why = errorText(error);
     const todo = todoFor(why);
     return { of, verdict, said: why, ...(todo !== undefined && { todo }) };
@@ -128,13 +131,13 @@ async function engineRules(): Promise<Finding> {
     ['iptables', '--wait', '-S', 'FORWARD'],
     ['iptables', '--wait', '-t', 'nat', '-S', 'PREROUTING'],
   ] as const;
-  const rules = await Promise.all(lists.map((list) => run(list).catch(errorText)));
+  const rules = await Promise.all(lists.map((list) => run(list).catch(ifNoRules)));
   if (rules.every((text) => text.includes('-j DOCKER')))
     return { of, verdict: 'ok', said: 'its chains are in iptables' };
-  const tables = await run(['nft', 'list', 'tables']).catch(errorText);
+  const tables = await run(['nft', 'list', 'tables']).catch(ifNoRules);
   if (tables.includes('docker-bridges'))
     return { of, verdict: 'ok', said: 'its tables are in nftables' };
-  const settings = await readFile('/etc/docker/daemon.json', 'utf8').catch(() => '');
+  const settings = await readFile('/etc/docker/daemon.json', 'utf8').catch(ifMissing(''));
   if (/"iptables"\s*:\s*false/.test(settings))
     return { of, verdict: 'ok', said: 'it is configured to create none' };
   const todo =
@@ -147,22 +150,29 @@ async function engineRules(): Promise<Finding> {
 /** natswarm opens them for names and ports, but not for what containers send elsewhere: that is up to the author of the rules. */
 async function firewalls(): Promise<Finding> {
   const of = 'other firewalls';
-  try {
-    const closed = await new HostFirewall(run).closedTo(names.bridges);
-    if (closed.length === 0)
-      return { of, verdict: 'ok', said: 'they accept traffic of containers' };
-    const said = `${closed.join(', ')}: drops traffic of containers to other networks and the Internet`;
-    const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
-    return { of, verdict: 'warning', said, todo };
-  } catch (error) {
-    return { of, verdict: 'unknown', said: errorText(error) };
+  const firewall = new HostFirewall(run);
+  const blocking = names.tunnel in networkInterfaces() ? await firewall.blocking(names) : [];
+  if (blocking.length > 0) {
+    const said = `${blocking.join(', ')}: drops the packets of encrypted networks`;
+    return {
+      of,
+      verdict: 'bad',
+      said,
+      todo: `allow ${sealedPort}/udp on the interface ${names.tunnel}; natswarm's log says why it could not`,
+    };
   }
+  const closed = await firewall.closedTo(names);
+  if (closed.length === 0) return { of, verdict: 'ok', said: 'they accept traffic of containers' };
+  const said = `${closed.join(', ')}: drops traffic of containers to other networks and the Internet`;
+  const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
+  return { of, verdict: 'warning', said, todo };
 }
 
 async function encryption(): Promise<Finding> {
   const of = 'encrypted networks';
   const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, file: '', run });
   if (await tunnel.isPossible()) return { of, verdict: 'ok', said: 'WireGuard is available' };
+  if (process.getuid?.() !== 0) return unchecked(of)('permission denied');
   const todo = 'install wireguard-tools, and wireguard-go if the kernel has no WireGuard';
   return {
     of,
@@ -184,7 +194,7 @@ async function nameServers(): Promise<Finding> {
 
 async function ownAddress(stateDir: string): Promise<Finding> {
   const of = 'address of this node';
-  const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(() => undefined);
+  const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(ifMissing(undefined));
   if (text === undefined) return { of, verdict: 'ok', said: 'none yet: it is in no swarm' };
   const { advertiseHost: host, advertisesOwn } = JSON.parse(text) as NodeIdentity;
   if (isLocal(host, networkInterfaces())) return { of, verdict: 'ok', said: host };

@@ -1,34 +1,38 @@
 import { createSocket } from 'node:dgram';
-import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
 import { request } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import { ClusterNames } from '../../domain/network/names.ts';
 import type { NodeRow } from '../../domain/network/rows.ts';
+import { ifMissing } from '../../lib/missing.ts';
+import { probePort } from '../../netplane/firewall/ruleset.ts';
+import { wireguardPort } from '../../netplane/links/encryption.ts';
+import { tunnelAddress } from '../../netplane/links/wireguard.ts';
 import { linuxMachine } from '../../netplane/linux.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';
 import { TableStore } from '../../netplane/tables/tables.ts';
+import { clockFinding } from './clocks.ts';
 import type { Finding } from './finding.ts';
 import { rangeFindings } from './ranges.ts';
 
 const patienceMs = 3_000;
 /** A datagram that fills the largest packet of a network without tunnels: 1,500 bytes with its headers. */
 const fullBytesTo = (addr: string): number => (isIPv6(addr) ? 1_452 : 1_472);
-/** RFC 863, "discard": nothing listens there any longer, and the other machine refuses it. */
-const unusedPort = 9;
-/** Certificates are backdated, so a few seconds do not matter. */
-const clockMs = { warning: 5_000, bad: 60_000 } as const;
 
 /**
  * Checks the connections from this node to the managers.
  * @param addrs `host:2377` of each
  */
-export async function managerFindings(addrs: readonly string[]): Promise<readonly Finding[]> {
+export async function managerFindings(
+  addrs: readonly string[],
+  withClocks: boolean,
+): Promise<readonly Finding[]> {
   const all = addrs.map(async (addr): Promise<readonly Finding[]> => {
     const host = addr.slice(0, addr.lastIndexOf(':'));
     return [
       await portFinding(host, addr, 'nodes join and renew their certificates at this port'),
       await portFinding(host, `${host}:7946`, 'the bus: without it this node receives no work'),
-      await clock(addr),
+      ...(withClocks ? [await clock(addr)] : []),
     ];
   });
   return (await Promise.all(all)).flat();
@@ -72,19 +76,8 @@ function knock(
 }
 
 async function clock(addr: string): Promise<Finding> {
-  const of = `clock of ${addr}`;
   const theirs = await dateOf(addr);
-  if (theirs === undefined) return { of, verdict: 'unknown', said: 'could not be checked' };
-  const apartMs = Math.abs(Date.now() - theirs);
-  const said = `${Math.round(apartMs / 1_000)} s from this machine's`;
-  if (apartMs < clockMs.warning) return { of, verdict: 'ok', said };
-  const verdict = apartMs < clockMs.bad ? 'warning' : 'bad';
-  return {
-    of,
-    verdict,
-    said,
-    todo: 'set both clocks, preferably by NTP: the validity of certificates depends on them',
-  };
+  return clockFinding(addr, theirs && theirs - Date.now());
 }
 
 /** The `Date` of any answer. Nothing else is used, so the other side need not be authenticated. */
@@ -111,28 +104,34 @@ export async function nodeFindings(
   tablesDir: string,
   imagePort: number,
 ): Promise<readonly Finding[]> {
-  if (!existsSync(tablesDir)) return [];
+  if ((await readdir(tablesDir).catch(ifMissing([]))).length === 0) return [];
   const tables = new TableStore(new TableFiles(tablesDir), new ClusterNames());
   const nodes = new Map<string, NodeRow>();
   /** This node's own address on the ingress network, which other networks cannot reach. */
   let own: string | undefined;
   let ownAddr: string | undefined;
+  let dataPort = 0;
+  const encrypted = new Set<string>();
   for (const table of tables.all()) {
     ownAddr ??= table.get('node', self)?.addr;
     if (table.network?.isIngress === true && !table.isWithout('service'))
       own = table.get('node', self)?.mesh?.address;
-    for (const node of table.all('node')) if (node.id !== self) nodes.set(node.id, node);
+    dataPort = table.network?.dataPort ?? dataPort;
+    for (const node of table.all('node')) {
+      if (node.id !== self) nodes.set(node.id, { ...nodes.get(node.id), ...node });
+      if (table.network?.isEncrypted === true) encrypted.add(node.id);
+    }
   }
-  const all = [...nodes.values()].map(async ({ addr, mesh }) => {
+  const all = [...nodes.values()].map(async ({ id, addr, mesh }) => {
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr)) return [apart(addr, ownAddr)];
-    const usual = [await size(addr), await images(addr, imagePort)];
-    if (own === undefined || mesh === undefined) return usual;
-    return [...usual, await overlay(addr, mesh.address, own)];
+    const checks = [size(addr), images(addr, imagePort)];
+    if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay networks', mesh.address, own));
+    if (mesh && encrypted.has(id) && encrypted.has(self))
+      checks.push(udpPath(addr, wireguardPort, 'encrypted networks', tunnelAddress(mesh.index)));
+    return Promise.all(checks);
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
-  const routes = await linuxMachine(tablesDir)
-    .routes()
-    .catch(() => []);
+  const routes = await linuxMachine(tablesDir).routes();
   return [...rangeFindings(networks, routes), ...(await Promise.all(all)).flat()];
 }
 
@@ -155,20 +154,33 @@ const apart = (addr: string, own: string): Finding => ({
   todo: 'give all nodes addresses of the same family: --advertise-addr, or --data-path-addr for the networks only',
 });
 
-/** Every node has an address on the ingress network, at which its kernel refuses connections: over VXLAN, in both directions. */
-async function overlay(addr: string, address: string, own: string): Promise<Finding> {
-  const of = `${addr}:4789/udp`;
-  if ((await knock(address, unusedPort, own)) !== 'no answer')
-    return { of, verdict: 'ok', said: 'packets of networks pass in both directions' };
-  const todo =
-    'allow UDP port 4789 in both directions (or the port of swarm init --data-path-port)';
-  return { of, verdict: 'bad', said: 'no packet of the ingress network returns', todo };
+/** Tests a UDP port in both directions, by a connection to the node's `inner` address in the network that the port carries. */
+async function udpPath(
+  addr: string,
+  port: number,
+  what: string,
+  inner: string,
+  own?: string,
+): Promise<Finding> {
+  const of = `${addr}:${port}/udp`;
+  if ((await knock(inner, probePort, own)) !== 'no answer')
+    return { of, verdict: 'ok', said: `packets of ${what} pass in both directions` };
+  return {
+    of,
+    verdict: 'bad',
+    said: `no packet of ${what} returns`,
+    todo: `allow UDP port ${port} in both directions`,
+  };
 }
 
 async function size(addr: string): Promise<Finding> {
   const of = `packets to ${addr}`;
   if (isIP(addr) === 0 || !(await comesBack(addr, 1)))
-    return { of, verdict: 'unknown', said: 'it does not report packets to closed ports' };
+    return {
+      of,
+      verdict: 'unknown',
+      said: 'the largest packet size could not be checked: its firewall drops the probes',
+    };
   if (await comesBack(addr, fullBytesTo(addr)))
     return { of, verdict: 'ok', said: 'packets of 1500 bytes pass' };
   const todo =
@@ -189,6 +201,6 @@ function comesBack(addr: string, bytes: number): Promise<boolean> {
     // refused by the other machine, or there is no route
     socket.on('error', ({ syscall }: NodeJS.ErrnoException) => end(syscall !== 'connect'));
     socket.on('connect', () => socket.send(Buffer.alloc(bytes)));
-    socket.connect(unusedPort, addr);
+    socket.connect(probePort, addr);
   });
 }

@@ -1,5 +1,5 @@
 import { isOlder, type Requirement, requirements, versionIn } from '../../domain/requirements.ts';
-import { run } from '../../netplane/run.ts';
+import { isInconclusive, run } from '../../netplane/run.ts';
 import type { Finding } from './finding.ts';
 
 /**
@@ -15,7 +15,7 @@ export async function programFindings(
 ): Promise<readonly Finding[]> {
   const of = requirements;
   const saidBy = (...command: [string, ...string[]]): Promise<string | undefined> =>
-    run(command).catch(() => undefined);
+    run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
   const server = programFinding(of.natsServer, await saidBy(natsServer, '--version'));
   return [
     programFinding(of.node, process.version),

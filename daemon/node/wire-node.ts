@@ -1,3 +1,4 @@
+import { readFileSync, readlinkSync } from 'node:fs';
 import type { Executor } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetworks } from '../../actors/agent/ports/networks.ts';
 import type { AgentPorts } from '../../actors/node/agent/agent-part.ts';
@@ -134,6 +135,8 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       engineGraceMs: config.engineGraceMs,
       featureLevel: config.featureLevel,
       isShuttingDown,
+      // nodes in containers share the kernel's ID
+      boot: `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/net')}`,
     },
   };
 }

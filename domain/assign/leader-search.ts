@@ -21,6 +21,14 @@ export const searchMs = {
 /** Time to admit one more node when all return together, ms: about 6 ms of CPU on a busy machine. */
 const perNode = 20;
 
+/** How long a node may take to switch to a server that is already up: one attempt to connect, and two hellos. */
+export const switchMsMax = (nodes: number): number =>
+  searchMs.connect[0] +
+  searchMs.connectSpread[0] +
+  searchMs.hello[0] +
+  searchMs.hello[1] +
+  nodes * perNode;
+
 /** How long a node may take to find its leader: the time if all attempts of each step but the last fail. */
 export function searchMsMax(nodes: number): number {
   const { greeting, connect, connectSpread, description, hello, helloPauseMax } = searchMs;

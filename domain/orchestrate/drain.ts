@@ -43,7 +43,8 @@ function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
 
 function isHeldUp(builder: ServicePlanBuilder): boolean {
   const { service, now } = builder;
-  if (!isActive(service) || isRollback(service) || isWindowOpen(service, now)) return false;
+  if (!isActive(service) || isRollback(service) || isWindowOpen(service, builder.wallNow))
+    return false;
   // right after an update begins, the reconciler `schedules` has not computed its window yet
   const knownAt = (service.updateStatus?.startedAt ?? 0) + limits.windowKnownMs;
   if (service.updateWindow !== undefined || knownAt <= now) return true;

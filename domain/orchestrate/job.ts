@@ -37,8 +37,8 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
   const schedule = scheduleOf(service.spec);
   if (schedule === undefined) return false;
   const { nextRunAt = Number.POSITIVE_INFINITY, specVersion } = service;
-  if (nextRunAt > now) {
-    builder.wake(nextRunAt);
+  if (nextRunAt > builder.wallNow) {
+    builder.wakeByWall(nextRunAt);
     return false;
   }
   if (schedule.overlap !== 'replace' && isAtWork(builder)) {
@@ -46,7 +46,12 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     return false;
   }
   const next = specVersion + 1;
-  const fields = { specVersion: next, runVersion: next, executedAt: now, nextRunAt: undefined };
+  const fields = {
+    specVersion: next,
+    runVersion: next,
+    executedAt: builder.wallNow,
+    nextRunAt: undefined,
+  };
   builder.patchService(fields);
   builder.wake(now);
   return true;

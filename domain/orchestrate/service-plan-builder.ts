@@ -27,6 +27,7 @@ type TaskChange =
 export class ServicePlanBuilder {
   readonly view: View;
   readonly now: number;
+  readonly wallNow: number;
   readonly slots: Map<SlotKey, Slot>;
   /** The tasks of a job's earlier runs, by slot. */
   readonly formerRuns: ReadonlyMap<SlotKey, Slot>;
@@ -43,6 +44,7 @@ export class ServicePlanBuilder {
   constructor(view: View, service: Service, ctx: Context) {
     this.view = view;
     this.now = ctx.now;
+    this.wallNow = ctx.wallNow ?? ctx.now;
     this.#newId = ctx.newId;
     this.#service = service;
     this.#dirty = new DirtyCheck(service);
@@ -107,6 +109,11 @@ export class ServicePlanBuilder {
   /** Requests another plan at `at`, ms, or earlier. */
   wake(at: number): void {
     this.#wakeAt = Math.min(this.#wakeAt, at);
+  }
+
+  /** As `wake`, for a time of the wall clock. */
+  wakeByWall(at: number): void {
+    this.wake(at + this.now - this.wallNow);
   }
 
   /** Records why something is left undone. */

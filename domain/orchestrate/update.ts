@@ -93,11 +93,11 @@ function stopIfStuck(
 
 /** Whether more slots may be updated now. Rollbacks ignore update windows. */
 function mayTakeMore(builder: ServicePlanBuilder, count: number): boolean {
-  const { service, now } = builder;
+  const { service, wallNow: now } = builder;
   if (isRollback(service) || isWindowOpen(service, now)) return isPrepared(builder, count);
   const { from } = service.updateWindow ?? { from: now };
   if (now < from) {
-    builder.wake(from);
+    builder.wakeByWall(from);
     builder.note({ kind: 'update-window-closed', opensAt: from }, count);
   } else builder.note({ kind: 'update-window-unknown' }, count);
   return false;

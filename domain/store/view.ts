@@ -24,7 +24,9 @@ export interface View {
 
 /** Time and randomness for decisions. */
 export interface Context {
-  /** Wall clock, ms. */
+  /** The log's time, for durations, ms since 1970. It never goes back. */
   readonly now: number;
+  /** The time for schedules. Earlier than `now` after the wall clock was set back; by default the same. */
+  readonly wallNow?: number;
   readonly newId: () => string;
 }

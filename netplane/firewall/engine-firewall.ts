@@ -1,6 +1,6 @@
 import { proxiedPorts } from './engine-proxies.ts';
 import type { Firewall, Opening } from '../ports.ts';
-import type { RunProgram } from '../run.ts';
+import { ifNoRules, type RunProgram } from '../run.ts';
 
 const openings =
   /^-A (?:DOCKER-USER -o (\S+) .*--ctstate DNAT|INPUT -i (\S+) -p udp .*--dport 53|DOCKER-USER -o (\S+) -m mark .*) -j ACCEPT$/gm;
@@ -56,7 +56,7 @@ export class EngineFirewall {
   async look(hasIpv6 = false): Promise<Firewall> {
     const [firewall, ofIpv6] = await Promise.all([
       this.#look(),
-      hasIpv6 ? this.#run(['ip6tables', '--wait', '-S', 'DOCKER-USER']).catch(() => '') : '',
+      hasIpv6 ? this.#run(['ip6tables', '--wait', '-S', 'DOCKER-USER']).catch(ifNoRules) : '',
     ]);
     if (ofIpv6 === '') return firewall;
     const open = Array.from(
@@ -89,13 +89,13 @@ export class EngineFirewall {
 
   async #ofNftables(): Promise<Firewall | undefined> {
     const chain = 'ip docker-bridges nat-prerouting-and-output'.split(' ');
-    const text = await this.#run(['nft', 'list', 'chain', ...chain]).catch(() => '');
+    const text = await this.#run(['nft', 'list', 'chain', ...chain]).catch(ifNoRules);
     return text === '' ? undefined : { published: portsIn(text, publishedByNftables) };
   }
 
   async #read(): Promise<Rules> {
     const [filter, nat] = await Promise.all(
-      tables.map((table) => this.#run(['iptables', '--wait', '-t', table, '-S']).catch(() => '')),
+      tables.map((table) => this.#run(['iptables', '--wait', '-t', table, '-S']).catch(ifNoRules)),
     );
     return { filter: filter ?? '', nat: nat ?? '' };
   }

@@ -247,6 +247,9 @@ const strangers = ({ family, port }: Underlay): string => `table ${family} natsw
   }
 }`;
 
+/** RFC 863, "discard". Nodes refuse it ahead of other firewalls, which shows `natswarm doctor` that packets pass both ways. */
+export const probePort = 9;
+
 /** Finds the tasks of a published port. */
 const published = (family: 'ip' | 'ip6'): string => `
 ${each(
@@ -304,6 +307,8 @@ ${published('ip')}
   chain sealed {
     type filter hook input priority filter - 10; policy accept;
     iifname != { "lo", "${tunnel}" } udp dport ${sealedPort} drop
+    iifname "${bridges}" tcp dport ${probePort} reject with tcp reset
+    iifname "${tunnel}" tcp dport ${probePort} reject with tcp reset
   }
   chain sealing {
     type filter hook output priority filter - 10; policy accept;

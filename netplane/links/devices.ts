@@ -94,7 +94,7 @@ export class Devices {
     await machine.ip(ruleLines((await machine.routing()).rules, false));
     for (const opening of openingsIn(await machine.firewall(true)))
       if (names.isBridge(bridgeOf(opening))) await machine.close(opening);
-    await machine.withdraw(names.bridges);
+    await machine.withdraw(names);
   }
 
   async #repair(): Promise<boolean> {
@@ -131,7 +131,7 @@ export class Devices {
   async #acceptPackets(): Promise<void> {
     const { machine, names, problems } = this.#options;
     try {
-      await machine.acceptPackets(names.bridges);
+      await machine.acceptPackets(names);
       problems.resolve('firewall');
     } catch (error) {
       problems.report('firewall', error);

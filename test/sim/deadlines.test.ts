@@ -89,6 +89,18 @@ describe.each(sample(range(1, 11), 2))('seed %i', (seed) => {
     expect(downMs + (await msUntil(() => runsWithout(worker)))).toBeLessThan(6_000);
   });
 
+  test.each(['the leader', 'another manager'])(
+    'a worker that is lost together with %s is down within 12 s',
+    async (which) => {
+      const follower = cluster.hosts.find((host) => host.isManager && host !== leader) as SimHost;
+      const lost = [which === 'the leader' ? leader : follower, worker];
+      for (const host of lost) powerOff(host);
+      expect(await msUntil(() => lost.every(isDown))).toBeLessThan(12_000);
+      await cluster.run(limitMs);
+      expect(cluster.hosts.filter(isDown)).toHaveLength(2);
+    },
+  );
+
   test('a node whose engine hangs is down within 10 s', async () => {
     worker.engine.hang();
     expect(await msUntil(() => isDown(worker))).toBeLessThan(10_000);

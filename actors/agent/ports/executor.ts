@@ -88,6 +88,8 @@ export interface Executor {
   logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<LogChunk>;
   /** What a running task has used so far. Without it, services do not scale by the load of their tasks here. */
   usage?(task: Task, scope: AbortSignal): Promise<ContainerUsage>;
+  /** Calls `onChange` when the engine's networks, and with them the node's subnets, may have changed. Ends with the scope. */
+  watchNetworks?(onChange: () => void, scope: AbortSignal): Promise<void>;
   /** Pings the engine once. Rejects with its error. A hanging engine may respond late. */
   check(scope: AbortSignal): Promise<void>;
   ready(scope: AbortSignal): Promise<void>;

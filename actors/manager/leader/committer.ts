@@ -251,7 +251,11 @@ export class Committer {
     const packed: Uint8Array[] = [];
     const causes: Cause[] = [];
     const traces: TracedChanges[] = [];
-    const ctx: Context = { now: at, newId: this.#ports.newId };
+    const ctx: Context = {
+      now: at,
+      wallNow: Math.min(at, this.#ports.wallNow()),
+      newId: this.#ports.newId,
+    };
     let room: number = limits.transactionBytesMax;
     while (this.#queue.length > 0 && changes.length < limits.transactionChangesMax) {
       const waiting = this.#queue[0] as Waiting;

@@ -44,6 +44,7 @@ export interface LeaderPorts
   readonly replica: Replica;
   readonly committer: Committer;
   readonly realUse: RealUse;
+  readonly isFailover: DispatcherPorts['isFailover'];
   readonly emit: (event: LeaderEvent) => void;
 }
 export type LeaderEvent =
@@ -200,11 +201,11 @@ export class Leader {
 
   /** Gives all nodes but `except` more time to return, because a manager has closed connections. */
   excuseNodes(except: string): void {
-    this.#dispatcher?.excuseNodes(except);
+    this.#dispatcher?.excuseNodes(except, 'closed');
   }
 
   #onLease(event: LeaseChange): void {
-    if (event.type === 'silent') return this.excuseNodes(event.manager);
+    if (event.type === 'silent') return this.#dispatcher?.excuseNodes(event.manager, 'failed');
     if (event.type === 'heartbeat') {
       if (this.#logServers.isPlanDue()) this.#reconcilers.wake(this.#logServers.name);
       return;

@@ -1,18 +1,33 @@
 import type { Runtime } from '../../../lib/runtime.ts';
 
+/** Smaller forward steps of the wall clock are followed at once, ms. */
+const stepMsMax = 2_000;
+/** A larger one is followed when it has lasted this long, ms. */
+const confirmMs = 300_000;
+/** Speed of the log's time while it is ahead of the wall clock. */
+const slewRate = 0.98;
+
 /**
- * The log's time, whole ms since 1970: the wall clock, but never backwards. While the wall clock is behind the log (it was set back, or
- * another manager's was ahead), time passes at half speed, so that delays last twice as long, not until the wall clock has caught up.
+ * The log's time, whole ms since 1970, in which durations are measured. It advances with the monotonic clock and never goes back. A
+ * wall clock that jumps ahead and is soon corrected does not affect it; one that is behind is approached slowly.
  * @param at time of the newest record, ms
  */
 export function logClock(
   { clock, wallNow }: Pick<Runtime, 'clock' | 'wallNow'>,
   at: number,
 ): () => number {
-  let last = { at, since: clock.now() };
+  let time = Math.max(at, wallNow());
+  let readAt = clock.now();
+  let jumpedAt: number | undefined;
   return () => {
-    const since = clock.now();
-    last = { at: Math.max(wallNow(), last.at + (since - last.since) / 2), since };
-    return Math.floor(last.at);
+    const [now, wall] = [clock.now(), wallNow()];
+    const elapsed = now - readAt;
+    readAt = now;
+    if (wall > time + elapsed + stepMsMax && now - (jumpedAt ??= now) < confirmMs) time += elapsed;
+    else {
+      time = Math.max(wall, time + elapsed * slewRate);
+      jumpedAt = undefined;
+    }
+    return Math.floor(time);
   };
 }

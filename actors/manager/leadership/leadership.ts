@@ -259,6 +259,7 @@ export class Leadership {
       ...this.#ports,
       committer,
       ownFrom: this.#grant.ownFrom,
+      isFailover: this.#grant.hadLeader(this.#ports.clock.now()),
       command: async (name, body) => (await router.lead()).commands.run(name, body),
       emit: (event) => this.#onLeader(event),
     });

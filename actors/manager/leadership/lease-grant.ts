@@ -2,6 +2,8 @@ import type { Abdication, LeaderHeartbeat } from '../../../bus/bodies.ts';
 import { termMs } from './quorum.ts';
 
 const never = Number.NEGATIVE_INFINITY;
+/** Including an election among the servers of the log. */
+const electionMsMax = 12_000;
 
 /**
  * Which leader's heartbeats arrive, and whether this manager supports its lease. It supports the newest epoch only, and a newer one only
@@ -73,6 +75,11 @@ export class LeaseGrant {
   /** No heartbeat has arrived for as long as a lease may last. */
   isSilent(now: number): boolean {
     return now - this.#lastAt >= termMs.grantGap;
+  }
+
+  /** A leader was heard no longer ago than an election takes, and has not stepped down. */
+  hadLeader(now: number): boolean {
+    return this.#nodeId !== '' && this.silenceMs(now) < electionMsMax;
   }
 
   /** Time since the last heartbeat, or since this manager began, ms. */

@@ -11,6 +11,8 @@ export interface NodeTree extends TreeAnswer {
   /** The client of the bus that runs them, instead of a node. */
   readonly client?: string;
   readonly error?: string;
+  /** How far the node's clock is ahead of this one, ms. */
+  readonly clockOffsetMs?: number;
 }
 
 const answerLimitMs = 3_000;
@@ -19,10 +21,11 @@ const answerLimitMs = 3_000;
 export async function treesOf(
   reach: Reach,
   nodeIds: readonly string[],
+  wallNow: () => number,
 ): Promise<readonly NodeTree[]> {
   const share = Math.floor(limits.treeRowsOfClusterMax / Math.max(1, nodeIds.length));
   const rows = Math.max(1, Math.min(limits.treeRowsMax, share));
-  return inTurn(nodeIds, (nodeId) => treeOfNode(reach, nodeId, rows));
+  return inTurn(nodeIds, (nodeId) => treeOfNode(reach, nodeId, rows, wallNow));
 }
 
 /** Asks a few at a time; answers in their order. */
@@ -52,7 +55,12 @@ export async function treesOfClients(
   return trees.flat();
 }
 
-async function treeOfNode(reach: Reach, nodeId: string, rows: number): Promise<NodeTree> {
+async function treeOfNode(
+  reach: Reach,
+  nodeId: string,
+  rows: number,
+  wallNow: () => number,
+): Promise<NodeTree> {
   const unknown = (error: string): NodeTree => ({ nodeId, rows: [], left: 0, error });
   try {
     const body = await ask(reach, `agent/${nodeId}/tree`, 'tree', { rows }, answerLimitMs);
@@ -60,7 +68,12 @@ async function treeOfNode(reach: Reach, nodeId: string, rows: number): Promise<N
     if (answer === undefined)
       return unknown(refusalFrom(body) ?? 'the node sent something that is not a tree');
     const kept = answer.rows.slice(0, rows);
-    return { nodeId, rows: kept, left: answer.left + answer.rows.length - kept.length };
+    return {
+      nodeId,
+      rows: kept,
+      left: answer.left + answer.rows.length - kept.length,
+      ...(answer.at !== undefined && { clockOffsetMs: answer.at - wallNow() }),
+    };
   } catch (error) {
     return unknown(`the node does not answer: ${errorText(error)}`);
   }

@@ -79,7 +79,10 @@ export interface AgentPorts {
   readonly movedAddresses: (before: OwnAddresses) => Promise<OwnAddresses | undefined>;
   /** The load of this machine; absent where it is unknown. */
   readonly load?: () => Promise<NodeLoad>;
-  readonly settings: Pick<AgentOptions, 'engineGraceMs' | 'featureLevel' | 'isShuttingDown'>;
+  readonly settings: Pick<
+    AgentOptions,
+    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot'
+  >;
 }
 
 export interface AgentPartOptions {
@@ -94,6 +97,9 @@ export interface AgentPartOptions {
   >;
   readonly report: Report;
 }
+
+/** Another machine runs with this node's identity. */
+export class ClonedNode extends Error {}
 
 interface Answering {
   readonly bus: Bus;
@@ -185,6 +191,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
     onSession: (session) =>
       emit({ type: 'part.status', status: { hasSession: session !== undefined } }),
     onEscalate: (reason) => giveUp(reason),
+    onCloned: (reason) => giveUp(new ClonedNode(reason)),
   });
   onAgent(agent);
   background(publishLoad(ports, { bus, nodeId, clock }, scope), report, 'load_not_known');

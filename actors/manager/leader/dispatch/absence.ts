@@ -1,6 +1,6 @@
 import { type Bus, BusError } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { searchMsMax } from '../../../../domain/assign/leader-search.ts';
+import { searchMsMax, switchMsMax } from '../../../../domain/assign/leader-search.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 
@@ -11,6 +11,13 @@ export interface AbsencePorts {
   readonly nodeId: string;
   /** When the last heartbeat was sent that another manager has acknowledged; undefined for none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
+}
+
+interface Cut {
+  readonly cutAt: number;
+  readonly graceMs: number;
+  /** Whether another server has been available to the node all the time. */
+  readonly hadServer: () => boolean;
 }
 
 /** An agent that is connected replies within this time, ms. */
@@ -25,7 +32,7 @@ const managerAwayMs = 2_000;
 export async function awaitReturn(
   ports: AbsencePorts,
   nodeId: string,
-  { cutAt, graceMs }: { readonly cutAt: number; readonly graceMs: number },
+  { cutAt, graceMs, hadServer }: Cut,
   scope: AbortSignal,
 ): Promise<void> {
   const { clock, view } = ports;
@@ -34,7 +41,9 @@ export async function awaitReturn(
   const longestMs = searchMsMax(view.count('node'));
   if (clock.now() >= cutAt + longestMs) return;
   await until(graceMs);
-  if (!scope.aborted && (await mayBeSearching(ports, nodeId))) await until(longestMs);
+  if (scope.aborted || !(await mayBeSearching(ports, nodeId))) return;
+  await until(switchMsMax(view.count('node')));
+  if (!hadServer()) await until(longestMs);
 }
 
 /** The agent of another manager uses that manager's server only: without it there is nothing to search for. */

@@ -8,14 +8,16 @@ import {
   assignmentsOf,
 } from '../../../../domain/assign/assignments.ts';
 import { TokenBucket } from '../../../../domain/assign/bucket.ts';
+import { CloneCheck } from '../../../../domain/assign/clones.ts';
 import { heartbeatPeriodOf } from '../../../../domain/assign/heartbeat.ts';
 import { knownAt } from '../../../../domain/assign/known-fields.ts';
 import { nodePhase, nodesSilent } from '../../../../domain/assign/node-status.ts';
 import { Outbox } from '../../../../domain/assign/outbox.ts';
 import { WholeTasks } from '../../../../domain/assign/whole-tasks.ts';
-import { errorText } from '../../../../domain/errors.ts';
+import { errorText, Fault } from '../../../../domain/errors.ts';
 import { levelBefore } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
+import { entryIn } from '../../../../domain/maps.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { inSlices } from '../../../../lib/async.ts';
@@ -32,6 +34,7 @@ import { NodeRecords } from './node-records.ts';
 import {
   checkHeartbeats,
   handleHeartbeat,
+  heardAt,
   isSilent,
   nodeLogic,
   type SessionPorts,
@@ -43,6 +46,8 @@ export interface DispatcherPorts
     Pick<AbsencePorts, 'acknowledgedAt'> {
   /** When this leader began, on the clock, ms. */
   readonly since: number;
+  /** It has taken over from a failed leader while a quorum stayed up. */
+  readonly isFailover: boolean;
   /** How the nodes' actors are supervised. */
   readonly children: SupervisorPorts & Required<Pick<SupervisorPorts, 'restarts'>>;
 }
@@ -64,13 +69,20 @@ export class Dispatcher {
   readonly #renewals: TokenBucket;
   #messages: NodeMessages | undefined;
   readonly #subscriptions: Unsubscribe[] = [];
+  readonly #clones = new Map<string, CloneCheck>();
   #serving = false;
+  /** When all servers may last have been unreachable for nodes, on the clock, ms. */
+  #outageAt: number;
+  /** Whether the next start of reception ends such an outage. */
+  #isOutage: boolean;
   #heartbeat = heartbeatPeriodOf(0, 0);
   #looking: number | undefined;
 
   constructor(ports: DispatcherPorts) {
     const { children, clock } = ports;
     this.#ports = ports;
+    this.#isOutage = !ports.isFailover;
+    this.#outageAt = ports.isFailover ? Number.NEGATIVE_INFINITY : ports.since;
     this.#sessions = this.#sessionPorts();
     this.#logic = nodeLogic(this.#sessions);
     this.#records = new NodeRecords(ports);
@@ -105,9 +117,10 @@ export class Dispatcher {
     const { bus, replica, clock } = this.#ports;
     this.#serving = serving;
     // a node that is heard does not wait for its slice
-    const onHello = (nodeId: string): void => {
+    const onHello = (nodeId: string, hello: Hello): void => {
       this.#startNode(nodeId);
-      this.#ports.onHello(nodeId);
+      this.#refuseClone(nodeId, hello);
+      this.#ports.onHello(nodeId, hello);
     };
     const ports = { ...this.#ports, onHello };
     this.#messages = new NodeMessages(ports, this.#records, (nodeId, heartbeat) => {
@@ -124,6 +137,18 @@ export class Dispatcher {
     );
     this.#look();
     if (serving) this.#announce();
+  }
+
+  #refuseClone(member: string, { boot, description: { addr } }: Hello): void {
+    const { clock, report } = this.#ports;
+    const check = entryIn(this.#clones, member, () => new CloneCheck());
+    try {
+      check.admit({ boot, addr }, heardAt(this.#nodes.get(member)), clock.now());
+    } catch (error) {
+      if (error instanceof Fault && error.code === 'AlreadyExists')
+        report('clone_refused', { member, error: error.message }, 'warn');
+      throw error;
+    }
   }
 
   #look(): void {
@@ -193,7 +218,12 @@ export class Dispatcher {
     const { replica } = this.#ports;
     const { graceMs } = this.#heartbeat;
     if (cutAt !== undefined)
-      await awaitReturn({ ...this.#ports, view: replica.store }, nodeId, { cutAt, graceMs }, scope);
+      await awaitReturn(
+        { ...this.#ports, view: replica.store },
+        nodeId,
+        { cutAt, graceMs, hadServer: () => this.#outageAt < cutAt },
+        scope,
+      );
     await this.#inbox.caughtUp(scope);
   }
 
@@ -218,15 +248,17 @@ export class Dispatcher {
 
   async #stopNode(nodeId: string): Promise<void> {
     this.#records.forget(nodeId);
+    this.#clones.delete(nodeId);
     this.#messages?.forget(nodeId);
     this.#pace();
     await this.#nodes.stop(nodeId);
   }
 
-  /** Gives all nodes but `except` more time to return, because a manager has closed connections. */
-  excuseNodes(except: string): void {
+  /** Gives all nodes but `except` more time to return, because a manager has closed connections or has failed. */
+  excuseNodes(except: string, cause: 'closed' | 'failed'): void {
     for (const [nodeId, actor] of this.#nodes.list())
       if (nodeId !== except) actor.send({ type: 'excuse' });
+    if (cause === 'closed') this.#outageAt = this.#ports.clock.now();
   }
 
   /** Whether a node's silence can mean that the node is lost. */
@@ -242,5 +274,7 @@ export class Dispatcher {
   #notifyNodes(): void {
     const connected = this.#isReceiving();
     for (const [, actor] of this.#nodes.list()) actor.send({ type: 'bus', connected });
+    if (connected && this.#isOutage) this.#outageAt = this.#ports.clock.now();
+    this.#isOutage = !connected;
   }
 }

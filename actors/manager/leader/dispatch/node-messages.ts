@@ -30,7 +30,8 @@ export interface NodeMessagesPorts
   extends NodeRecordsPorts,
     DrivenSecretsPorts,
     Pick<TermPorts, 'bus' | 'registry' | 'mayServe'> {
-  readonly onHello: (nodeId: string) => void;
+  /** Throws a `Fault` to refuse the hello. */
+  readonly onHello: (nodeId: string, hello: Hello) => void;
 }
 
 /**
@@ -91,7 +92,7 @@ export class NodeMessages {
     try {
       if (!this.#isKnown(nodeId)) throw new Fault('NotFound', `node ${nodeId} not found`);
       const hello = checkedHello(body);
-      this.#ports.onHello(nodeId);
+      this.#ports.onHello(nodeId, hello);
       deliver(this.#ports.registry, message, { type: 'hello', hello });
     } catch (error) {
       reply({ ok: false, error: wireFault(error) });

@@ -325,6 +325,12 @@ export function checkHeartbeats({ clock }: SessionPorts, actor: NodeActor): void
     actor.send({ type: 'overdue' });
 }
 
+/** The last heartbeat of a node's session, ms; undefined without a session, and when heartbeats are overdue. */
+export function heardAt(actor: NodeActor | undefined): number | undefined {
+  const { value, context } = (actor && snapshotOf(actor)) ?? {};
+  return value === 'active' || value === 'registering' ? context?.lastHeartbeat.at : undefined;
+}
+
 const silentStates: readonly unknown[] = ['unseen', 'unheard', 'late', 'suspect', 'behind', 'lost'];
 
 /** Whether a node is silent, and about to be declared down. */

@@ -40,7 +40,8 @@ interface ReconcilerContext {
 }
 export type ReconcilerEvent = { readonly type: 'dirty' };
 
-const timerMsMax = 2_000_000_000;
+/** Timers do not notice when the wall clock is corrected, so a plan that waits for a time is repeated at least this often, ms. */
+const timerMsMax = 15_000;
 
 /** The loop of every reconciler: plans when something changed or a deadline passed, one plan at a time. */
 export const reconcilerMachine = setup({

@@ -3,7 +3,7 @@ import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { isActive } from '../../../../domain/orchestrate/update-state.ts';
 import { never, scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
 import { updateWindowsOf, windowAt } from '../../../../domain/spec/window-labels.ts';
-import type { View } from '../../../../domain/store/view.ts';
+import type { Context, View } from '../../../../domain/store/view.ts';
 import { nextRun } from '../next-run.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 
@@ -27,31 +27,53 @@ const isOpen = (service: Service | undefined): boolean =>
 
 function needsRun(service: Service): boolean {
   const schedule = scheduleOf(service.spec);
-  return service.nextRunAt === undefined && schedule !== undefined && schedule.pattern !== never;
+  return schedule !== undefined && schedule.pattern !== never;
 }
 
 const needsWindow = (service: Service): boolean =>
   isActive(service) && updateWindowsOf(service.spec.Labels) !== undefined;
 
-function planSchedule(view: View, id: string, { now }: { readonly now: number }): Plan {
+/** A smaller step back of the wall clock does not repeat a run, ms. */
+const setBackMsMin = 60_000;
+
+function planSchedule(
+  view: View,
+  id: string,
+  { now, wallNow = now }: Pick<Context, 'now' | 'wallNow'>,
+): Plan {
   const service = view.service(id);
-  if (service === undefined) return { changes: [] };
-  if (needsRun(service)) return planRun(service, now);
-  return needsWindow(service) ? planWindow(service, now) : { changes: [] };
+  if (service === undefined || !isOpen(service)) return { changes: [] };
+  // stored times may then come from a clock that was ahead
+  const isSetBack = now - wallNow > setBackMsMin;
+  const { wakeAt, ...plan } = (needsRun(service) ? planRun : planWindow)(
+    service,
+    wallNow,
+    isSetBack,
+  );
+  return wakeAt === undefined ? plan : { ...plan, wakeAt: wakeAt + now - wallNow };
 }
 
-function planRun({ id, spec }: Service, now: number): Plan {
+function planRun({ id, spec, nextRunAt: known }: Service, now: number, isSetBack: boolean): Plan {
   const schedule = scheduleOf(spec);
-  const nextRunAt = schedule && nextRun(schedule, now);
+  const nextRunAt = known === undefined || isSetBack ? schedule && nextRun(schedule, now) : known;
   if (nextRunAt === undefined) return { changes: [], reasons: [{ kind: 'schedule-finished' }] };
+  if (known !== undefined && known <= nextRunAt)
+    return { changes: [], ...(known > now && { wakeAt: known }) };
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }] };
 }
 
-function planWindow({ id, spec, updateWindow: known }: Service, now: number): Plan {
-  if (known !== undefined && now < known.until) return { changes: [], wakeAt: known.until };
+function planWindow(
+  { id, spec, updateWindow: known }: Service,
+  now: number,
+  isSetBack: boolean,
+): Plan {
+  const valid = known !== undefined && now < known.until ? known : undefined;
   const windows = updateWindowsOf(spec.Labels);
-  const updateWindow = windows && windowAt(windows, now, nextRun);
+  const updateWindow =
+    valid === undefined || isSetBack ? windows && windowAt(windows, now, nextRun) : valid;
   if (updateWindow === undefined)
     return { changes: [], reasons: [{ kind: 'update-window-missing' }] };
+  if (valid !== undefined && valid.from <= updateWindow.from)
+    return { changes: [], wakeAt: valid.until };
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { updateWindow } }] };
 }

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { HostFirewall } from '../../../../netplane/firewall/host-firewall.ts';
+import { DeviceNames } from '../../../../netplane/links/names.ts';
 import { todoFor } from '../../../../netplane/problems.ts';
 import type { RunProgram } from '../../../../netplane/run.ts';
 
@@ -16,7 +17,7 @@ async function done(
     commands.push(input === '' ? [program, ...args].join(' ') : input.trim());
     return Promise.resolve('');
   };
-  await new HostFirewall(run)[what]('ns-*');
+  await new HostFirewall(run)[what](new DeviceNames('ns'));
   return commands;
 }
 
@@ -34,6 +35,9 @@ const table = (name: string, ...chains: readonly string[]): string =>
   `table ${name} { # handle 1\n${chains.join('\n')}}\n`;
 
 const names = 'iifname "ns-*" meta l4proto { tcp, udp } th dport 53 accept comment "natswarm"';
+const tunnel = 'iifname "nsw0" udp dport 4790 accept comment "natswarm"';
+const inserted = `insert rule inet filter input ${names}\ninsert rule inet filter input ${tunnel}`;
+const fromTunnel = 'iptables --wait -I INPUT -i nsw0 -p udp -m udp --dport 4790 -j ACCEPT';
 
 test('chains of the administrator that drop what is left let names and ports pass', async () => {
   const rules = table(
@@ -50,7 +54,7 @@ test('chains of the administrator that drop what is left let names and ports pas
     chain('guests', 'forward', 'accept', 'iifname "virbr0" drop'),
   );
   expect(await done(rules, '')).toEqual([
-    `insert rule inet filter input ${names}`,
+    inserted,
     [
       'insert rule inet filter forward iifname "ns-*" oifname "ns-*" accept comment "natswarm"',
       'insert rule inet filter forward iifname "ns-*" ct status dnat accept comment "natswarm"',
@@ -60,9 +64,20 @@ test('chains of the administrator that drop what is left let names and ports pas
 });
 
 test('they are told once, and left as they were', async () => {
-  const rules = table('inet filter', chain('input', 'input', 'drop', 'iif "lo" accept', names));
+  const rules = table(
+    'inet filter',
+    chain('input', 'input', 'drop', 'iif "lo" accept', names, tunnel),
+  );
   expect(await done(rules, '')).toEqual([]);
-  expect(await done(rules, '', 'withdraw')).toEqual(['nft delete rule inet filter input handle 3']);
+  expect(await done(rules, '', 'withdraw')).toEqual([
+    'nft delete rule inet filter input handle 3',
+    'nft delete rule inet filter input handle 4',
+  ]);
+});
+
+test('the rules of an earlier version are replaced', async () => {
+  const rules = table('inet filter', chain('input', 'input', 'drop', names));
+  expect(await done(rules, '')).toEqual([inserted, 'nft delete rule inet filter input handle 2']);
 });
 
 test('an engine with the nftables backend lets connections to published ports into the bridges', async () => {
@@ -94,6 +109,7 @@ test('iptables is told in its own words, unless the engine has chains there', as
   expect(await done(rules, closed)).toEqual([
     'iptables --wait -I INPUT -i ns-+ -p udp -m udp --dport 53 -j ACCEPT',
     'iptables --wait -I INPUT -i ns-+ -p tcp -m tcp --dport 53 -j ACCEPT',
+    fromTunnel,
     'iptables --wait -I FORWARD -i ns-+ -o ns-+ -j ACCEPT',
     'iptables --wait -I FORWARD -i ns-+ -m conntrack --ctstate DNAT -j ACCEPT',
     'iptables --wait -I FORWARD -o ns-+ -m conntrack --ctstate DNAT -j ACCEPT',
@@ -102,7 +118,7 @@ test('iptables is told in its own words, unless the engine has chains there', as
   expect(await done('', told, 'withdraw')).toEqual([
     'iptables --wait -D INPUT -i ns-+ -p udp -m udp --dport 53 -j ACCEPT',
   ]);
-  expect(await done(rules, `${closed}-A FORWARD -j DOCKER-FORWARD\n`)).toEqual([]);
+  expect(await done(rules, `${closed}-A FORWARD -j DOCKER-FORWARD\n`)).toEqual([fromTunnel]);
   // the engine's rules are back after they were away
   const back = `-P FORWARD DROP\n-A FORWARD -i ns-+ -o ns-+ -j ACCEPT\n-A FORWARD -j DOCKER-FORWARD\n`;
   expect(await done(rules, back)).toEqual(['iptables --wait -D FORWARD -i ns-+ -o ns-+ -j ACCEPT']);
@@ -119,7 +135,7 @@ test('a firewall that nobody else may change keeps no other from being told', as
     const words = `nft: /dev/stdin:1:1-40: Error: Could not process rule: Operation not permitted\n${input}`;
     return input.includes('firewalld') ? Promise.reject(new Error(words)) : Promise.resolve('');
   };
-  const failure = await new HostFirewall(run).acceptPackets('ns-*').catch(String);
+  const failure = await new HostFirewall(run).acceptPackets(new DeviceNames('ns')).catch(String);
   expect(told).toHaveLength(2);
   expect(todoFor(failure ?? '')).toContain('firewall-cmd');
 });

@@ -14,17 +14,25 @@ function buildClock(wallMs: number, at: number) {
   return { wall, pass };
 }
 
-test('follows the wall clock, forward jumps included', () => {
+const day = 86_400_000;
+
+test('a jump ahead that is corrected after 30 s leaves no trace', () => {
   const { wall, pass } = buildClock(10_000, 0);
-  expect(pass(10)).toBe(10_010);
-  wall.ms += 3_600_000;
-  expect(pass(10)).toBe(3_610_020);
+  wall.ms += day;
+  expect(pass(30_000)).toBe(40_000);
+  wall.ms -= day;
+  expect(pass(5_000)).toBe(45_000);
 });
 
-test('goes on at half speed while the wall clock is behind what was written', () => {
-  const { pass } = buildClock(10_000, 11_000);
-  expect(pass(100)).toBe(11_050);
-  expect(pass(1)).toBe(11_050);
-  expect(pass(1)).toBe(11_051);
-  expect(pass(1_900)).toBe(12_002);
+test('a jump ahead that lasts is followed', () => {
+  const { wall, pass } = buildClock(10_000, 0);
+  wall.ms += day;
+  expect(pass(10)).toBe(10_010);
+  expect(pass(300_000)).toBe(wall.ms);
+});
+
+test('durations keep their length within 2 % until the wall clock has caught up with the log', () => {
+  const { wall, pass } = buildClock(10_000, 11_000);
+  expect(pass(5_000)).toBe(15_900);
+  expect(pass(60_000)).toBe(wall.ms);
 });

@@ -22,7 +22,7 @@ async function givenUpAt(
   const acknowledgedAt = () => (managerHeard ? clock.now() : undefined);
   let at = Number.NaN;
   const scope = new AbortController().signal;
-  const cut = { cutAt, graceMs };
+  const cut = { cutAt, graceMs, hadServer: () => false };
   void awaitReturn({ bus, clock, view, nodeId: 'self', acknowledgedAt }, 'n1', cut, scope).then(
     () => {
       at = clock.now();

@@ -1,18 +1,19 @@
 import type { IncomingMessage } from 'node:http';
-import type { EngineClient } from '../../engine/engine-client.ts';
-import { backoffMs } from '../../lib/async.ts';
-import { pause, systemClock } from '../../lib/clock.ts';
-import { linesOf } from '../../lib/lines.ts';
+import type { EngineClient } from './engine-client.ts';
+import { backoffMs } from '../lib/async.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+import { linesOf } from '../lib/lines.ts';
 
 const retry = { firstMs: 250, maxMs: 5_000 } as const;
 
-/** Calls `onChange` after each change of the engine's images, and when some may have been missed. Ends with the scope; never rejects. */
-export async function followImages(
+/** Calls `onChange` after each matching event of the engine, and when some may have been missed. Ends with the scope; never rejects. */
+export async function followEvents(
   engine: Pick<EngineClient, 'send'>,
+  matching: Readonly<Record<string, readonly string[]>>,
   onChange: () => void,
   scope: AbortSignal,
 ): Promise<void> {
-  const filters = JSON.stringify({ type: ['image'] });
+  const filters = JSON.stringify(matching);
   for (let failures = 1; !scope.aborted; failures += 1) {
     try {
       // the engine responds shortly before it subscribes; `since` covers the gap

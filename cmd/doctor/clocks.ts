@@ -1,0 +1,26 @@
+import type { TreeOfNode } from '../../api/routes/tree.ts';
+import type { Finding } from './finding.ts';
+
+/** Certificates are backdated, so a few seconds do not matter. */
+const skewMs = { warning: 5_000, bad: 60_000 } as const;
+
+/** @param aheadMs undefined if it could not be measured */
+export function clockFinding(name: string, aheadMs: number | undefined): Finding {
+  const of = `clock of ${name}`;
+  if (aheadMs === undefined) return { of, verdict: 'unknown', said: 'could not be checked' };
+  const apartMs = Math.abs(aheadMs);
+  const said = `${Math.round(apartMs / 1_000)} s ${aheadMs < 0 ? 'behind' : 'ahead of'} this node`;
+  if (apartMs < skewMs.warning) return { of, verdict: 'ok', said };
+  const todo = 'synchronize both clocks with NTP: certificates and schedules depend on them';
+  return { of, verdict: apartMs < skewMs.bad ? 'warning' : 'bad', said, todo };
+}
+
+/** Compares the daemons' clocks with that of the node `self`. */
+export function skewFindings(trees: readonly TreeOfNode[], self: string): readonly Finding[] {
+  const own = trees.find(({ NodeID }) => NodeID === self)?.ClockOffsetMs ?? 0;
+  return trees
+    .filter(({ NodeID }) => NodeID !== self && NodeID !== '')
+    .map(({ Hostname, ClockOffsetMs: offset }) =>
+      clockFinding(Hostname, offset === undefined ? undefined : offset - own),
+    );
+}
