@@ -3,7 +3,7 @@ import { lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** `x` is O_EXCL: it follows no link, and fails if the file exists. */
-const onlyNew = { mode: 0o600, flag: 'wx' } as const;
+const onlyNew = { mode: 0o600, flag: 'wx', flush: true } as const;
 
 export const replaceFlag = ['--replace', 'replace files that exist'] as const;
 
@@ -22,6 +22,12 @@ export function writeOwnFile(file: string, data: string | Uint8Array, isReplacin
   const written = isReplacing ? `${file}.${randomUUID()}` : file;
   writeFileSync(written, data, onlyNew);
   if (isReplacing) renameSync(written, file);
+}
+
+/** Whether this is a regular file of this user. */
+export function isOwnFile(file: string): boolean {
+  const found = lstatSync(file, { throwIfNoEntry: false });
+  return found?.isFile() === true && found.uid === process.getuid?.();
 }
 
 /** Throws for a file of another user, who may know its content. */

@@ -12,6 +12,12 @@ NATS_MIN=2.15.1
 SUITE=forky
 SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
 
+# The LTS release in the Debian package and the image.
+NODE_LTS=24
+NATS_RELEASES=${NATS_RELEASES:-https://github.com/nats-io/nats-server/releases/download}
+NODE_RELEASES=${NODE_RELEASES:-https://nodejs.org/dist}
+SUITE_FILES=(/etc/apt/sources.list.d/natswarm.sources /etc/apt/preferences.d/natswarm)
+
 # root's PATH is without these after a plain su
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
@@ -43,6 +49,8 @@ quietly() {
   rm -f "$log"
   return "$code"
 }
+
+is_debian() { [ "$(. /etc/os-release && printf %s "$ID")" = debian ]; }
 
 need_root() { [ "$(id -u)" = 0 ] || die "run this as root"; }
 
@@ -85,14 +93,19 @@ nats_path() {
 # Which packages are missing, one a line. dockerd needs iptables; the cluster's networks need ip, nft and conntrack, and
 # the encrypted ones WireGuard.
 missing_packages() {
-  have_engine || printf '%s\n' docker.io containerd tini-static runc
-  have_docker_cli || printf '%s\n' docker-cli
+  if is_debian; then
+    have_engine || printf '%s\n' docker.io containerd tini-static runc
+    have_docker_cli || printf '%s\n' docker-cli
+    have wireguard-go || printf '%s\n' wireguard-go
+  else
+    # Ubuntu's package contains the CLI, and its kernels have WireGuard
+    have_engine && have_docker_cli || printf '%s\n' docker.io
+  fi
   have iptables || printf '%s\n' iptables
   have ip || printf '%s\n' iproute2
   have nft || printf '%s\n' nftables
   have conntrack || printf '%s\n' conntrack
   have wg || printf '%s\n' wireguard-tools
-  have wireguard-go || printf '%s\n' wireguard-go
 }
 
 # A busybox without shared libraries: all that is in the test images, and our HTTP client.
@@ -111,7 +124,7 @@ static_busybox() {
 # ----------------------------------------------------------------------------------------- apt
 
 # Version apt would install, without Debian's epoch.
-apt_candidate() { apt-cache policy "$1" 2>/dev/null | sed -n 's/^ *Candidate: *//p' | sed 's/^[0-9]*://; s/(none)//'; }
+apt_candidate() { LC_ALL=C apt-cache policy "$1" 2>/dev/null | sed -n 's/^ *Candidate: *//p' | sed 's/^[0-9]*://; s/(none)//'; }
 
 # "URI|signed-by" of this machine's own Debian archive, from either format of apt's sources.
 # Security and other partial archives do not carry the suite, so they are left out.
@@ -120,7 +133,7 @@ apt_archive() {
   for file in /etc/apt/sources.list.d/*.sources; do [ -f "$file" ] && files+=("$file"); done
   {
     [ ${#files[@]} = 0 ] || awk '
-      function flush() { if (uri != "" && types ~ /deb/ && enabled !~ /no/) print suites "|" uri "|" key; types = uri = suites = key = enabled = "" }
+      function flush() { if (uri != "" && types ~ /deb/ && enabled !~ /no/ && parts ~ / main/) print suites "|" uri "|" key; types = uri = suites = key = enabled = parts = "" }
       FNR == 1 { flush() }
       /^[[:space:]]*$/ { flush(); next }
       /^#/ { next }
@@ -128,10 +141,11 @@ apt_archive() {
       tolower($1) == "uris:"      { uri = $2 }
       tolower($1) == "suites:"    { $1 = ""; suites = $0 }
       tolower($1) == "signed-by:" { key = $2 }
+      tolower($1) == "components:" { parts = $0 }
       tolower($1) == "enabled:"   { enabled = tolower($2) }
       END { flush() }' "${files[@]}"
     { cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null || true; } | awk '
-      $1 == "deb" {
+      $1 == "deb" && / main/ {
         key = ""; i = 2
         if ($2 ~ /^\[/) { for (; i <= NF; i++) { option = $i; gsub(/[][]/, "", option); if (option ~ /^signed-by=/) key = substr(option, 11); if ($i ~ /\]$/) { i++; break } } }
         print " " $(i + 1) "|" $i "|" key
@@ -140,12 +154,12 @@ apt_archive() {
       { n = split($1, suite, " "); for (i = 1; i <= n && !found; i++) if (suite[i] == codename || suite[i] == "stable" || suite[i] == "testing" || suite[i] == "unstable" || suite[i] == "sid") { print $2 "|" $3; found = 1 } }'
 }
 
-# Adds the suite, pinned so low that apt takes nothing from it but the packages named.
+# add_suite REASON: on Debian only. Adds the suite, pinned so low that apt takes nothing from it but the packages named.
 # It is left in place: without it these packages would get no updates.
 add_suite() {
   local archive uri key
-  archive=$(apt_archive)
-  [ -n "$archive" ] || die "found no Debian archive in this machine's apt sources; install Docker Engine >= $DOCKER_MIN and nats-server >= $NATS_MIN yourself, then run this again"
+  is_debian && archive=$(apt_archive) && [ -n "$archive" ] ||
+    die "$1; install Docker Engine >= $DOCKER_MIN and nats-server >= $NATS_MIN yourself, then run this again"
   uri=${archive%%|*} key=${archive#*|}
   say "adding Debian suite $SUITE from this machine's own mirror, pinned so that only these come from it: $SUITE_PACKAGES"
   {
@@ -155,7 +169,7 @@ add_suite() {
     say "Suites: $SUITE"
     say "Components: main"
     [ -z "$key" ] || say "Signed-By: $key"
-  } >/etc/apt/sources.list.d/natswarm.sources
+  } >"${SUITE_FILES[0]}"
   {
     say "Package: *"
     say "Pin: release n=$SUITE"
@@ -164,7 +178,7 @@ add_suite() {
     say "Package: $SUITE_PACKAGES"
     say "Pin: release n=$SUITE"
     say "Pin-Priority: 990"
-  } >/etc/apt/preferences.d/natswarm
+  } >"${SUITE_FILES[1]}"
   apt_get update
 }
 
@@ -207,22 +221,60 @@ unpack_binary() {
   rm -rf "$work"
 }
 
-# Packages whose installed candidate would be too old without the extra suite.
-suite_needed() {
-  if ! have_engine || ! have_docker_cli; then at_least "$(apt_candidate docker.io)" "$DOCKER_MIN" || return 0; fi
-  nats_path >/dev/null || ! at_least "$(apt_candidate nats-server)" "$NATS_MIN"
+# Uses apt's downloader, which every supported system has, with the proxy that is configured for it.
+download() { /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2; }
+
+# unpack_release URL SUMS PATTERN DIR: unpacks the archive that the checksum file URL/SUMS lists under PATTERN. Returns 1 if it cannot
+# be downloaded; a wrong checksum ends the script.
+unpack_release() {
+  local dir=$4 sum name
+  download "$1/$2" "$dir/sums" && read -r sum name < <(grep -E " $3\$" "$dir/sums") && download "$1/$name" "$dir/archive" || return 1
+  [ "$(sha256sum <"$dir/archive")" = "$sum  -" ] || die "$1/$name does not match its checksum"
+  tar --extract --gzip --no-same-owner --strip-components=1 --file "$dir/archive" --directory "$dir" && rm "$dir/archive" "$dir/sums"
+}
+
+# install_nats DIR: from apt if its version is new enough, otherwise from the upstream release. DIR is for downloads.
+install_nats() {
+  if ! at_least "$(apt_candidate nats-server)" "$NATS_MIN"; then
+    if unpack_release "$NATS_RELEASES/v$NATS_MIN" SHA256SUMS "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz" "$1"; then
+      install -D -m 755 "$1/nats-server" "$NATSWARM_BIN/.nats-server.new" && mv -f "$NATSWARM_BIN"/{.nats-server.new,nats-server}
+      return
+    fi
+    add_suite "could not download nats-server from $NATS_RELEASES" || return
+  fi
+  unpack_binary nats-server nats-server
+}
+
+# Prints the path of a Node.js of the release NODE_LTS: the running one, the upstream release, or conda-forge's.
+lts_node() {
+  local dir=${XDG_CACHE_HOME:-$HOME/.cache}/natswarm/node-$NODE_LTS
+  if [ "$(node -p 'process.config.variables.node_shared ? 0 : parseInt(process.versions.node)')" = "$NODE_LTS" ]; then
+    node -p 'require("fs").realpathSync(process.execPath)'
+    return
+  fi
+  # fetched again after a week, for its security fixes
+  if [ -z "$(find "$dir/complete" -mtime -7 2>/dev/null)" ]; then
+    rm -rf "$dir" && mkdir -p "$dir"
+    unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-$(node -p process.arch).tar.gz" "$dir" ||
+      { rm -rf "$dir" && have micromamba && micromamba create -y -q -p "$dir" -c conda-forge "nodejs=$NODE_LTS" >&2; } ||
+      die "could not download Node.js $NODE_LTS: install it, and run this with it"
+    touch "$dir/complete"
+  fi
+  printf '%s\n' "$dir/bin/node"
 }
 
 # Brings the machine to: Docker Engine, docker CLI, nats-server and the small tools.
 install_servers() {
   local packages=() binaries=()
+  # earlier versions added the suite on Ubuntu, which broke apt there
+  if ! is_debian && grep -qs '^# Written by natswarm' "${SUITE_FILES[0]}"; then rm -f "${SUITE_FILES[@]}"; fi
   mapfile -t packages < <(missing_packages)
   nats_path >/dev/null || binaries+=(nats-server)
   static_busybox >/dev/null || binaries+=(busybox-static)
   if [ $((${#packages[@]} + ${#binaries[@]})) -gt 0 ]; then
     need_root
-    have apt-get || die "this is no Debian: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools and a static busybox yourself, then run this again"
-    install_packages
+    have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools and a static busybox yourself, then run this again"
+    install_packages || die 'the installation failed, and was undone'
   fi
   hash -r
   have_engine || die "no Docker Engine >= $DOCKER_MIN after the installation; found: $(docker_engine_version)"
@@ -231,18 +283,25 @@ install_servers() {
   say "nats-server $(version_of "$(nats_path)" --version) ($(nats_path))"
 }
 
-# Uses install_servers' lists.
-install_packages() {
+# Installs install_servers' lists, or nothing: on failure it removes the packages and files that it has added.
+install_packages() (
   [ ${#packages[@]} = 0 ] || say "to install with apt: ${packages[*]}"
-  [ ${#binaries[@]} = 0 ] || say "to take out of their Debian packages into $NATSWARM_BIN: ${binaries[*]}"
-  apt_get update
-  ! suite_needed || add_suite
-  # --no-remove: a Docker from elsewhere is never thrown out for Debian's
-  [ ${#packages[@]} = 0 ] || with_no_service_start apt_get install --no-install-recommends --no-remove "${packages[@]}" ||
-    die "apt-get could not install: ${packages[*]}"
-  local binary
-  for binary in ${binaries[@]+"${binaries[@]}"}; do unpack_binary "$binary" "${binary%-static}"; done
-}
+  [ ${#binaries[@]} = 0 ] || say "to put into $NATSWARM_BIN: ${binaries[*]}"
+  new_files=() new_packages=() downloads=$(mktemp -d)
+  for file in "${SUITE_FILES[@]}" "$NATSWARM_BIN"/{nats-server,busybox}; do [ -e "$file" ] || new_files+=("$file"); done
+  trap 'exit 1' INT TERM HUP
+  trap '[ $? = 0 ] || { rm -f "${new_files[@]}"; [ ${#new_packages[@]} = 0 ] || dpkg --remove "${new_packages[@]}" || true; }; rm -rf "$downloads"' EXIT
+  apt_get update || exit
+  have_engine && have_docker_cli || at_least "$(apt_candidate docker.io)" "$DOCKER_MIN" ||
+    add_suite "apt has no Docker Engine $DOCKER_MIN here" || exit
+  nats_path >/dev/null || install_nats "$downloads" || exit
+  static_busybox >/dev/null || unpack_binary busybox-static busybox || exit
+  [ ${#packages[@]} -gt 0 ] || exit 0
+  # --no-remove: a Docker from elsewhere is never thrown out for the distribution's
+  set -- install --no-install-recommends --no-remove "${packages[@]}"
+  mapfile -t new_packages < <(apt_get --simulate "$@" | awk '$1 == "Inst" && $3 ~ /^\(/ { print $2 }')
+  with_no_service_start apt_get "$@"
+)
 
 # npm packages; skipped while every package that package-lock.json names is there.
 install_node_modules() {

@@ -36,7 +36,7 @@ install_tool() (
     python) from_apt python3 ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus) apt_get update && unpack_binary prometheus prometheus ;;
-    debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" ;;
+    debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;
     *) die "unknown tool $1" ;;
   esac
 )

@@ -19,7 +19,25 @@ import type { EngineClient } from './engine-client.ts';
 interface Plugin {
   readonly Id: string;
   readonly Enabled: boolean;
+  readonly Config?: Settings & {
+    readonly Linux?: { readonly Devices?: readonly Setting[] | null };
+  };
 }
+interface Setting {
+  readonly Name: string;
+  readonly Settable?: readonly string[] | null;
+}
+type Settings = Partial<Record<'Env' | 'Mounts' | 'Args', Setting | readonly Setting[] | null>>;
+
+/** Whether the engine accepts `NAME=VALUE` or `NAME.FIELD=VALUE` for this plugin. */
+const isSettable = ({ Config }: Plugin, entry: string): boolean =>
+  [Config?.Env, Config?.Mounts, Config?.Args, Config?.Linux?.Devices]
+    .flat()
+    .some((setting) =>
+      setting?.Settable?.some((field) =>
+        [`${setting.Name}=`, `${setting.Name}.${field}=`].some((start) => entry.startsWith(start)),
+      ),
+    );
 
 /** Interval at which the engine is asked for the plugin, ms, and how long it may take to start, s. */
 const lookMs = 2_000;
@@ -127,9 +145,10 @@ export class PluginController implements Controller {
       this.#plugins.add({ taskId, nodeId, serviceId, name: this.#name });
       if (found?.Enabled === true) await this.#post('disable', { force: '1' }, scope);
       await this.#install(found !== undefined, scope);
-      const { env = [] } = this.#spec;
+      const plugin = await this.#mustInspect(scope);
+      const env = (this.#spec.env ?? []).filter((entry) => isSettable(plugin, entry));
       if (env.length > 0) await this.#post('set', {}, scope, env);
-      return runOf(await this.#mustInspect(scope)).container;
+      return runOf(plugin).container;
     });
   }
 
@@ -140,7 +159,12 @@ export class PluginController implements Controller {
         await (plugin.Enabled
           ? this.#post('disable', {}, scope)
           : this.#post('enable', { timeout: String(enableS) }, scope));
-      return runOf(plugin);
+      // by position, because an entry without a name may be a secret
+      const ignored = (this.#spec.env ?? []).flatMap((entry, i) =>
+        isSettable(plugin, entry) ? [] : (/^([^=]+)=/.exec(entry)?.[1] ?? `entry ${i + 1}`),
+      );
+      const warning = `env not set, because it is not NAME=VALUE of a setting that the plugin declares: ${ignored.join(', ')}`;
+      return { ...runOf(plugin), ...(ignored.length > 0 && { warning }) };
     });
   }
 

@@ -48,11 +48,14 @@ export function wrap(secret: Uint8Array, kek: Uint8Array, purpose: string): Buff
   return Buffer.concat([Uint8Array.of(wrapVersion), nonce, sealed, cipher.getAuthTag()]);
 }
 
+/** Whether this has the form of a result of `wrap`. Only the key can prove it. */
+export const isWrapped = (bytes: Uint8Array): boolean =>
+  bytes.length >= 1 + nonceBytes + tagBytes && bytes[0] === wrapVersion;
+
 /** Undoes `wrap`. Throws `bad-sealed` for another key, purpose or content, `bad-key` if `kek` is invalid. */
 export function unwrap(wrapped: Uint8Array, kek: Uint8Array, purpose: string): Buffer {
   const bytes = Buffer.from(wrapped);
-  if (bytes.length < 1 + nonceBytes + tagBytes || bytes[0] !== wrapVersion)
-    throw new PkiError('bad-sealed', 'not a wrapped key of a known version');
+  if (!isWrapped(bytes)) throw new PkiError('bad-sealed', 'not a wrapped key of a known version');
   const nonce = bytes.subarray(1, 1 + nonceBytes);
   const decipher = createDecipheriv(cipherName, requireKey(kek), nonce, {
     authTagLength: tagBytes,

@@ -58,7 +58,13 @@ export function liveStatus(
 ): Progress | undefined {
   if (!isAdvance(last.state, state)) return undefined;
   const ports = run.ports === undefined || run.ports.length === 0 ? {} : { ports: run.ports };
-  return { state, message: texts[state], ...containerOf(run.container), ...ports };
+  return {
+    state,
+    message: texts[state],
+    ...containerOf(run.container),
+    ...ports,
+    ...(run.warning !== undefined && { err: run.warning }),
+  };
 }
 
 /** The last status; undefined if the leader already knows of an end. As in Swarm, a failure keeps the last message. */

@@ -10,8 +10,9 @@ const passing: Readonly<Record<string, RegExp>> = {
     /certificate not pinned|TLS route handshake error|Error trying to connect to route|Error flushing: |routing to be established|(?:contact|not current) with (?:a|the) meta leader/,
   authentication: /- authentication error$|Readloop processing time/,
 };
-/** nats-server warns of each of these, also when they take no time. */
-const harmless = /^Metalayer blocking snapshot (starting|took 0\.)/;
+/** nats-server warns of each snapshot, also when they take no time. Nodes that look for a server hang up after its greeting. */
+const harmless =
+  /^Metalayer blocking snapshot (starting|took 0\.)| - TLS handshake error: (EOF|.*(connection reset by peer|broken pipe))$/;
 
 /** One line of nats-server; `suppressed`: how many similar lines were dropped before it. */
 export interface ServerLine {

@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
 import { unpackBackup } from '../../actors/manager/replica/backup.ts';
-import { formatUnlockKey, newKey, parseUnlockKey } from '../../pki/mod.ts';
+import { formatUnlockKey, isWrapped, newKey, parseUnlockKey } from '../../pki/mod.ts';
 import { askDaemon } from '../client/ask-daemon.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { claimDirectory } from '../../daemon/directory.ts';
-import { requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
+import { isOwnFile, requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { describeBackup, openBackup, prepareRestore, restoreBackup, sealBackup } from './backup.ts';
 
@@ -24,17 +24,25 @@ export async function backup(
   file: string,
   { host, keyFile, replace = false }: BackupOptions,
 ): Promise<string> {
-  if (!replace) requireFree(file);
+  const previous = `${file}.previous`;
+  const hasEarlier = isBackup(file);
+  const mayKeep = isBackup(previous) || !existsSync(previous);
+  if (!replace && !hasEarlier) requireFree(file);
+  if (!replace && hasEarlier && !isBackup(previous)) requireFree(previous);
   const isKnown = keyFile !== undefined && existsSync(keyFile);
   if (isKnown) requireOwn(keyFile);
   const bytes = await askDaemon(host, '/natswarm/backup', 'GET');
   const key = isKnown ? keyIn(keyFile) : newKey();
   if (keyFile !== undefined && !isKnown) writeOwnFile(keyFile, `${formatUnlockKey(key)}\n`);
-  writeOwnFile(file, sealBackup(bytes, key), replace);
+  if (hasEarlier && mayKeep) writeOwnFile(previous, readFileSync(file), true);
+  writeOwnFile(file, sealBackup(bytes, key), replace || hasEarlier);
   const written = `${file}: ${describeBackup(unpackBackup(bytes))}`;
   if (keyFile !== undefined) return `${written}\nIts key is in ${keyFile}; keep the two apart.`;
   return `${written}\nIt can be restored with this key only; keep the two apart:\n\n    ${formatUnlockKey(key)}\n`;
 }
+
+/** An earlier backup may have another key, so its form has to do. */
+const isBackup = (file: string): boolean => isOwnFile(file) && isWrapped(readFileSync(file));
 
 /** `natswarm restore`. */
 export async function restore(

@@ -1,10 +1,17 @@
-import { readFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createRequest, generateKeys, privateKeyFromPem, privateKeyToPem } from '../../pki/mod.ts';
+import {
+  createRequest,
+  generateKeys,
+  privateKeyFromPem,
+  privateKeyToPem,
+  readCertificate,
+} from '../../pki/mod.ts';
 import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
-import { ownFolder, requireFree, writeOwnFile } from '../new-file.ts';
+import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../new-file.ts';
 
 interface Grant {
   readonly ID: string;
@@ -22,9 +29,10 @@ export interface CreateOptions {
 export async function create(
   name: string,
   dir: string,
-  { allow, host, replace = false }: CreateOptions,
+  { allow, host, replace: isForced = false }: CreateOptions,
 ): Promise<string> {
   const file = ownFolder(dir);
+  const replace = isForced || (await isOfRemovedClient(file, host));
   if (!replace) for (const one of grantFiles) requireFree(file(one));
   const { privateKey } = generateKeys();
   const body = { Name: name, Labels: {}, Allow: allow, Request: createRequest(privateKey) };
@@ -37,6 +45,33 @@ export async function create(
     throw error;
   }
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${dir}`;
+}
+
+/** Whether the directory holds the credentials of a client that was removed from this swarm. */
+async function isOfRemovedClient(
+  file: (name: string) => string,
+  host: string | undefined,
+): Promise<boolean> {
+  const present = grantFiles.map(file).filter((path) => lstatSync(path, { throwIfNoEntry: false }));
+  if (!present.every(isOwnFile)) return false;
+  let owner: { readonly id: unknown; readonly clusterId: unknown };
+  try {
+    const cert = readFileSync(file('cert.pem'), 'utf8');
+    if (
+      !new X509Certificate(cert).checkPrivateKey(
+        privateKeyFromPem(readFileSync(file('key.pem'), 'utf8')),
+      )
+    )
+      return false;
+    const { id } = JSON.parse(readFileSync(file('client.json'), 'utf8')) as typeof owner;
+    owner = { id, clusterId: readCertificate(cert).clusterId };
+  } catch {
+    // not natswarm's files
+    return false;
+  }
+  const swarm = await askDaemonJson<Pick<Grant, 'ID'>>(host, '/swarm', 'GET');
+  const clients = await askDaemonJson<Pick<Grant, 'ID'>[]>(host, '/natswarm/clients', 'GET');
+  return owner.clusterId === swarm.ID && !clients.some(({ ID }) => ID === owner.id);
 }
 
 /** `natswarm client renew`. */

@@ -1,8 +1,9 @@
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
-import { timeoutSignal } from '../../lib/clock.ts';
+import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
 import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
 
 /** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
@@ -22,11 +23,65 @@ export const socketHost = (path: string): DaemonHost => ({
   from: 'its socket',
 });
 
-/** Resolves with the head of the response. After status 101, its `socket` is the upgraded connection. */
-export function openRequest(
+/** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
+const pingMs = { every: 2_000, limit: 8_000 } as const;
+
+/** Runs work that may rightly take long, and aborts it when the daemon no longer responds at all. */
+export async function whileResponsive<T>(
   host: DaemonHost,
-  { body, ...options }: DaemonRequest,
-): Promise<IncomingMessage> {
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const [done, silent] = [new AbortController(), new AbortController()];
+  const watch = async (): Promise<never> => {
+    for (;;) {
+      await pause(systemClock, pingMs.every, done.signal);
+      done.signal.throwIfAborted();
+      const limit = timeoutSignal(pingMs.limit);
+      const ping = { method: 'HEAD', path: '/_ping', signal: firstToEnd([done.signal, limit]) };
+      // the work notices a closed socket by itself
+      await send(host, ping).then(
+        (response) => response.destroy(),
+        () => undefined,
+      );
+      if (limit.aborted) throw unreachable(host, 'no response in time');
+    }
+  };
+  try {
+    return await Promise.race([work(silent.signal), watch()]);
+  } catch (error) {
+    silent.abort();
+    throw error;
+  } finally {
+    done.abort();
+  }
+}
+
+const unreachable = ({ url, from }: DaemonHost, why: string): Error =>
+  new Error(`cannot reach the daemon at ${pathIn(url)} (${from}): ${why}`);
+
+const causes: Readonly<Record<string, string>> = {
+  EACCES: 'permission denied',
+  ENOENT: 'no such socket; is natswarm running?',
+  ECONNREFUSED: 'connection refused; is natswarm running?',
+  ABORT_ERR: 'no response in time',
+};
+
+const sendUntil = (
+  host: DaemonHost,
+  asked: DaemonRequest,
+  end: AbortSignal,
+): Promise<IncomingMessage> =>
+  send(host, { ...asked, signal: firstToEnd([end, asked.signal ?? end]) }).catch(
+    (error: NodeJS.ErrnoException) => {
+      throw unreachable(host, causes[error.code ?? ''] ?? errorText(error));
+    },
+  );
+
+/** Resolves with the head of the response. After status 101, its `socket` is the upgraded connection. */
+export const openRequest = (host: DaemonHost, asked: DaemonRequest): Promise<IncomingMessage> =>
+  whileResponsive(host, (end) => sendUntil(host, asked, end));
+
+function send(host: DaemonHost, { body, ...options }: DaemonRequest): Promise<IncomingMessage> {
   const type = body && { 'content-type': 'application/json' };
   const headers = { host: 'natswarm', ...type, ...options.headers };
   return new Promise((resolve, reject) => {
@@ -40,19 +95,18 @@ export function openRequest(
 }
 
 /** Sends one request and resolves with its whole answer. Rejects if there is none, or only a part of it. */
-export async function askHost(
+export function askHost(
   host: DaemonHost,
   asked: DaemonRequest,
 ): Promise<{ readonly status: number; readonly body: Buffer }> {
   const { signal = timeoutSignal(deadlineMs) } = asked;
-  const answer = await openRequest(host, { ...asked, signal }).catch((error: unknown) => {
-    const why = signal.aborted ? 'no response in time' : errorText(error);
-    throw new Error(`cannot reach the daemon at ${pathIn(host.url)} (${host.from}): ${why}`);
+  return whileResponsive(host, async (end) => {
+    const answer = await sendUntil(host, { ...asked, signal }, end);
+    const body = await buffer(answer).catch(() => {
+      throw new Error('the connection to the daemon was lost during its response');
+    });
+    return { status: answer.statusCode ?? 0, body };
   });
-  const whole = await buffer(answer).catch(() => {
-    throw new Error('the connection to the daemon was lost during its response');
-  });
-  return { status: answer.statusCode ?? 0, body: whole };
 }
 
 /** Resolves with the JSON of the answer. Rejects with an `HttpError`, and if there is no answer. */
@@ -68,7 +122,7 @@ const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
 /** Finds the daemon. Docker's context counts if natswarm is behind it; rejects if a variable leads to an engine without natswarm. */
 export async function findHost(flag: string | undefined): Promise<DaemonHost> {
   const host = hostFrom(flag);
-  if (host.from !== 'DOCKER_HOST' && host.isGuess !== true) return host;
+  if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
   const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
   if (host.isGuess === true) return { url: defaultHost, from: 'the default' };

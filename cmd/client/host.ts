@@ -11,7 +11,7 @@ export interface DaemonHost {
   readonly url: string;
   /** Where the address comes from, for messages. */
   readonly from: string;
-  /** It may be a Docker Engine without natswarm. */
+  /** Set for docker's context. If true, it may be this machine's plain engine, and natswarm's default socket is used instead. */
   readonly isGuess?: boolean;
   readonly tls?: Tls;
 }
@@ -73,10 +73,11 @@ function contextHost(env: Env): DaemonHost | undefined {
     | { readonly Endpoints?: { readonly docker?: { Host?: string; SkipTLSVerify?: boolean } } }
     | undefined;
   const { Host: url, SkipTLSVerify: isUnchecked = false } = meta?.Endpoints?.docker ?? {};
-  if (url === undefined || url === '') return undefined;
+  if (!url) throw new Error(`context "${name}": context not found; "docker context ls" lists them`);
   const tlsDir = join(dir, 'contexts', 'tls', id, 'docker');
   const tls = existsSync(tlsDir) || isUnchecked ? { tls: { dir: tlsDir, isUnchecked } } : {};
-  return { url, from: `docker’s context "${name}"`, isGuess: true, ...tls };
+  const isGuess = url.startsWith('unix:') && !env['DOCKER_CONTEXT'];
+  return { url, from: `docker’s context "${name}"`, isGuess, ...tls };
 }
 
 /** Connects to the daemon, for `createConnection` of Node's requests. Throws for an address of another kind. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
-import { findHost } from '../client/ask-daemon.ts';
+import { findHost, whileResponsive } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { stackDeploy } from '../stack-deploy.ts';
 import { createBindSources } from './bind-sources.ts';
@@ -81,7 +81,11 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     for (const service of pruned) await (before === undefined ? remove : suspend)(api, service);
     for (const part of partsOf(made.stack)) {
       write(part);
-      process.stderr.write(await stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'));
+      process.stderr.write(
+        await whileResponsive(host, () =>
+          stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
+        ),
+      );
     }
     // secrets must not stay on the disk while the command waits
     rmSync(dir, { recursive: true, force: true });

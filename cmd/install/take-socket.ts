@@ -89,7 +89,10 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
 export async function returnSocket(machine: ServiceMachine): Promise<void> {
   if (machine.read(unitFile) === '')
     return machine.say(`The engine has ${dockerSocket}: there is nothing to return.`);
-  const holders = await prepareRestart(machine, movedSocket);
+  // a stopped engine has no containers to warn about
+  const holders = (await runs(machine, 'docker.service'))
+    ? await prepareRestart(machine, movedSocket)
+    : new Set<string>();
   await moveBack(machine, await runs(machine, 'natswarm.service'));
   machine.say(`The engine is at ${dockerSocket} again. natswarm serves /run/natswarm.sock.`);
   sayHolders(machine, holders);

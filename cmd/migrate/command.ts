@@ -53,6 +53,7 @@ export function addMigrateCommand(program: Command): void {
     .option('--join <ADDRESS:PORT>', 'a manager of the new swarm')
     .option('--token-file <FILE>', 'its join token; - reads standard input', '-')
     .option('--advertise-addr <ADDRESS>', 'address that other nodes use (default: as before)')
+    .option('--data-path-addr <ADDRESS>', 'address for overlay traffic (default: as before)')
     .option('--force', 'even if nodes of the old swarm are left without a manager')
     .action((dir: string | undefined, options: SwitchOptions) =>
       reporting(async () => (await load()).switchHere(dir, options)),

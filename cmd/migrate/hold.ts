@@ -37,6 +37,29 @@ export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readon
     });
 }
 
+/** Throws for a service with local data that could start on several nodes, if no task shows which of them has the data. */
+export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwarm): void {
+  const { Name, Mode, TaskTemplate } = service.Spec;
+  const mount = TaskTemplate.ContainerSpec?.Mounts?.find((one) => isData(one) && !isShared(one));
+  const fitting = fittingNodes(service, nodes);
+  const isPlaced = tasks.some(
+    ({ ServiceID, NodeID }) => ServiceID === service.ID && fitting.some(({ ID }) => ID === NodeID),
+  );
+  if (Mode.Replicated !== undefined && mount !== undefined && fitting.length > 1 && !isPlaced)
+    throw new Error(
+      `it has no task, so the node with its data (${mount.Source}) is unknown. Pin it first: docker service update --constraint-add node.hostname==NODE ${Name}`,
+    );
+}
+
+function isShared({ Type, VolumeOptions }: ApiMount): boolean {
+  const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
+  return (
+    Type === 'cluster' ||
+    (Name || 'local') !== 'local' ||
+    /^(nfs|cifs)/.test(Options?.['type'] ?? '')
+  );
+}
+
 /** The nodes that its constraints allow. */
 export function fittingNodes({ Spec }: ApiService, nodes: readonly ApiNode[]): readonly ApiNode[] {
   const wanted = parseConstraints(Spec.TaskTemplate.Placement?.Constraints ?? []);

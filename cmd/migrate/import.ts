@@ -4,6 +4,7 @@ import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
 import type { ApiCluster, ApiFile, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
+import { replaceIngress } from './ingress.ts';
 import { labelNodes } from './nodes.ts';
 import { managerInfo } from './read.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
@@ -25,6 +26,7 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
     await ask('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
   await labelNodes(ask, moved.Nodes);
   const failed: string[] = [];
+  if (moved.Ingress !== undefined) await replaceIngress(ask, moved.Ingress, failed);
   await makeNetworks(ask, moved, failed);
   await makeFiles(ask, 'config', moved.Configs, failed, ({ Data }) => Data);
   const isComplete = await makeFiles(ask, 'secret', moved.Secrets, failed, ({ Name, Driver }) =>

@@ -24,7 +24,7 @@ export async function labelNodes(
     const before = { ...node.Spec, Labels: node.Spec.Labels ?? {} };
     const Labels = { ...before.Labels, ...one.Labels };
     const Availability = one.Availability === 'active' ? before.Availability : one.Availability;
-    const Spec = { ...before, Labels, Availability };
+    const Spec = { ...before, Labels, Availability, ...(one.Name && { Name: one.Name }) };
     if (sameData(Spec, before)) continue;
     await ask('POST', `/nodes/${node.ID}/update?version=${node.Version.Index}`, Spec);
     progress(`node ${one.Hostname}: labels and availability as before`);

@@ -64,7 +64,10 @@ export async function clusterVolumes(ask: Ask): Promise<readonly ApiVolume[]> {
 export const runsNatswarm = (ask: Ask): Promise<boolean> =>
   ask('GET', '/natswarm/tree').then(
     () => true,
-    () => false,
+    (error: unknown) => {
+      if (error instanceof HttpError) return false;
+      throw error;
+    },
   );
 
 async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {

@@ -28,6 +28,7 @@ export interface SwitchOptions {
   readonly join?: string;
   readonly tokenFile: string;
   readonly advertiseAddr?: string;
+  readonly dataPathAddr?: string;
   readonly force?: boolean;
 }
 
@@ -100,14 +101,22 @@ async function keep(ask: Ask, { service, constraints }: ServiceHold): Promise<vo
 
 /** `natswarm migrate switch`. */
 export async function switchHere(dir: string | undefined, options: SwitchOptions): Promise<string> {
-  const { from, host, join, tokenFile, advertiseAddr = '', force: isForced = false } = options;
+  const {
+    from,
+    host,
+    join,
+    tokenFile,
+    advertiseAddr = '',
+    dataPathAddr = '',
+    force: isForced = false,
+  } = options;
   if ((dir === undefined) === (join === undefined))
     throw new Error(
       'give either the folder of the export (first node) or --join ADDRESS:PORT (other nodes)',
     );
   const old = oldHost(from);
   const natswarm = newHost(host);
-  const node = { old, natswarm, advertiseAddr, isForced };
+  const node = { old, natswarm, advertiseAddr, dataPathAddr, isForced };
   if (dir === undefined || join !== undefined) {
     if (tokenFile === '-' && process.stdin.isTTY)
       progress(

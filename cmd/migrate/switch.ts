@@ -1,12 +1,14 @@
 import { spawnSync } from 'node:child_process';
+import { networkInterfaces } from 'node:os';
 import type { ApiInfo } from '../../api/view/info.ts';
+import { isLocal } from '../../daemon/node/addresses.ts';
 import { errorText } from '../../domain/errors.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, asker, during, progress, waitFor } from './ask.ts';
-import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
+import type { ApiContainer, ApiNetwork, ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
@@ -20,6 +22,7 @@ export interface Switch {
   readonly natswarm: DaemonHost;
   readonly aim: Aim;
   readonly advertiseAddr: string;
+  readonly dataPathAddr: string;
   /** Continue even if the nodes of the old swarm lose their last manager. */
   readonly isForced: boolean;
 }
@@ -30,7 +33,14 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
   const state = Swarm.LocalNodeState;
   if (state !== 'inactive' && state !== 'active')
     throw new Error(`${Name} is in a swarm that does not work (${state}): ${Swarm.Error}`);
+  const AdvertiseAddr = rest.advertiseAddr || Swarm.NodeAddr;
+  const DataPathAddr =
+    rest.dataPathAddr || (state === 'active' ? await dataPathOf(asker(old), Swarm.NodeAddr) : '');
   if (state === 'active') {
+    if (DataPathAddr !== '')
+      progress(
+        `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr} --data-path-addr ${DataPathAddr}`,
+      );
     requireExport(Swarm, aim);
     // on the way back the new swarm is Docker's, which has no such check
     if ('manager' in aim && !(await runsNatswarm(asker(old))))
@@ -43,7 +53,7 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
     ask<ApiInfo>('GET', '/info').catch(() => undefined),
   );
   if (info.Swarm.LocalNodeState === 'inactive')
-    await during('joining', enter(ask, aim, rest.advertiseAddr || Swarm.NodeAddr));
+    await during('joining', enter(ask, aim, { AdvertiseAddr, DataPathAddr }));
   let complaint = '';
   await waitFor(`${Name} to be in the new swarm`, async () => {
     const { Swarm: now } = await ask<ApiInfo>('GET', '/info');
@@ -53,11 +63,21 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
   progress(`${Name} is in the new swarm`);
 }
 
-async function enter(ask: Ask, aim: Aim, AdvertiseAddr: string): Promise<void> {
-  const own = { ListenAddr: '0.0.0.0:2377', AdvertiseAddr };
+/** This node's separate data path address; '' if it has none. The API shows it only among the peers of overlay networks. */
+async function dataPathOf(ask: Ask, nodeAddr: string): Promise<string> {
+  for (const { Id } of await swarmNetworks(ask)) {
+    const { Peers } = await ask<ApiNetwork>('GET', `/networks/${Id}`);
+    const own = Peers?.find(({ IP }) => isLocal(IP, networkInterfaces()))?.IP;
+    if (own !== undefined) return own === nodeAddr ? '' : own;
+  }
+  return '';
+}
+
+async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {
+  const own = { ListenAddr: '0.0.0.0:2377', ...addresses };
   if ('begin' in aim) {
-    const { DefaultAddrPool, SubnetSize } = aim.begin.Cluster;
-    await ask('POST', '/swarm/init', { ...own, DefaultAddrPool, SubnetSize });
+    const { DefaultAddrPool, SubnetSize, DataPathPort } = aim.begin.Cluster;
+    await ask('POST', '/swarm/init', { ...own, DefaultAddrPool, SubnetSize, DataPathPort });
     return;
   }
   const body = { ...own, RemoteAddrs: [aim.manager], JoinToken: aim.token };

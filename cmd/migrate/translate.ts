@@ -16,7 +16,9 @@ import type {
   Spec,
 } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
-import { hasData, hostnameOf, isPresent } from './hold.ts';
+import { hasData, hostnameOf, isPresent, requireKnownHome } from './hold.ts';
+import { isDefaultIngress } from './ingress.ts';
+import { clusterRemarks, remarksOn, serviceRemarks } from './remarks.ts';
 import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';
 
 /** A secret or config; the content of a secret is in a separate file. */
@@ -29,6 +31,7 @@ export interface MovedFile {
 }
 export interface MovedNode {
   readonly Hostname: string;
+  readonly Name?: string;
   readonly Role: 'manager' | 'worker';
   readonly Availability: string;
   readonly Labels: Labels;
@@ -42,7 +45,10 @@ export interface Moved {
     readonly Spec: object;
     readonly DefaultAddrPool: readonly string[];
     readonly SubnetSize: number;
+    readonly DataPathPort?: number;
   };
+  /** A custom ingress network. */
+  readonly Ingress?: object;
   readonly Nodes: readonly MovedNode[];
   readonly Networks: readonly (object & { readonly Name: string })[];
   readonly Secrets: readonly MovedFile[];
@@ -84,8 +90,14 @@ export function translate(found: FoundSwarm): Translation {
   const ofUser = found.networks.filter(
     ({ Name, Ingress }) => Ingress !== true && !predefined.includes(Name),
   );
+  const [Ingress] = keep(
+    found.networks.filter((network) => network.Ingress && !isDefaultIngress(network, found)),
+    ({ Name }) => `network ${Name}`,
+    networkFrom,
+  );
   const moved: Moved = {
     Format: 1,
+    ...(Ingress && { Ingress }),
     Cluster: clusterFrom(found),
     Nodes: nodesFrom(found.nodes, refused, remarks),
     Networks: keep(ofUser, ({ Name }) => `network ${Name}`, networkFrom),
@@ -102,10 +114,10 @@ export function translate(found: FoundSwarm): Translation {
         .filter((service) => !isDone(service, remarks))
         .toSorted((a, b) => Number(hasData(b.Spec)) - Number(hasData(a.Spec))),
       ({ Spec: { Name } }) => `service ${Name}`,
-      (service) => serviceFrom(service, found),
+      (service) => serviceFrom(service, found, remarks),
     ),
   };
-  remarks.push(...remarksOn(found));
+  remarks.push(...clusterRemarks(found.cluster, moved.Cluster.Spec), ...remarksOn(found));
   return { moved, refused, remarks };
 }
 
@@ -135,6 +147,7 @@ function clusterFrom({ cluster }: FoundSwarm): Moved['Cluster'] {
     },
     DefaultAddrPool: cluster.DefaultAddrPool ?? [],
     SubnetSize: cluster.SubnetSize ?? 0,
+    DataPathPort: cluster.DataPathPort ?? 0,
   };
 }
 
@@ -152,8 +165,9 @@ function nodesFrom(
       `node ${name}: several nodes have this hostname, and constraints use it in the new swarm: ` +
         'give them different ones',
     );
-  return nodes.map(({ Spec: { Role, Availability, Labels }, Description }) => ({
+  return nodes.map(({ Spec: { Name, Role, Availability, Labels }, Description }) => ({
     Hostname: Description.Hostname,
+    ...(Name && { Name }),
     Role,
     Availability,
     Labels: Labels ?? {},
@@ -173,6 +187,8 @@ function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
     EnableIPv6,
     Internal,
     Attachable,
+    ...(network.Ingress && { Ingress: true }),
+    ...(network.EnableIPv4 === false && EnableIPv6 && { EnableIPv4: false }),
     Options: hasConfig ? {} : Options,
     Labels: Labels ?? {},
     ...(hasConfig
@@ -197,11 +213,12 @@ function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
 }
 
 /** Throws if natswarm would refuse the service, with the reason. */
-function serviceFrom(service: ApiService, found: FoundSwarm): Spec {
+function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]): Spec {
   const { Networks: old, ...spec } = service.Spec;
   const { TaskTemplate } = spec;
   const { ContainerSpec, Placement, Networks = old } = TaskTemplate;
   requireOnePlace(service, found.volumes);
+  requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
   const networkNames = new Set(names.values());
   const moved = {
@@ -245,6 +262,7 @@ function serviceFrom(service: ApiService, found: FoundSwarm): Spec {
   const read = convertServiceSpec(withNames, { apiVersion: '', newName: () => '' });
   checkServiceSpec(read);
   checkServiceLabelNames(read);
+  remarks.push(...serviceRemarks(withNames, read));
   return moved;
 }
 
@@ -295,40 +313,4 @@ export function withIds(spec: Spec, idOf: (kind: DependencyKind, name: string) =
   }));
   const container = { ...ContainerSpec, ...(Secrets && { Secrets }), ...(Configs && { Configs }) };
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: container } };
-}
-
-function remarksOn({ cluster, services, volumes }: FoundSwarm): string[] {
-  const withSocket = services
-    .filter(({ Spec }) =>
-      (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(({ Source = '' }) =>
-        Source.endsWith('/docker.sock'),
-      ),
-    )
-    .map(({ Spec }) => Spec.Name);
-  const foreign = services
-    .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
-    .map(({ Spec }) => Spec.Name);
-  return [
-    ...(volumes.length > 0
-      ? [
-          `${volumes.map(({ Name }) => Name).join(', ')}: never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one`,
-        ]
-      : []),
-    ...(withSocket.length > 0
-      ? [`${withSocket.join(', ')}: see no swarm at docker.sock; mount natswarm’s socket instead`]
-      : []),
-    ...(foreign.length > 0
-      ? [
-          `${foreign.join(', ')}: the login of a private registry cannot be copied; repeat it with docker service update --with-registry-auth SERVICE`,
-        ]
-      : []),
-    ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true
-      ? [
-          'autolock is off in the new swarm: docker swarm update --autolock=true turns it on, with a new key',
-        ]
-      : []),
-    ...((cluster.Spec.CAConfig?.ExternalCAs as readonly object[] | undefined)?.length
-      ? ['external CAs are not copied: set them with docker swarm ca --external-ca']
-      : []),
-  ];
 }

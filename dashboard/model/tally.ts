@@ -42,14 +42,27 @@ export const isJob = ({ mode }: PageService): boolean =>
 export const shortName = ({ name, stack }: Pick<PageService, 'name' | 'stack'>): string =>
   stack !== undefined && name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
 
+const sharedNames = new WeakMap<State['services'], ReadonlySet<string>>();
+
+/** The short name, unless another service has it too. */
+export function distinctName({ services }: Pick<State, 'services'>, service: PageService): string {
+  let shared = sharedNames.get(services);
+  if (shared === undefined) {
+    const names = services.flatMap((one) => (one ? shortName(one) : [])).toSorted();
+    sharedNames.set(services, (shared = new Set(names.filter((name, i) => name === names[i + 1]))));
+  }
+  return shared.has(shortName(service)) ? service.name : shortName(service);
+}
+
 /** `web.3`, or `proxy on node-07` for a global service. */
 export function cellName({ cells, services, nodes }: State, cell: number): string {
   const service = services[cells.service[cell] ?? -1];
   if (!service) return 'task';
   const slot = cells.slot[cell] ?? 0;
-  if (slot > 0) return `${shortName(service)}.${slot}`;
+  const name = distinctName({ services }, service);
+  if (slot > 0) return `${name}.${slot}`;
   const node = nodes[cells.node[cell] ?? -1];
-  return node ? `${shortName(service)} on ${node.name}` : shortName(service);
+  return node ? `${name} on ${node.name}` : name;
 }
 
 /** Without jobs, whose tasks end. */

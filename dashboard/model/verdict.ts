@@ -3,7 +3,7 @@
 import type { Status } from './protocol.ts';
 import { cellState } from './protocol.ts';
 import type { State } from './state.ts';
-import { isUpdating, shortName, totalsOf } from './tally.ts';
+import { distinctName, isUpdating, totalsOf } from './tally.ts';
 import { clock, figure, many } from './words.ts';
 
 /** The page's connection to the server. */
@@ -60,7 +60,7 @@ function countsOf(state: State): string {
     updating.length > 1
       ? `. ${updating.length} services are being updated`
       : first
-        ? `. ${shortName(first)} is being updated`
+        ? `. ${distinctName(state, first)} is being updated`
         : '';
   return `${ofNodes}, ${figure(running)} of ${many(wanted, 'task')} running${rolls}`;
 }

@@ -15,3 +15,10 @@ export async function* piecesOf(body: ReadableStream<Uint8Array>): AsyncGenerato
     reader.cancel().catch(() => {});
   }
 }
+
+/** Merges the logs of several tasks. A line without a time stays behind the one before it. */
+export function inTimeOrder<Line extends { readonly at?: number }>(lines: readonly Line[]): Line[] {
+  let at = 0;
+  const timed = lines.map((line) => ({ line, at: (at = line.at ?? at) }));
+  return timed.sort((a, b) => a.at - b.at).map(({ line }) => line);
+}

@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { errorText } from '../../domain/errors.ts';
 import type { PageLogLine, PageService, PageTask } from '../model/protocol.ts';
+import { inTimeOrder } from './lines.ts';
 import { access, hrefOf, isPast, server, shown } from './model.ts';
 import { Gone, Title } from './parts.tsx';
 import { numberOf } from '../model/state.ts';
@@ -27,7 +28,10 @@ function useLines(path: string): {
     got.value = { lines: [], path };
     const flush = (): void => {
       timer = undefined;
-      got.value = { ...got.value, lines: [...got.value.lines, ...waiting].slice(-LINES_MAX) };
+      got.value = {
+        ...got.value,
+        lines: inTimeOrder([...got.value.lines, ...waiting]).slice(-LINES_MAX),
+      };
       waiting = [];
     };
     const read = async (): Promise<void> => {

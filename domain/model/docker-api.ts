@@ -9,6 +9,7 @@ interface Versioned {
 
 export interface ApiNode extends Versioned {
   readonly Spec: {
+    readonly Name?: string;
     readonly Role: 'manager' | 'worker';
     readonly Availability: string;
     readonly Labels?: Labels | null;
@@ -27,6 +28,9 @@ export interface ApiMount {
   readonly Source?: string;
   readonly Target?: string;
   readonly ReadOnly?: boolean;
+  readonly VolumeOptions?: {
+    readonly DriverConfig?: { readonly Name?: string; readonly Options?: Labels };
+  };
 }
 interface Attachment {
   readonly Target?: string;
@@ -97,7 +101,10 @@ export interface ApiNetwork {
   readonly Name: string;
   readonly Driver: string;
   readonly Scope: string;
+  readonly EnableIPv4?: boolean;
   readonly EnableIPv6?: boolean;
+  /** The data path addresses of the nodes that use it. */
+  readonly Peers?: readonly { readonly IP: string }[];
   readonly IPAM?: {
     readonly Driver?: string;
     readonly Options?: Labels | null;
@@ -141,7 +148,11 @@ export interface ApiVolume {
     /** Absent until the plugin has created it. */
     readonly Info?: { readonly VolumeID?: string };
     readonly PublishStatus?:
-      | readonly { readonly NodeID?: string; readonly PublishContext?: Labels }[]
+      | readonly {
+          readonly NodeID?: string;
+          readonly State?: string;
+          readonly PublishContext?: Labels;
+        }[]
       | null;
   };
 }
@@ -156,6 +167,7 @@ export interface ApiCluster extends Versioned {
   };
   readonly DefaultAddrPool?: readonly string[] | null;
   readonly SubnetSize?: number;
+  readonly DataPathPort?: number;
 }
 
 export interface ApiContainer {

@@ -68,6 +68,7 @@ const adoptionType = struct('volume.CreateOptions', {
         listType(
           struct('volume.PublishStatus', {
             NodeID: omitEmpty(textType()),
+            State: omitEmpty(textType()),
             PublishContext: omitEmpty(stringMap),
           }),
         ),
@@ -112,8 +113,14 @@ export function adoptedVolumeFrom(
   if (!isId(id)) throw invalid('a volume that is taken over needs its ID of 25 characters');
   if (VolumeID === '')
     throw invalid('a volume that is taken over needs the VolumeID of its plugin');
-  const publications = PublishStatus.map(({ NodeID = '', PublishContext: context }) =>
-    compact({ nodeId: NodeID, state: 'published' as const, context }),
+  // in any other state the plugin may or may not have attached it, and publishing can be repeated
+  const publications = PublishStatus.map(
+    ({ NodeID = '', State = 'published', PublishContext: context }) =>
+      compact({
+        nodeId: NodeID,
+        state: State === 'published' ? ('published' as const) : ('pending-publish' as const),
+        context,
+      }),
   );
   return { id, info: compact({ VolumeID, ...info }), publications };
 }

@@ -42,7 +42,7 @@ function stoppedUpdate(
   doesFail: (slot: Slot) => boolean,
 ): readonly Trouble[] {
   const { updateStatus, previousSpec, specVersion, meta, spec } = service;
-  // a rollback that a client asked for has a previous spec
+  // a rollback that a client asked for has a previous spec, unless it ended an update before its gates
   const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isTakenBack) return [];
   const tasks = slots.flatMap((slot) => slot.tasks).sort((a, b) => a.status.at - b.status.at);
@@ -83,6 +83,16 @@ function failure(
   const failures = failing
     .flatMap(({ tasks }) => repeatedFailures(tasks, service.specVersion, now))
     .sort((a, b) => a.status.at - b.status.at);
+  // the history keeps only a few tasks of each slot
+  const count = failing.reduce(
+    (sum, { tasks }) =>
+      sum +
+      Math.max(
+        repeatedFailures(tasks, service.specVersion, now).length,
+        (lastFailure(tasks)?.restarts ?? 0) + 1,
+      ),
+    0,
+  );
   const last = failures.at(-1);
   const cause = last === undefined ? '' : `${failureText(last)}. `;
   return {
@@ -90,7 +100,7 @@ function failure(
     kind: 'tasks-failing',
     what: `has ${counted(failing.length, 'task')} of ${slots.length} that ${failing.length === 1 ? 'fails' : 'fail'} again and again`,
     since: failures[0]?.status.at ?? now,
-    why: `${cause}${failures.length} failures within 10 minutes. Read docker service logs ${service.spec.Name}.`,
+    why: `${cause}${count} failures since the last update. Read docker service logs ${service.spec.Name}.`,
     missing: failing.filter((slot) => !isWorking(view, slot)).length,
   };
 }

@@ -39,7 +39,10 @@ const nft = async (host: Host, input: string): Promise<void> =>
   expect(await host.exec(['nft', '-f', '-'], { input })).toMatchObject({ code: 0, stderr: '' });
 
 beforeAll(async () => {
-  hosts = await startHosts(2, { engineArgs: ['--iptables=false', '--ip6tables=false'] });
+  hosts = await startHosts(2, {
+    hasFirewall: false,
+    engineArgs: ['--iptables=false', '--ip6tables=false'],
+  });
   await hosts.loadImage();
   for (const host of hosts.all) await nft(host, administrators);
   await hosts.startDaemons();
@@ -51,7 +54,7 @@ afterAll(async () => {
 
 test('published ports answer, and names are found', async () => {
   const [one, two] = hosts.all as [Host, Host];
-  await one.mustDocker('network', 'create', '--driver', 'overlay', 'back');
+  await one.mustDocker('network', 'create', '--driver', 'overlay', '--opt=encrypted', 'back');
   const create = 'service create --quiet --no-resolve-image --mode global --name web';
   const where = ['--network', 'back', '--publish', '8080:80'];
   await one.mustDocker(...create.split(' '), ...where, WEB_1);

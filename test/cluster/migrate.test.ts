@@ -4,7 +4,11 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { until } from '../support/engine.ts';
+import { socketHost } from '../../cmd/client/ask-daemon.ts';
+import { asker } from '../../cmd/migrate/ask.ts';
+import { lostFields } from '../../cmd/migrate/lost-fields.ts';
+import { readSwarm } from '../../cmd/migrate/read.ts';
+import { dockerCli, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { interruptOutside, isWhole, migrate, mustMigrate, switchNode } from '../support/migrate.ts';
 import { untilPage } from '../support/network-hosts.ts';
@@ -47,6 +51,28 @@ configs: { page: { file: ${files}/page } }
 const password = 'sesame\n';
 const key = Buffer.from(Array.from({ length: 3_000 }, (_, i) => (i * 7) % 256));
 
+const dataPath = (): string => second.ip.replace(/\d+$/, '102');
+
+/** What inspections show of a swarm's settings and objects, without IDs. */
+async function inspections({ socket }: { readonly socket: string }): Promise<unknown> {
+  const { cluster, nodes, services, networks, secrets, configs } = await readSwarm(
+    asker(socketHost(socket)),
+  );
+  const shown = {
+    cluster: { ...cluster, TLSInfo: undefined, JoinTokens: undefined },
+    nodes: Object.fromEntries(
+      nodes.map(({ Description, Spec }) => [Description.Hostname, Spec.Labels]),
+    ),
+    networks: Object.fromEntries(networks.map((network) => [network.Name, network])),
+    specs: Object.fromEntries([...services, ...secrets].map(({ Spec }) => [Spec.Name, Spec])),
+    configs: configs.map(({ Spec }) => Spec),
+  };
+  const text = JSON.stringify(shown, (name, value: unknown) =>
+    /^(Version|Created|UpdatedAt|Peers)|vxlanid/.test(name) ? undefined : value,
+  );
+  return JSON.parse(text.replaceAll(/"[a-z0-9]{25}"/g, '""'));
+}
+
 const inTask = async ({ engine }: Host, task: string, ...argv: string[]): Promise<string> => {
   const id = await engine.mustDocker('ps', '--quiet', '--filter', `name=shop_${task}.`);
   return engine.mustDocker('exec', id, ...argv);
@@ -86,13 +112,25 @@ beforeAll(async () => {
     writeFile(join(dir, 'shop.yml'), stack(dir)),
   ]);
   const { engine } = first;
-  await engine.mustDocker('swarm', 'init', '--advertise-addr', first.ip);
+  await engine.mustDocker('swarm', 'init', '--advertise-addr', first.ip, '--data-path-port=7789');
+  for (const host of hosts.all) await host.allow(7789, 'udp');
+  await second.net(['ip', 'address', 'add', `${dataPath()}/24`, 'dev', 'eth0']);
+  await dockerCli(engine.socket, dir, ['network', 'rm', 'ingress'], { input: 'y\n' });
+  const ingress =
+    'network create --driver=overlay --ingress --subnet=10.11.0.0/16 --opt=com.docker.network.driver.mtu=1200 edge';
+  await until(
+    async () => !(await engine.mustDocker('network', 'ls')).includes('ingress'),
+    10_000,
+    'the ingress network to go',
+  );
+  await engine.mustDocker(...ingress.split(' '));
   for (const [host, role] of [
     [second, 'manager'],
     [third, 'worker'],
   ] as const) {
     const token = await engine.mustDocker('swarm', 'join-token', '--quiet', role);
-    await host.engine.mustDocker('swarm', 'join', '--token', token, `${first.ip}:2377`);
+    const own = host === second ? [`--data-path-addr=${dataPath()}`] : [];
+    await host.engine.mustDocker('swarm', 'join', ...own, '--token', token, `${first.ip}:2377`);
   }
   await engine.mustDocker('node', 'update', '--label-add=disk=big', 'h3');
   const file = join(dir, 'shop.yml');
@@ -129,13 +167,18 @@ test('a stack of ten services moves with its secrets, volumes and ports', async 
     '--format={{.Ports}}',
   );
 
-  expect(await mustMigrate(first, '', 'plan')).toContain(`shop_db: node.hostname==${home}`);
+  const plan = await mustMigrate(first, '', 'plan');
+  expect(plan).toContain(`shop_db: node.hostname==${home}`);
+  expect(plan).toMatch(/7947.*7948/);
+  expect(plan).not.toContain(': not copied: ');
   const tasks = await engine.mustDocker('stack', 'ps', '--quiet', 'shop');
   expect(await mustMigrate(first, '', 'export', out)).not.toContain('sesame');
   expect(await engine.mustDocker('stack', 'ps', '--quiet', 'shop')).toBe(tasks);
   expect(await readFile(join(out, 'secrets', 'shop_key'))).toEqual(key);
   expect((await stat(join(out, 'secrets', 'shop_key'))).mode & 0o777).toBe(0o600);
   expect((await engine.mustDocker('service', 'ls', '--quiet')).split('\n')).toHaveLength(10);
+
+  const before = await inspections(engine);
 
   const stop = join(dir, 'stop');
   const ports = '8001,8002,8003,8004,8005';
@@ -174,6 +217,9 @@ test('a stack of ten services moves with its secrets, volumes and ports', async 
     'the stack in natswarm',
   );
   await writeFile(stop, '');
+
+  expect(lostFields(before, await inspections(third.daemon))).toEqual([]);
+  expect(await readFile(join(second.daemon.stateDir, 'node.json'), 'utf8')).toContain(dataPath());
 
   const away = JSON.parse((await watched).stdout) as Record<string, number>;
   for (const port of [8001, 8002, 8005]) expect(away[port]).toBeLessThan(1_000);

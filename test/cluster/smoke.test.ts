@@ -97,6 +97,27 @@ test('an encrypted network sends its traffic through WireGuard only', async () =
   expect(await framesOn(7946)).toBeGreaterThan(0);
 });
 
+test('doctor finds no fault behind the firewalls, with or without privileges, and nothing has logged an error', async () => {
+  const [full, limited] = await Promise.all([
+    two.doctor(),
+    two.doctor('setpriv', '--bounding-set=-net_admin,-sys_admin'),
+  ]);
+  for (const port of [4789, 7946])
+    expect(full.stdout).toMatch(new RegExp(`ok +${one.ip}:${port}/udp`));
+  expect(limited.stdout).toMatch(/unknown +rules of the engine +.*permission denied/);
+  expect(full.stdout + limited.stdout).not.toContain('BAD');
+  expect(hosts.loggedErrors()).toEqual([]);
+});
+
+test('a new overlay network avoids a local network that a node has just got', async () => {
+  const version = (): Promise<string> => docker('node inspect --format={{.Version.Index}} h2');
+  const before = await version();
+  await two.engine.mustDocker('network', 'create', '--subnet=10.0.3.0/24', 'local');
+  await until(async () => (await version()) !== before, 1_000, 'the report of h2');
+  await docker('network create --driver=overlay next');
+  expect(await docker('network inspect --format={{.IPAM.Config}} next')).toContain('10.0.4.0/24');
+});
+
 test('a secret reaches its task and no disk; logs and exec reach a task on another node', async () => {
   const input = 'open-sesame-4711';
   expect(await one.daemon.dockerWith({ input }, 'secret', 'create', 'key', '-')).toMatchObject({

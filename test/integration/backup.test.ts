@@ -1,7 +1,7 @@
 // `natswarm backup` while commands run, and `natswarm restore` on a host that knows nothing.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { Daemon } from '../support/daemon.ts';
@@ -36,6 +36,40 @@ test('outside a swarm there is nothing to back up; a daemon that is not there is
   ]);
   const nobody = await natswarm(['backup', join(dir, 'none'), '--host', 'unix:///nowhere.sock']);
   expect(nobody.stderr).toContain('cannot reach the daemon at /nowhere.sock');
+});
+
+test('backup and client create replace their own earlier output, and nothing else', async () => {
+  const { manager } = pair;
+  await manager.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
+  const nightly = async (name: string) =>
+    (await backup(name, '--key-file', join(dir, 'nightly.key'))).code;
+  expect(await nightly('nightly')).toBe(0);
+  for (const _night of [2, 3]) {
+    const last = readFileSync(join(dir, 'nightly'));
+    expect(await nightly('nightly')).toBe(0);
+    expect(readFileSync(join(dir, 'nightly.previous'))).toEqual(last);
+    expect(readFileSync(join(dir, 'nightly'))).not.toEqual(last);
+  }
+  symlinkSync(join(dir, 'nightly'), join(dir, 'link'));
+  writeFileSync(join(dir, 'notes'), 'a file of the user, which must not be replaced');
+  expect([await nightly('link'), await nightly('notes')]).toEqual([1, 1]);
+
+  const create = async (name: string) =>
+    (
+      await manager.natswarm(
+        {},
+        'client',
+        'create',
+        name,
+        join(dir, 'client'),
+        '--allow',
+        'service.load:web',
+      )
+    ).code;
+  expect([await create('first'), await create('second')]).toEqual([0, 1]);
+  await manager.natswarm({}, 'client', 'rm', 'first');
+  expect(await create('first')).toBe(0);
+  await manager.mustDocker('swarm', 'leave', '--force');
 });
 
 test('a cluster whose managers are gone goes on from a backup, with its workers', async () => {

@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer, type Server } from 'node:net';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { tmpdir } from 'node:os';
@@ -99,4 +100,52 @@ test('a server that says nothing is given up', async () => {
   for (const { code, stderr } of await Promise.all(commands.map((command) => run(command))))
     expect([code, stderr]).toEqual([1, expect.stringMatching(/^natswarm: .+/)]);
   mute.close();
+});
+
+test('an unknown context fails, and a remote engine is not exchanged for the local swarm', async () => {
+  expect(await run(['tree'], { DOCKER_CONTEXT: 'typo' })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('context "typo": context not found'),
+  });
+  const remote = createServer((socket) =>
+    socket.resume().end('HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n'),
+  );
+  await once(remote.listen(0, '127.0.0.1'), 'listening');
+  const Host = `tcp://127.0.0.1:${(remote.address() as AddressInfo).port}`;
+  const config = join(dir, 'remote');
+  const meta = join(config, 'contexts/meta', createHash('sha256').update('remote').digest('hex'));
+  await mkdir(meta, { recursive: true });
+  await writeFile(join(meta, 'meta.json'), JSON.stringify({ Endpoints: { docker: { Host } } }));
+  await writeFile(join(config, 'config.json'), '{"currentContext":"remote"}');
+  const { stderr } = await run(['tree'], { DOCKER_CONFIG: config });
+  remote.close();
+  expect(stderr).toContain('is a Docker Engine without natswarm');
+});
+
+test('commands end when the daemon accepts connections and never responds', async () => {
+  const socket = join(dir, 'mute.sock');
+  const mute = createServer((connection) => connection.resume());
+  await once(mute.listen(socket), 'listening');
+  const commands = [
+    'doctor',
+    'tree',
+    'image ls',
+    'client ls',
+    'rebalance',
+    'top',
+    'audit',
+    'port-forward web 18080:80',
+    `backup ${dir}/backup`,
+    'swarm label',
+  ];
+  const results = await Promise.all(
+    commands.map((line) => run([...line.split(' '), '--host', socket])),
+  );
+  mute.close();
+  for (const { code, stdout, stderr } of results)
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('no response in time')]);
+});
+
+test('hold-socket says what to do about a directory in its place', async () => {
+  expect((await run(['hold-socket', '--socket', dir])).stderr).toContain(`rmdir ${dir}`);
 });

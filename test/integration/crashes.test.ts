@@ -76,6 +76,7 @@ const others = [
   'agent/*/engine',
   'agent/*/image-server',
   'agent/*/image-watcher',
+  'agent/*/subnet-watcher',
   'agent/*/logs',
   'agent/*/netplane',
   'agent/*/session',

@@ -111,7 +111,13 @@ test('a service installs a plugin from a registry, keeps it as its spec says, an
     TaskTemplate: {
       Runtime: 'plugin',
       RestartPolicy: { Condition: 'none' },
-      PluginSpec: { name: 'keys', remote, privileges, env: ['PREFIX=a'], ...fields },
+      PluginSpec: {
+        name: 'keys',
+        remote,
+        privileges,
+        env: ['PREFIX=a', 'UNDECLARED=b', 'bare'],
+        ...fields,
+      },
     },
   });
   const create = (body: object) => daemon.api('POST', '/v1.51/services/create', body);
@@ -119,11 +125,16 @@ test('a service installs a plugin from a registry, keeps it as its spec says, an
     engine
       .docker('plugin', 'inspect', '--format', '{{.Enabled}} {{.Settings.Env}}', name)
       .then(({ stdout }) => stdout.trim());
+  const tasks = async (): Promise<string> => {
+    const filters = encodeURIComponent('{"runtime":["plugin"]}');
+    return (await daemon.api('GET', `/v1.51/tasks?filters=${filters}`)).text;
+  };
   const becomes = (text: string, name = 'keys'): Promise<void> =>
     until(async () => (await plugin(name)) === text, 20_000, `${name}: ${text}`);
 
   expect(await create(spec('keys', {}))).toMatchObject({ status: 201 });
   await becomes('true [PREFIX=a]');
+  await until(async () => (await tasks()).includes('UNDECLARED, entry 3'), 5_000, 'the warning');
   expect(await daemon.docker('secret', 'create', '--driver', 'keys', 'key')).toMatchObject({
     code: 0,
   });
@@ -145,10 +156,6 @@ test('a service installs a plugin from a registry, keeps it as its spec says, an
 
   // a plugin that somebody has installed by hand stays
   await create(spec('other', { name: 'vault' }));
-  const tasks = async (): Promise<string> => {
-    const filters = encodeURIComponent('{"runtime":["plugin"]}');
-    return (await daemon.api('GET', `/v1.51/tasks?filters=${filters}`)).text;
-  };
   await until(async () => (await tasks()).includes('"rejected"'), 20_000, 'the refusal');
   expect(await tasks()).toContain('"Err":"plugin already exists: vault"');
   await daemon.api('DELETE', '/v1.51/services/other');

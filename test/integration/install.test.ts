@@ -1,8 +1,9 @@
 // deploy/install and `natswarm uninstall`, on a machine that systemd runs.
 
+import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { SLEEP, until } from '../support/engine.ts';
+import { run, SLEEP, until } from '../support/engine.ts';
 import { projectRoot } from '../support/project-files.ts';
 import { canRunSystemd, type SystemdMachine, startSystemd } from '../support/systemd-machine.ts';
 
@@ -19,6 +20,27 @@ const must = (command: string): Promise<string> => machine.must(...command.split
 const onEngine = 'docker --host unix:///run/docker.sock';
 const onSwarm = 'docker --host unix:///run/natswarm.sock';
 const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trunc`);
+
+(canRunSystemd ? test : test.skip)(
+  'removing the Debian package returns Docker’s socket',
+  async () => {
+    const own = await startSystemd();
+    const dir = await mkdtemp(join(projectRoot, 'dist/deb-'));
+    try {
+      const env = { BUILD: 'no', DPKG_DEB_COMPRESSOR_TYPE: 'none' };
+      const { stdout: deb } = await run([join(projectRoot, 'deploy/deb'), dir], { env });
+      await own.must('sh', '-c', 'rm /usr/local/bin/natswarm /etc/systemd/system/natswarm.*');
+      await own.must('dpkg', '--install', '--force-depends', deb.trim());
+      await own.must('systemctl', 'start', 'docker', 'natswarm');
+      await own.must('natswarm', 'install', '--take-socket', '--yes');
+      await own.must('dpkg', '--purge', 'natswarm');
+      expect(await own.run('docker', 'ps')).toMatchObject({ code: 0 });
+    } finally {
+      await own.stop();
+      await rm(dir, { recursive: true });
+    }
+  },
+);
 
 (canRunSystemd ? test : test.skip)(
   'a service runs, and its container outlives natswarm',

@@ -87,6 +87,7 @@ async function storm(
   } finally {
     await Promise.all([users.stop(), operations.stop()]);
   }
+  for (const [cause, count] of operations.causes) progress(`failed ${count} times: ${cause}`);
   const began = performance.now();
   await untilManagers(some);
   await until(() => allWell(some), convergeLimitMs, 'all nodes to be ready');

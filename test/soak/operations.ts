@@ -12,6 +12,8 @@ export class Operations {
   /** Of commands: what the CLI says of them. */
   done = 0;
   failed = 0;
+  /** The failures by their error message, without IDs and numbers. */
+  readonly causes = new Map<string, number>();
   readonly #managers: readonly Host[];
   readonly #workers: readonly Host[];
   readonly #random: Random;
@@ -103,9 +105,16 @@ export class Operations {
   /** What it prints; undefined when it fails. */
   async #cli(...args: string[]): Promise<string | undefined> {
     const host = this.#random.pick(this.#managers);
-    const { code, stdout } = await host.daemon.dockerWith({ timeoutMs: callLimitMs }, ...args);
+    const { code, stdout, stderr } = await host.daemon.dockerWith(
+      { timeoutMs: callLimitMs },
+      ...args,
+    );
     if (code === 0) this.done += 1;
-    else this.failed += 1;
+    else {
+      this.failed += 1;
+      const cause = stderr.trim().replaceAll(/\S*\d\S*/g, '_') || `exit code ${code}`;
+      this.causes.set(cause, (this.causes.get(cause) ?? 0) + 1);
+    }
     return code === 0 ? stdout.trim() : undefined;
   }
 

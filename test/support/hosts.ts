@@ -74,6 +74,13 @@ export class Hosts {
     await Promise.all(this.all.map((host) => host.startDaemon()));
   }
 
+  /** The lines of all daemons at level `error` or above. */
+  loggedErrors(): readonly string[] {
+    return this.all.flatMap(
+      ({ daemon }) => daemon.log().match(/^.*"level":"(error|fatal)".*$/gm) ?? [],
+    );
+  }
+
   /** Ends and removes everything. Nothing of it is left: no process, namespace, mount, cgroup or file. */
   async down(): Promise<void> {
     try {

@@ -34,7 +34,7 @@ test.each([
   expect(await preVote({ request }, ['a', 'b', 'c'], body)).toBe(false);
   const bus = { request, publish: fail };
   const reach = { bus, registry: new Registry(), clock: new VirtualClock() };
-  expect(await treesOf(reach, ['n1'])).toMatchObject([{ nodeId: 'n1', rows: [] }]);
+  expect(await treesOf(reach, ['n1'], Date.now)).toMatchObject([{ nodeId: 'n1', rows: [] }]);
   expect(await treesOfClients(reach, ['ci'])).toEqual([]);
 });
 

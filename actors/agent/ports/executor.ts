@@ -18,6 +18,8 @@ export interface ContainerRun {
   readonly container: ContainerStatus;
   /** Published host-mode ports as the engine bound them. */
   readonly ports: readonly PortConfig[];
+  /** What could not be applied, although the task runs. */
+  readonly warning?: string;
 }
 /** A container's end. `reason` explains a failure beyond the exit code (unhealthy, out of memory). */
 export interface ContainerExit {

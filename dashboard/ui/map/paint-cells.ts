@@ -2,7 +2,7 @@
 
 import { cellState } from '../../model/protocol.ts';
 import type { State } from '../../model/state.ts';
-import { shortName } from '../../model/tally.ts';
+import { distinctName } from '../../model/tally.ts';
 import { duration, tagOf } from '../../model/words.ts';
 import type { Rect } from './layout.ts';
 import type { Ink, Pen } from './pen.ts';
@@ -92,7 +92,7 @@ export function paintBox(pen: Pen, at: Rect, swarm: State, cell: number, now: nu
   const ink: Ink = onDark[state] ?? 'ink';
   const second = ink === 'ink' && state !== cellState.last ? 'quiet' : ink;
   const slot = cells.slot[cell] ?? 0;
-  const name = shortName(service) + (slot > 0 ? `.${slot}` : '');
+  const name = distinctName(swarm, service) + (slot > 0 ? `.${slot}` : '');
   const isTall = height > 50;
   const most = width - 14;
   const first = isTall ? 18 : height / 2 - 7.5;

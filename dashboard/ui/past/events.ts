@@ -4,7 +4,7 @@ import type { PastEvent } from '../../model/protocol.ts';
 import type { View } from '../address.ts';
 import type { State } from '../../model/state.ts';
 import { numberOf } from '../../model/state.ts';
-import { shortName } from '../../model/tally.ts';
+import { distinctName } from '../../model/tally.ts';
 import type { Sign } from '../../model/verdict.ts';
 import { tagOf } from '../../model/words.ts';
 
@@ -29,7 +29,7 @@ const namesIn =
   (state: State): Names =>
   ({ id, name }) => {
     const service = state.services[numberOf(state.services, id)];
-    return service ? shortName(service) : name;
+    return service ? distinctName(state, service) : name;
   };
 
 const SAME_CHANGE_MS = 60_000;
@@ -126,11 +126,16 @@ function ofService(event: PastEvent, name: string): string | undefined {
 export const isDown = (state: string | undefined): boolean =>
   state === 'down' || state === 'unknown' || state === 'disconnected';
 
-function ofNode({ action, previousState, by }: PastEvent, name: string): string | undefined {
+/** A new node is `unknown` until it first connects, which ends no outage. */
+const isBack = ({ action, previousState }: PastEvent): boolean =>
+  !isDown(action) && isDown(previousState) && previousState !== 'unknown';
+
+function ofNode(event: PastEvent, name: string): string | undefined {
+  const { action, previousState, by } = event;
   if (action === 'created') return `${name} joined`;
   if (action === 'removed') return `${name} removed`;
   if (isDown(action)) return isDown(previousState) ? undefined : `${name} is ${action}`;
-  if (action === 'ready') return isDown(previousState) ? `${name} is ready again` : undefined;
+  if (action === 'ready') return isBack(event) ? `${name} is ready again` : undefined;
   return by === undefined ? undefined : `${name} ${action}`;
 }
 
@@ -172,14 +177,20 @@ export function outagesOf(
   since: number,
   now: number,
 ): readonly Outage[] {
-  const ends = new Map<string, number>();
+  const ends = new Map<string, PastEvent>();
   const outages: Outage[] = [];
-  for (const { kind, id, action, previousState, at } of events) {
+  for (const event of events) {
+    const { kind, id, action, previousState, at } = event;
     if (kind !== 'node') continue;
-    if (isDown(action) && !isDown(previousState)) {
-      outages.push({ from: at, to: ends.get(id) ?? now });
+    if (action === 'created') ends.delete(id);
+    else if (isDown(action) && !isDown(previousState)) {
+      outages.push({ from: at, to: ends.get(id)?.at ?? now });
       ends.delete(id);
-    } else if (!isDown(action) && isDown(previousState)) ends.set(id, at);
+    } else if (action === 'removed' || (!isDown(action) && isDown(previousState)))
+      ends.set(id, event);
   }
-  return [...outages, ...[...ends.values()].map((to) => ({ from: since, to }))];
+  return [
+    ...outages,
+    ...[...ends.values()].filter(isBack).map(({ at }) => ({ from: since, to: at })),
+  ];
 }

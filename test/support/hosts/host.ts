@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Daemon } from '../daemon.ts';
+import { builtEntry, Daemon } from '../daemon.ts';
 import {
   type CommandResult,
   Engine,
@@ -211,6 +211,21 @@ export class Host {
   /** Like `docker`, for a command that has to work: gives its output, trimmed. */
   mustDocker(...args: string[]): Promise<string> {
     return this.daemon.mustDocker(...args);
+  }
+
+  /** `natswarm doctor` on this host, optionally through another program. */
+  doctor(...through: readonly string[]): Promise<CommandResult> {
+    const { socket, stateDir } = this.daemon;
+    return this.exec([
+      ...through,
+      process.execPath,
+      builtEntry,
+      'doctor',
+      '--host',
+      socket,
+      '--state-dir',
+      stateDir,
+    ]);
   }
 
   /** Runs a program inside the host, with its processes and mounts. */

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
 import type { ApiNetwork, ApiService } from '../../../../domain/model/docker-api.ts';
 import { translate, withIds } from '../../../../cmd/migrate/translate.ts';
+import { adoptedVolumeFrom } from '../../../../domain/spec/volume.ts';
 import { node, service, swarm } from './found.ts';
 
 const network = (Name: string, more: Partial<ApiNetwork> = {}): ApiNetwork => ({
@@ -172,4 +173,33 @@ test('a secret from a driver stays with its driver', () => {
   const { moved, refused } = translate(swarm({ secrets: [{ ID: 's1', Spec }] }));
   expect(refused).toEqual([]);
   expect(moved.Secrets).toEqual([{ ...Spec, Labels: {} }]);
+});
+
+test('the plan names fields that natswarm does not know', () => {
+  const Resources = { Limits: { MemoryBytes: 1e9 }, SwapBytes: 0, MemorySwappiness: 10 };
+  const cluster = { ...swarm().cluster, Spec: { Labels: {}, Raft: { SnapshotInterval: 5 } } };
+  const { remarks } = only(service('web', {}, {}, { Resources } as object), { cluster });
+  expect(remarks.slice(0, 2)).toEqual([
+    'service web: not copied: TaskTemplate.Resources.SwapBytes, TaskTemplate.Resources.MemorySwappiness',
+    'swarm settings: not copied: Raft.SnapshotInterval',
+  ]);
+});
+
+test('a service with a volume and no task must be pinned first', () => {
+  const container = { Mounts: [{ Type: 'volume', Source: 'data', Target: '/data' }] };
+  const stopped = { Mode: { Replicated: { Replicas: 0 } } };
+  expect(only(service('db', container, stopped)).refused).toEqual([
+    expect.stringContaining('--constraint-add'),
+  ]);
+  const Placement = { Constraints: ['node.hostname==h2'] };
+  expect(only(service('db', container, stopped, { Placement })).refused).toEqual([]);
+});
+
+test('a CSI volume that waits to be attached is not adopted as published', () => {
+  const PublishStatus = ['pending-publish', 'published'].map((State) => ({ NodeID: State, State }));
+  const ClusterVolume = { ID: 'a'.repeat(25), Info: { VolumeID: 'v' }, PublishStatus };
+  expect(adoptedVolumeFrom({ ClusterVolume }, '')?.publications.map(({ state }) => state)).toEqual([
+    'pending-publish',
+    'published',
+  ]);
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import { inTimeOrder } from '../../../../dashboard/ui/lines.ts';
 import { rowsOf } from '../../../../dashboard/ui/map/rows.ts';
 import { failuresOf, outagesOf, tell } from '../../../../dashboard/ui/past/events.ts';
 import { eventsSince } from '../../../../dashboard/ui/past/history.ts';
@@ -6,11 +7,11 @@ import { stateAt } from '../../../../dashboard/ui/past/replay.ts';
 import { ageAt, shareOf, ticksOf } from '../../../../dashboard/ui/past/scale.ts';
 import type { Server } from '../../../../dashboard/ui/server.ts';
 import { fromWhole } from '../../../../dashboard/model/state.ts';
-import { countRunning, countStates } from '../../../../dashboard/model/tally.ts';
+import { countRunning, countStates, distinctName } from '../../../../dashboard/model/tally.ts';
 import type { PastEvent } from '../../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../../dashboard/model/protocol.ts';
 import { medium, small } from '../../../support/page/scenes.ts';
-import { DAY, HOUR, MINUTE, noon, wholeOf } from '../../../support/page/swarm.ts';
+import { DAY, HOUR, MINUTE, noon, serviceRow, wholeOf } from '../../../support/page/swarm.ts';
 
 const newestFirst = (events: readonly PastEvent[]) => events.toSorted((a, b) => b.at - a.at);
 const swarm = medium();
@@ -191,4 +192,37 @@ test('events come in pages; a gap, or too many, make them incomplete', async () 
   expect(asked).toEqual(['events?since=1', 'events?since=1&after=b']);
   expect((await eventsSince(serverWith(true), { since: 1, most: 10 })).isWhole).toBe(false);
   expect((await eventsSince(serverWith(false), { since: 1, most: 1 })).isWhole).toBe(false);
+});
+
+test('a first join is neither an outage nor a recovery', () => {
+  const node = { kind: 'node', id: 'n', name: 'new' } as const;
+  const joined = [
+    { ...node, at: noon, action: 'ready', previousState: 'unknown' },
+    { ...node, at: noon - 1, action: 'created' },
+  ];
+  expect(tell(joined, state).map(({ words }) => words)).toEqual(['new joined']);
+  for (const known of [joined, joined.slice(0, 1)])
+    expect(outagesOf(known, noon - DAY, noon)).toEqual([]);
+});
+
+test('services with the same name in two stacks keep their stack', () => {
+  const services = [
+    serviceRow(['a', 'db', 1, '1'], 0),
+    serviceRow(['b', 'db', 1, '1'], 1),
+    serviceRow(['b', 'web', 1, '1'], 2),
+  ];
+  expect(services.map((service) => distinctName({ services }, service))).toEqual([
+    'a_db',
+    'b_db',
+    'web',
+  ]);
+});
+
+test('log lines of several tasks are shown in time order', () => {
+  expect(inTimeOrder([{ at: 3 }, {}, { at: 1 }, { at: 4 }])).toEqual([
+    { at: 1 },
+    { at: 3 },
+    {},
+    { at: 4 },
+  ]);
 });

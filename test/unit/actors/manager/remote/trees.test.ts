@@ -40,7 +40,7 @@ function build() {
   };
   const manager = { clock, registry: new Registry(), bus: hub.connect() };
   const askFor = async (nodeIds: readonly string[]) => {
-    const trees = treesOf(manager, nodeIds);
+    const trees = treesOf(manager, nodeIds, Date.now);
     for (let i = 0; i < 10; i++) {
       await settle();
       clock.advance(1_000);

@@ -1,0 +1,34 @@
+import type { ApiNetwork } from '../../domain/model/docker-api.ts';
+import { vniOption } from '../../domain/model/network.ts';
+import { type Ask, attempt, waitFor } from './ask.ts';
+import type { FoundSwarm } from './found.ts';
+import { lostFields } from './lost-fields.ts';
+import { swarmNetworks } from './read.ts';
+
+/** Whether this is the ingress network that `swarm init` has created. The new swarm creates its own. */
+export function isDefaultIngress(
+  { Ingress, Name, Options, Labels, IPAM, EnableIPv6 }: ApiNetwork,
+  { cluster, isNatswarm }: FoundSwarm,
+): boolean {
+  const [pool = '10.0.0.0/8'] = cluster.DefaultAddrPool ?? [];
+  const usual = isNatswarm ? '10.255.0.0/16' : pool.replace(/\d+$/, `${cluster.SubnetSize || 24}`);
+  const isPlain = Object.keys({ ...Options, ...Labels }).every((name) => name === vniOption);
+  const hasUsualSubnet = (IPAM?.Config ?? []).every(({ Subnet }) => Subnet === usual);
+  return Ingress === true && Name === 'ingress' && isPlain && hasUsualSubnet && !EnableIPv6;
+}
+
+/** Replaces the new swarm's ingress network, unless it is the wanted one. */
+export async function replaceIngress(ask: Ask, wanted: object, failed: string[]): Promise<void> {
+  const find = async () => (await swarmNetworks(ask)).find(({ Ingress }) => Ingress);
+  const present = await find();
+  if (lostFields(wanted, present).length === 0) return;
+  await attempt('the ingress network', failed, async () => {
+    if (present !== undefined) await ask('DELETE', `/networks/${present.Id}`);
+    await waitFor(
+      'the default ingress network to go',
+      async () => ((await find()) ? undefined : true),
+      30,
+    );
+    await ask('POST', '/networks/create', wanted);
+  });
+}

@@ -1,0 +1,15 @@
+const isBlank = (value: unknown): boolean =>
+  value === undefined || value === null || value === '' || value === false;
+
+/** Paths of the values in `before` that `after` lacks or has changed. It knows no schema, so it also finds fields of newer API versions. */
+export function lostFields(before: unknown, after: unknown, path = ''): readonly string[] {
+  if (isBlank(before) || before === after) return [];
+  if (typeof before !== 'object') return [path];
+  return Object.entries(before as object).flatMap(([key, value]) =>
+    lostFields(
+      value,
+      (after as Record<string, unknown> | null | undefined)?.[key],
+      path === '' ? key : `${path}.${key}`,
+    ),
+  );
+}

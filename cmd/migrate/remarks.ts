@@ -1,0 +1,74 @@
+import { serviceView } from '../../api/view/service.ts';
+import type { ApiCluster, Spec } from '../../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../../domain/model/spec.ts';
+import { clusterDefaults } from '../../domain/spec/cluster.ts';
+import type { FoundSwarm } from './found.ts';
+import { isDefaultIngress } from './ingress.ts';
+import { lostFields } from './lost-fields.ts';
+
+const notCopied = (what: string, paths: readonly string[]): readonly string[] =>
+  paths.length === 0 ? [] : [`${what}: not copied: ${paths.join(', ')}`];
+
+/** Compares a spec with what an inspection in the new swarm will show. */
+export function serviceRemarks(before: Spec, spec: ServiceSpec): readonly string[] {
+  const meta = { version: 0, createdAt: 0, updatedAt: 0 };
+  const after = serviceView({ id: '', meta, spec, specVersion: 1 }).Spec;
+  return notCopied(`service ${before.Name}`, lostFields(before, after));
+}
+
+export function clusterRemarks({ Spec }: ApiCluster, copied: object): readonly string[] {
+  // these have their own remarks
+  const { EncryptionConfig: _, CAConfig: _ca, ...settings } = Spec;
+  return notCopied('swarm settings', lostFields(settings, { ...clusterDefaults, ...copied }));
+}
+
+function networkRemarks(found: FoundSwarm): readonly string[] {
+  const ingress = found.networks.find(({ Ingress }) => Ingress);
+  const ports =
+    'open 7947/tcp between managers and 7948/tcp between all nodes: a firewall that is set up for Docker Swarm blocks both';
+  return [
+    ...(found.nodes.length > 1 && !found.isNatswarm ? [ports] : []),
+    ...(ingress === undefined || isDefaultIngress(ingress, found)
+      ? ['the new swarm has a default ingress network with its own subnet']
+      : []),
+    'IDs, virtual IPs, join tokens and certificates are new; task history and the specs for a rollback are not copied',
+  ];
+}
+
+export function remarksOn(found: FoundSwarm): string[] {
+  const { cluster, services, volumes } = found;
+  const withSocket = services
+    .filter(({ Spec }) =>
+      (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(({ Source = '' }) =>
+        Source.endsWith('/docker.sock'),
+      ),
+    )
+    .map(({ Spec }) => Spec.Name);
+  const foreign = services
+    .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
+    .map(({ Spec }) => Spec.Name);
+  return [
+    ...(volumes.length > 0
+      ? [
+          `${volumes.map(({ Name }) => Name).join(', ')}: never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one`,
+        ]
+      : []),
+    ...(withSocket.length > 0
+      ? [`${withSocket.join(', ')}: see no swarm at docker.sock; mount natswarm’s socket instead`]
+      : []),
+    ...(foreign.length > 0
+      ? [
+          `${foreign.join(', ')}: the login of a private registry cannot be copied; repeat it with docker service update --with-registry-auth SERVICE`,
+        ]
+      : []),
+    ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true
+      ? [
+          'autolock is off in the new swarm: docker swarm update --autolock=true turns it on, with a new key',
+        ]
+      : []),
+    ...((cluster.Spec.CAConfig?.ExternalCAs as readonly object[] | undefined)?.length
+      ? ['external CAs are not copied: set them with docker swarm ca --external-ca']
+      : []),
+    ...networkRemarks(found),
+  ];
+}

@@ -1,0 +1,46 @@
+// A machine starts with a copy of a worker's state.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { run, SLEEP, until } from '../support/engine.ts';
+import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { containerOf, join, swarmOfManagers } from '../support/swarm-hosts.ts';
+
+let hosts: Hosts;
+beforeAll(async () => {
+  hosts = await startHosts(3);
+  await hosts.loadImage();
+});
+afterAll(() => hosts?.down());
+
+test('the original keeps its identity and its task; the clone can leave and join as a new node', async () => {
+  const [manager, original, clone] = hosts.all as [Host, Host, Host];
+  await Promise.all([manager.startDaemon(), original.startDaemon()]);
+  await swarmOfManagers([manager]);
+  await join(original, manager, 'worker');
+  await manager.mustDocker(
+    'service',
+    'create',
+    '--quiet',
+    '--name=db',
+    '--constraint=node.role==worker',
+    SLEEP,
+  );
+  const container = await containerOf(original, 'db');
+
+  await run(['cp', '-aT', original.daemon.stateDir, clone.daemon.stateDir]);
+  await clone.startDaemon();
+  const error = (): Promise<string> => clone.mustDocker('info', '--format={{.Swarm.Error}}');
+  await until(async () => (await error()) !== '', 20_000, 'the refusal');
+  expect(await error()).toMatch(new RegExp(`${clone.ip} .* ${original.ip}`));
+  expect(manager.daemon.log()).toContain('clone_refused');
+
+  await original.stopDaemon();
+  await original.startDaemon();
+  await clone.mustDocker('swarm', 'leave');
+  await join(clone, manager, 'worker');
+  expect(await manager.mustDocker('node', 'ls', '--format={{.Hostname}} {{.Status}}')).toBe(
+    'h1 Ready\nh2 Ready\nh3 Ready',
+  );
+  expect(await containerOf(original, 'db')).toBe(container);
+  expect(await clone.engine.mustDocker('ps', '--all', '--quiet')).toBe('');
+});
