@@ -12,7 +12,7 @@ import { listenHost, tlsOf } from './wiring.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { BlobStore } from '../storage/images/blob-store.ts';
 import { followEvents } from '../engine/engine-changes.ts';
-import { EngineImages } from '../storage/images/image-exchange.ts';
+import { EngineImages, type ImageExchangeOptions } from '../storage/images/image-exchange.ts';
 import { type ImageListener, listenForImages } from '../storage/images/image-listener.ts';
 import { memberReader } from '../storage/images/member.ts';
 
@@ -38,17 +38,9 @@ export function nodeImages(
   let listener: ImageListener | undefined;
   const engine = new EngineClient(config.engineSocket);
   const port = (): number | undefined => listener?.port;
-  const images = new EngineImages({
-    engine,
-    store,
-    fetched: storedList(files.path('fetched-images.json')),
-    port,
-    nodeId,
-    tls,
-    memberOf,
-    report,
-    scope,
-  });
+  const fetched: ImageExchangeOptions['fetched'] = storedList(files.path('fetched-images.json'));
+  const peers = { port, nodeId, tls, memberOf };
+  const images = new EngineImages({ engine, store, fetched, ...peers, report, scope });
   const listen = (): Promise<ImageListener> =>
     listenForImages({
       host: listenHost(listenAddr),

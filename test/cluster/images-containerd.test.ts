@@ -94,7 +94,7 @@ test('a node serves images as soon as its busy port is free', async () => {
   await createOn(one, two, 'late', '--replicas=0', 'late:1');
   await three.stopDaemon();
   const holds = "require('net').createServer().listen(7948, () => console.log('listens'))";
-  const [program = '', ...args] = [
+  const [program, ...args] = [
     ...three.engine.enter,
     process.execPath,
     '-e',

@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
 import { cellState, type Status } from '../../dashboard/model/protocol.ts';
+import { layoutOf } from '../../dashboard/ui/map/layout.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
 import { type SceneName, scenes } from '../support/page/scenes.ts';
 import { idOf, noon, numberOf } from '../support/page/swarm.ts';
@@ -168,6 +169,24 @@ inBrowser('actions', () => {
     const service = idIn('medium', 'shop_api');
     expect(session.server.done).toEqual([{ do: 'scale', service, replicas: 14, version: 12 }]);
     session.server.access = { kind: 'access', mayWrite: false, hasLogs: true };
+    await page.close();
+  });
+});
+
+inBrowser('at 390 px', () => {
+  test('the heading ends before the search button, and the map starts below its column headings', async () => {
+    const page = await opened('empty', { width: 390, height: 700 });
+    expect(
+      await page.evaluate(
+        "document.querySelector('h1').scrollWidth <= document.querySelector('.said').clientWidth",
+      ),
+    ).toBe(true);
+    const { level, pending } = layoutOf(
+      [1, 2, 3].map(() => ({ count: 7 }) as never),
+      'node',
+      { width: 358, height: 150 },
+    );
+    expect([level, pending?.y]).toEqual(['lines', 24]);
     await page.close();
   });
 });

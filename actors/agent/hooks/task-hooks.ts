@@ -91,7 +91,7 @@ export class TaskHooks implements ControllerHooks {
     host: PullingHost,
     scope: AbortSignal,
   ): Promise<LocatedImage | undefined> {
-    return this.#hooks.find((hook) => hook.pinnedImage)?.pinnedImage?.(task, host, scope);
+    return this.#hooks.find((hook) => 'pinnedImage' in hook)?.pinnedImage?.(task, host, scope);
   }
 
   async starting(task: Task, scope: AbortSignal): Promise<void> {

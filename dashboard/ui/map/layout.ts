@@ -326,7 +326,7 @@ export function layoutOf(
   if (rows.length === 0 || width < 40 || height < 40)
     return { level: 'lines', rows: [], names: 0, bars: 0, heads: [] };
   const band = by === 'node' ? (height > 260 ? 24 : 14) : 0;
-  const title = height > 260 ? 24 : 0;
+  const title = 24;
   const few = by === 'node' && rows.length <= 8 ? boxes(rows, width, height - band) : undefined;
   if (few) return { ...lower(few, band), pending: pendingBand(width, 0, band, 84) };
   const one = lines(rows, width, height - band - title, by);

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
-import { clusterOf, forever, replicas, World } from './world.ts';
+import { clusterOf, forever, replicas, type World } from './world.ts';
 
 const startFirst = (Parallelism = 1, Order: 'start-first' | 'stop-first' = 'start-first') => ({
   UpdateConfig: { Parallelism, Order, MaxFailureRatio: 0 },

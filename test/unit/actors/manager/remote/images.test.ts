@@ -64,11 +64,11 @@ function build() {
       settleOn(clock, pruneImages(bus, store, ['n2', 'n3'], isDry)),
     ask: (body: object) => settleOn(clock, bus.request(subjects.node('n2', 'image'), body, 1_000)),
     progress: (now: ImageProgress) => progress(now),
-    end(error?: Error) {
+    end: (error?: Error) => {
       isHere = error === undefined;
       end(error);
     },
-    remove() {
+    remove: () => {
       isHere = false;
     },
   };
