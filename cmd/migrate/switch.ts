@@ -1,14 +1,15 @@
 import { spawnSync } from 'node:child_process';
-import { networkInterfaces } from 'node:os';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { isLocal } from '../../daemon/node/addresses.ts';
+import { readText } from '../../daemon/read-text.ts';
 import { errorText } from '../../domain/errors.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, asker, during, progress, waitFor } from './ask.ts';
-import type { ApiContainer, ApiNetwork, ApiNode } from '../../domain/model/docker-api.ts';
+import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from './hold.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
@@ -35,7 +36,7 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
     throw new Error(`${Name} is in a swarm that does not work (${state}): ${Swarm.Error}`);
   const AdvertiseAddr = rest.advertiseAddr || Swarm.NodeAddr;
   const DataPathAddr =
-    rest.dataPathAddr || (state === 'active' ? await dataPathOf(asker(old), Swarm.NodeAddr) : '');
+    rest.dataPathAddr || (state === 'active' ? await dataPathOf(asker(old)) : '');
   if (state === 'active') {
     if (DataPathAddr !== '')
       progress(
@@ -63,14 +64,12 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
   progress(`${Name} is in the new swarm`);
 }
 
-/** This node's separate data path address; '' if it has none. The API shows it only among the peers of overlay networks. */
-async function dataPathOf(ask: Ask, nodeAddr: string): Promise<string> {
-  for (const { Id } of await swarmNetworks(ask)) {
-    const { Peers } = await ask<ApiNetwork>('GET', `/networks/${Id}`);
-    const own = Peers?.find(({ IP }) => isLocal(IP, networkInterfaces()))?.IP;
-    if (own !== undefined) return own === nodeAddr ? '' : own;
-  }
-  return '';
+/** This node's separate data path address in Docker's swarm; '' if it has none. Only the engine's state file has it. */
+async function dataPathOf(ask: Ask): Promise<string> {
+  const { DockerRootDir } = await ask<{ DockerRootDir: string }>('GET', '/info');
+  const file = join(DockerRootDir, 'swarm/docker-state.json');
+  if (!existsSync(file)) return '';
+  return (JSON.parse(readText(file)) as { DataPathAddr?: string }).DataPathAddr ?? '';
 }
 
 async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {

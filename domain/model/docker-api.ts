@@ -103,8 +103,6 @@ export interface ApiNetwork {
   readonly Scope: string;
   readonly EnableIPv4?: boolean;
   readonly EnableIPv6?: boolean;
-  /** The data path addresses of the nodes that use it. */
-  readonly Peers?: readonly { readonly IP: string }[];
   readonly IPAM?: {
     readonly Driver?: string;
     readonly Options?: Labels | null;

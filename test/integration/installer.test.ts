@@ -111,8 +111,9 @@ async function install(
   const inside = (script: string) =>
     run(
       [
-        'chroot',
-        root,
+        'unshare',
+        '--mount-proc',
+        `--root=${root}`,
         'bash',
         '--norc',
         '-euo',

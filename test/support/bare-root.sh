@@ -14,7 +14,7 @@ printf '%s\n' "$root"
 
 exec 9>"$1/natswarm-debian.lock"
 flock 9
-find "$1" -maxdepth 1 -name 'natswarm-debian-*' \( ! -path "$root" -o -mtime +7 \) -exec rm -rf --one-file-system {} +
+find "$1" -ignore_readdir_race -maxdepth 1 -name 'natswarm-debian-*' \( ! -path "$root" -o -mtime +7 \) -exec rm -rf --one-file-system {} +
 [ ! -d "$root" ] || exit 0
 
 if ! have mmdebstrap || ! have dpkg-shlibdeps; then

@@ -117,7 +117,7 @@ test('without connections it has no tasks after its idle time, until a client wa
   expect(replicas(id)).toBe(1);
 });
 
-test('an update, a rollback and a user’s number go before sleep', async () => {
+test('a client wakes a service during an update; a rollback and a user’s number go before sleep', async () => {
   const { world, passes, hold, replicas } = build();
   const options = { ports, labels: labels({ 'natswarm.scale.idle': '30s' }) };
   const id = world.serve('web', { ...options, replicas: 0 });
@@ -126,7 +126,7 @@ test('an update, a rollback and a user’s number go before sleep', async () => 
   const updateStatus = { state: 'updating', message: '', startedAt: 0 } as const;
   set({ updateStatus });
   await hold('n1', id);
-  expect(replicas(id)).toBe(0);
+  expect(replicas(id)).toBe(1);
   set({ updateStatus: undefined });
   world.change(id, { ...options, replicas: 3 });
   world.settle();

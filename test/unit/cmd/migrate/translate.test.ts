@@ -12,6 +12,9 @@ const network = (Name: string, more: Partial<ApiNetwork> = {}): ApiNetwork => ({
   Scope: 'swarm',
   ...more,
 });
+const generalRemarks = ['7947/tcp', 'ingress network', 'join tokens'].map((text) =>
+  expect.stringContaining(text),
+);
 const only = (one: ApiService, given: Partial<FoundSwarm> = {}) => {
   const { moved, refused, remarks } = translate(swarm({ services: [one], ...given }));
   return { spec: moved.Services[0], refused, remarks };
@@ -128,7 +131,7 @@ test.each([
     ServiceStatus: { RunningTasks, DesiredTasks: 0, CompletedTasks },
   });
   expect(spec?.Name).toBe(name);
-  expect(remarks).toEqual([expect.stringContaining(remark)]);
+  expect(remarks).toEqual([expect.stringContaining(remark), ...generalRemarks]);
 });
 
 test('what natswarm does not do is refused before anything is done', () => {
@@ -165,6 +168,7 @@ test('remarks on what is left to the user', () => {
     expect.stringMatching(/^proxy: .*docker\.sock/),
     expect.stringMatching(/^web: .*--with-registry-auth/),
     expect.stringContaining('autolock'),
+    ...generalRemarks,
   ]);
 });
 

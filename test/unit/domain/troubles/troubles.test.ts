@@ -108,7 +108,7 @@ test.each<Scene>([
   [
     'a task fails again and again',
     [
-      'tasks-failing: web has 1 task of 2 that fails again and again. web.2 failed: failed. 4 failures within 10 minutes. Read docker service logs web.',
+      'tasks-failing: web has 1 task of 2 that fails again and again. web.2 failed: failed. 6 failures since the last update. Read docker service logs web.',
     ],
     (world) => {
       world.fate = (task) => failing(task.slot === 2 ? 'app:1' : '')(task);
