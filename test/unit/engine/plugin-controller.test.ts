@@ -29,7 +29,7 @@ function build() {
     if (plugin === undefined) throw new EngineReply(404, 'plugin not found');
     if (method === 'DELETE') plugins.delete(name);
     if (verb === 'enable' || verb === 'disable') plugin.Enabled = verb === 'enable';
-    return { ...plugin };
+    return { ...plugin, Config: { Env: [{ Name: 'A', Settable: ['value'] }] } };
   };
   const clock = new VirtualClock();
   let file: readonly PluginUse[] = [];

@@ -123,11 +123,12 @@ test('a client wakes a service during an update; a rollback and a user’s numbe
   const id = world.serve('web', { ...options, replicas: 0 });
   const set = (fields: object): void => world.apply([{ op: 'patch', kind: 'service', id, fields }]);
   world.settle();
+  const asleep = world.service(id).spec;
   const updateStatus = { state: 'updating', message: '', startedAt: 0 } as const;
   set({ updateStatus });
   await hold('n1', id);
   expect(replicas(id)).toBe(1);
-  set({ updateStatus: undefined });
+  set({ updateStatus: undefined, spec: asleep });
   world.change(id, { ...options, replicas: 3 });
   world.settle();
   await passes(2, id);

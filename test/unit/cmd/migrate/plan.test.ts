@@ -44,6 +44,9 @@ test('shows the order of nodes, and what stands still when', () => {
     '',
     'Kept on the nodes that have their data, by constraints:',
     '  db: node.hostname==h2',
+    '',
+    'Otherwise than before:',
+    ...['7947/tcp', 'ingress network', 'join tokens'].map((text) => expect.stringContaining(text)),
   ]);
 });
 

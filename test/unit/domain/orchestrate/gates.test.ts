@@ -1,21 +1,28 @@
 import { expect, test } from '@jest/globals';
 import { planWake, replicasOf, scaledTo } from '../../../../domain/orchestrate/sleep.ts';
 import { breaks, broken, config, images, status } from './rollout.ts';
-import { clusterOf, forever, replicas, seconds, type SpecPatch, type World } from './world.ts';
+import {
+  clusterOf,
+  forever,
+  replicas,
+  seconds,
+  specOf,
+  type SpecPatch,
+  type World,
+} from './world.ts';
 
 const Labels = { 'natswarm.update.canary': '1', 'natswarm.update.canary.wait': '50s' };
 
 function running(count: number, patch: SpecPatch = {}): World {
   const world = clusterOf(3);
   world.send('network.create', { spec: { Name: 'back', Driver: 'overlay' } });
-  world.create('web', {
+  const spec = specOf('web', {
     ...replicas(count),
     Labels,
     ...config({ Monitor: 15 * seconds, FailureAction: 'rollback' }),
     ...patch,
   });
-  // as the API stores it, with defaults
-  world.request('web', {});
+  world.send('service.create', { spec }, { newId: () => 'web' });
   world.run(200_000);
   return world;
 }

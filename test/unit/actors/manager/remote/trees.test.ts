@@ -29,7 +29,7 @@ function build() {
     {
       id: 'tree',
       logic: treeHandlerLogic,
-      input: () => ({ registry, clock }),
+      input: () => ({ registry, clock, wallNow: Date.now }),
     },
     { ...ports, address: 'agent/n1' },
     () => undefined,
