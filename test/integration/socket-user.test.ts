@@ -39,11 +39,10 @@ async function post(...as: readonly string[]): Promise<string> {
   const script = `
     const { Agent, request } = require('node:http');
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
-    for (const body of ['one', 'two'])
-      request({ agent, socketPath: '${dir}/socket', method: 'POST' }, (res) => res.pipe(process.stdout))
+    const send = (body, next) =>
+      request({ agent, socketPath: '${dir}/socket', method: 'POST' }, (res) => res.on('end', next).pipe(process.stdout))
         .end(body.repeat(100000));
-    process.stdout.on('error', () => process.exit(1));
-    setInterval(() => Object.keys(agent.sockets).length || agent.destroy() || process.exit(), 20);`;
+    send('one', () => send('two', () => agent.destroy()));`;
   const child = spawn('setpriv', [...as, process.execPath, '-e', script], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
