@@ -6,7 +6,7 @@ import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.t
 import type { LogReading, NodeAway } from '../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../actors/manager/remote/trees.ts';
 import type { NodeLoad } from '../bus/protocol.ts';
-import type { TaskPort } from '../bus/tunnel-bodies.ts';
+import type { TunnelTarget } from '../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../domain/assign/attachment.ts';
 import type { PinnedImage } from '../domain/images/offer.ts';
 import type { LogChunk } from '../domain/logs/frames.ts';
@@ -17,6 +17,7 @@ import type { Cluster } from '../domain/model/objects.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
+import type { Inventories } from '../domain/volumes/tracking.ts';
 
 export type { LocalState };
 
@@ -74,6 +75,8 @@ export interface LocalSwarm {
     nodeIds: readonly string[],
     pins: readonly PinnedImage[],
   ): Promise<readonly PushOfNode[]>;
+  /** The volumes that each node has now. */
+  inventories(): Promise<Inventories>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */
   watch(listener: (changes: readonly Applied[]) => void): () => void;
   /** Future reports of the nodes' load; only managers receive them. */
@@ -83,5 +86,5 @@ export interface LocalSwarm {
   /** Throws a Fault, `Unavailable` if the node does not answer; a followed log waits for the node instead. */
   taskLogs(reading: LogReading): AsyncIterable<LogChunk | NodeAway>;
   /** A connection to a port of a task of that node, or else to its engine. Rejects with a `Fault` if nothing answers. */
-  tunnel(nodeId: string, to?: TaskPort): Promise<ByteStream>;
+  tunnel(nodeId: string, to?: TunnelTarget): Promise<ByteStream>;
 }

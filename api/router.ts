@@ -22,7 +22,10 @@ const smallReads: ReadonlySet<string> = new Set([
 ]);
 
 /** They change nothing, so their senders are not looked up: that takes a program for each connection. */
-const unsigned: ReadonlySet<string> = new Set(['POST /natswarm/preview']);
+const unsigned: ReadonlySet<string> = new Set([
+  'POST /natswarm/preview',
+  'POST /natswarm/placement',
+]);
 
 interface Compiled {
   /** Its method and path, as in the table. */

@@ -19,6 +19,7 @@ import { containerRoutes } from './routes/container.ts';
 import { dependencyRoutes, renewRoutes } from './routes/dependency.ts';
 import { forwardRoutes } from './routes/forward.ts';
 import { imageRoutes } from './routes/image.ts';
+import { localVolumeRoutes } from './routes/local-volume.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
@@ -163,6 +164,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...forwardRoutes(deps),
     ...rebalanceRoutes(deps),
     ...volumeRoutes(deps),
+    ...localVolumeRoutes(deps),
   };
 }
 

@@ -116,7 +116,12 @@ const taskStatus = v.object({
   message,
   err: v.exactOptional(message),
   container: v.exactOptional(
-    v.object({ id, pid: count, exitCode: v.pipe(v.number(), v.safeInteger()) }),
+    v.object({
+      id,
+      pid: count,
+      exitCode: v.pipe(v.number(), v.safeInteger()),
+      volumes: v.exactOptional(cutList(cutText(255), limits.anonymousVolumesMax)),
+    }),
   ),
   ports: v.exactOptional(
     cutList(

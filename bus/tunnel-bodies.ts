@@ -1,14 +1,21 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import { type FeedAsk, feedAsk, feedId, feedSeq } from './feed-bodies.ts';
+import { volumeArchive, type VolumeArchive } from './storage-bodies.ts';
 import { bytesWithin, countWithin, reader } from './wire.ts';
 
 /** A port of a task that runs on the node. */
 const taskPort = v.object({ taskId: feedId, port: countWithin(1, 65_535) });
 export type TaskPort = Readonly<v.InferOutput<typeof taskPort>>;
 
-/** Connects to a port of a task, or else to the node's engine. Repeated, it changes nothing. */
-const open = v.object({ ask: v.literal('open'), stream: feedId, to: v.exactOptional(taskPort) });
+export type TunnelTarget = TaskPort | VolumeArchive;
+
+/** Connects to a port of a task, to a volume, or else to the node's engine. Repeated, it changes nothing. */
+const open = v.object({
+  ask: v.literal('open'),
+  stream: feedId,
+  to: v.exactOptional(v.union([taskPort, volumeArchive])),
+});
 
 /** Bytes for the engine, written once for each number. The response comes when there is room for more. */
 const write = v.object({

@@ -21,6 +21,7 @@ import { addUninstallCommand } from './install/uninstall.ts';
 import { addMigrateCommand } from './migrate/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addTopCommand } from './top/command.ts';
+import { addVolumeCommands } from './volume/command.ts';
 
 /** The command line. `addCommands` adds all but the daemon. */
 export const program = programWithDaemon(async () => {
@@ -35,6 +36,7 @@ export function addCommands(): void {
   addFollowCommand(program);
   addTreeCommand(program);
   addImageCommands(program);
+  addVolumeCommands(program);
   addRebalanceCommand(program);
   addDoctorCommand(program);
   addDashboardCommand(program);

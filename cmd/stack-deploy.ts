@@ -62,8 +62,10 @@ export async function stackDeploy(
 }
 
 /** The client's warning about an image that no registry has takes five lines. */
-const withoutWrapping = (said: string): string =>
-  said.replaceAll(
-    /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g,
-    'image $1 was not found in a registry; nodes use the one that they or other nodes have under this name\n',
-  );
+function withoutWrapping(said: string): string {
+  const warning =
+    /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
+  const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))].join(', ');
+  const line = `image ${images} was not found in a registry; nodes use the one that they or other nodes have under this name\n`;
+  return said.replaceAll(warning, '') + (images && line);
+}

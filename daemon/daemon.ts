@@ -6,6 +6,7 @@ import { SwarmNode } from '../actors/node/swarm-node.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';
 import { sharedScope } from '../lib/scopes.ts';
+import { BackupController } from '../storage/volumes/backup-controller.ts';
 import { Registry } from '../supervisors/registry.ts';
 import type { Report } from '../lib/report.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
@@ -88,6 +89,7 @@ async function serve(
   const executor =
     parts.executor ??
     createDockerExecutor({
+      Backup: BackupController,
       socketPath: config.engineSocket,
       scope,
       isOffline: config.preferOfflineImage,

@@ -7,6 +7,7 @@ import { errorText } from '../domain/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
 import { storedList } from '../storage/stored-list.ts';
+import type { LocalVolumes } from '../storage/volumes/local-volumes.ts';
 import type { Config } from './config.ts';
 import { listenHost, tlsOf } from './wiring.ts';
 import type { NodeFiles } from './node/node-files.ts';
@@ -19,6 +20,8 @@ import { memberReader } from '../storage/images/member.ts';
 interface ImagesWiring {
   readonly config: Pick<Config, 'engineSocket' | 'stateDir' | 'imagePort' | 'imageMbPerS'>;
   readonly files: NodeFiles;
+  /** Volumes move through the same port. */
+  readonly storage: Pick<LocalVolumes, 'sender' | 'port'>;
 }
 
 const sweepEveryMs = 60_000;
@@ -26,28 +29,26 @@ const listenEveryMs = 3_000;
 
 /** Images that the node gives to others and gets from them while its agent runs. */
 export function nodeImages(
-  { config, files }: ImagesWiring,
+  { config, files, storage }: ImagesWiring,
   { nodeId, listenAddr }: NodeIdentity,
   report: Report,
   scope: AbortSignal,
 ): NodeImages {
   const dir = join(config.stateDir, 'images');
   const store = new BlobStore(dir);
-  const tls = () => tlsOf(files);
   const memberOf = memberReader(files);
   let listener: ImageListener | undefined;
   const engine = new EngineClient(config.engineSocket);
-  const port = (): number | undefined => listener?.port;
   const fetched: ImageExchangeOptions['fetched'] = storedList(files.path('fetched-images.json'));
-  const peers = { port, nodeId, tls, memberOf };
+  const peers = { port: () => listener?.port, nodeId, tls: () => tlsOf(files), memberOf };
   const images = new EngineImages({ engine, store, fetched, ...peers, report, scope });
   const listen = (): Promise<ImageListener> =>
     listenForImages({
+      ...peers,
       host: listenHost(listenAddr),
       port: config.imagePort,
-      tls,
-      memberOf,
       find: (id, ticket) => images.find(id, ticket),
+      volumes: storage.sender,
       bytesPerS: config.imageMbPerS * 1e6,
       report,
     });
@@ -58,6 +59,7 @@ export function nodeImages(
       listener = await listen();
       // the certificate may have changed meanwhile
       listener.renew();
+      storage.port = listener.port;
       announce();
     } catch (error) {
       const todo = 'free the port, or choose another one with --image-port';

@@ -105,6 +105,8 @@ missing_packages() {
   have ip || printf '%s\n' iproute2
   have nft || printf '%s\n' nftables
   have conntrack || printf '%s\n' conntrack
+  have rsync || printf '%s\n' rsync
+  have restic || printf '%s\n' restic
   have wg || printf '%s\n' wireguard-tools
 }
 
@@ -273,7 +275,7 @@ install_servers() {
   static_busybox >/dev/null || binaries+=(busybox-static)
   if [ $((${#packages[@]} + ${#binaries[@]})) -gt 0 ]; then
     need_root
-    have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools and a static busybox yourself, then run this again"
+    have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools, rsync, restic and a static busybox yourself, then run this again"
     install_packages || die 'the installation failed, and was undone'
   fi
   hash -r

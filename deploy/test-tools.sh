@@ -13,6 +13,8 @@ has_tool() {
     compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
+    seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
+    postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
     musl) have musl-gcc ;;
     python) have python3 ;;
     debian) false ;; # bare-root.sh has its own cache
@@ -32,6 +34,8 @@ install_tool() (
     compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
     traefik) from_conda traefik traefik ;;
     runtimes) npm install --prefix "$TOOLS/runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 ;;
+    seaweedfs) from_conda seaweedfs seaweedfs ;;
+    postgres) with_no_service_start from_apt postgresql ;;
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;
     cfssl) from_apt golang-cfssl ;;

@@ -44,6 +44,7 @@ const growing: ReadonlySet<string> = new Set([
   'node.join',
   'cluster.update',
   'actor.keep',
+  'home.backup',
 ]);
 
 const fullText =

@@ -357,4 +357,16 @@ export const limits = {
   /** Pending DNS queries of one node's containers to other name servers, and TCP connections at one address. */
   dnsQuestionsMax: 1_024,
   dnsConnectionsMax: 256,
+
+  /** Local volumes that the swarm tracks, and that a node lists. */
+  volumeHomesMax: 10_000,
+  /** Slots that are recorded for one copy. Larger services with the policy `prefer` are not tracked. */
+  volumeUsersMax: 256,
+  volumePeersMax: 64,
+  /** Tracked for each slot. */
+  anonymousVolumesMax: 16,
+  /** Copies, restores and deletions that a node runs at a time. */
+  volumeJobsMax: 4,
+  /** How long the record of a volume without copies stays, ms. */
+  emptyHomeKeptMs: 3_600_000,
 } as const;

@@ -123,6 +123,24 @@ export function withParts(
   };
 }
 
+export type ContainerBody = ReturnType<typeof withParts>;
+
+/** A sidecar has the network, hostname and DNS settings of its owner. */
+export function withOwner(body: ContainerBody, { owner }: Task): ContainerBody {
+  if (owner === undefined) return body;
+  const inherited = {
+    Dns: undefined,
+    DnsSearch: undefined,
+    DnsOptions: undefined,
+    ExtraHosts: undefined,
+  };
+  return {
+    ...body,
+    Hostname: undefined,
+    HostConfig: { ...body.HostConfig, ...inherited, NetworkMode: `container:${owner.container}` },
+  };
+}
+
 const ipamBody = ({ address, ipv6 }: Partial<ContainerEndpoint>): object | false =>
   address !== undefined && {
     IPAMConfig: { IPv4Address: address, ...(ipv6 !== undefined && { IPv6Address: ipv6 }) },

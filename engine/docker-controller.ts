@@ -16,11 +16,20 @@ import {
 import type { ContainerHost, ControllerHooks } from '../actors/agent/ports/hooks.ts';
 import type { LocatedImage } from '../actors/agent/ports/images.ts';
 import { containerName, type ContainerStatus, type Task } from '../domain/model/objects.ts';
+import { mayFinish } from '../domain/spec/compose-labels.ts';
+import { keepsAnonymous } from '../domain/spec/volume-labels.ts';
 import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
 import { tracer } from '../lib/tracer.ts';
 import { exitError } from '../actors/agent/task-status.ts';
-import { containerBody, stopGraceSeconds, swarmLabels, withParts } from './docker-config.ts';
+import {
+  containerBody,
+  type ContainerBody,
+  stopGraceSeconds,
+  swarmLabels,
+  withOwner,
+  withParts,
+} from './docker-config.ts';
 import { EngineReply, hasStatus, isMissingImage } from './docker-errors.ts';
 import type { EngineEvents } from './docker-events.ts';
 import {
@@ -34,6 +43,7 @@ import {
   hasEnded,
 } from './docker-facts.ts';
 import type { Images } from './docker-images.ts';
+import { checkTaskVolumes, withKeptVolumes } from './docker-volumes.ts';
 import { asBody } from './engine-client.ts';
 
 export interface Shared {
@@ -67,6 +77,7 @@ export class DockerController implements Controller {
   #pending: Promise<unknown> = Promise.resolve();
   /** Whether it was unhealthy while it ran. After the end the engine reports that of every container with a health check. */
   #isSick = false;
+  #warnings: readonly string[] = [];
 
   constructor(task: Task, shared: Shared, hooks: ControllerHooks, traceparent?: string) {
     this.#task = task;
@@ -77,7 +88,13 @@ export class DockerController implements Controller {
 
   async find(scope: AbortSignal): Promise<FoundContainer> {
     const found = foundOf(await this.#look(scope));
-    return found.kind === 'exited' ? { ...found, exit: this.#explained(found.exit) } : found;
+    if (found.kind !== 'exited') return found;
+    // a server that the engine or a reboot has stopped also exits with 0
+    const isUnclear = mayFinish(this.#task.serviceLabels) && found.exit.container.exitCode === 0;
+    const exit = isUnclear
+      ? { ...found.exit, reason: 'stopped while its node was unavailable' }
+      : found.exit;
+    return { ...found, exit: this.#explained(exit) };
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
@@ -95,7 +112,8 @@ export class DockerController implements Controller {
     const pinned = isPulled
       ? undefined
       : await this.#hooks.pinnedImage(task, { ...host, pull }, scope);
-    const body = withParts(bare, parts, host.confines);
+    const body = withOwner(withParts(bare, parts, host.confines), task);
+    this.#warnings = await checkTaskVolumes(this.#shared.docker, task, body.HostConfig.Mounts);
     if (pinned !== undefined) return createdOf(await this.#createPinned(body, pinned, scope));
     try {
       return createdOf(await this.#create(body, scope));
@@ -125,7 +143,7 @@ export class DockerController implements Controller {
       }
       const run = await this.#watch(scope, (facts) => this.#started(facts));
       await this.#hooks.started(this.#task, scope);
-      return run;
+      return this.#warnings.length === 0 ? run : { ...run, warning: this.#warnings.join('; ') };
     });
   }
 
@@ -164,7 +182,11 @@ export class DockerController implements Controller {
   }
 
   /** Uses the image's name, which `docker ps` shows, unless it refers to another build at this moment. */
-  async #createPinned(body: object, image: LocatedImage, scope: AbortSignal): Promise<string> {
+  async #createPinned(
+    body: ContainerBody,
+    image: LocatedImage,
+    scope: AbortSignal,
+  ): Promise<string> {
     if (image.hasName) {
       const id = await this.#create(body, scope);
       if ((await this.#container().inspect({ abortSignal: scope })).Image === image.id) return id;
@@ -174,8 +196,22 @@ export class DockerController implements Controller {
   }
 
   /** Resolves with the container's ID. */
-  #create(body: object, scope: AbortSignal): Promise<string> {
-    const options = asBody<ContainerCreateOptions>(body, { name: containerName(this.#task) });
+  async #create(body: ContainerBody, scope: AbortSignal): Promise<string> {
+    let { HostConfig } = body;
+    if (keepsAnonymous(this.#task.serviceLabels))
+      HostConfig = {
+        ...HostConfig,
+        Mounts: await withKeptVolumes(
+          this.#shared.docker,
+          this.#task,
+          body.Image,
+          HostConfig.Mounts,
+        ),
+      };
+    const options = asBody<ContainerCreateOptions>(
+      { ...body, HostConfig },
+      { name: containerName(this.#task) },
+    );
     return this.#traced('create', async () => {
       try {
         const { id } = await this.#exclusive(async () => {

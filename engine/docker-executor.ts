@@ -10,11 +10,17 @@ import {
   NoContainer,
   type PluginUses,
 } from '../actors/agent/ports/executor.ts';
-import { type ContainerHost, type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
+import {
+  type ContainerHost,
+  type ContainerParts,
+  type ControllerHooks,
+  noHooks,
+} from '../actors/agent/ports/hooks.ts';
 import { isAttachment } from '../domain/assign/attachment.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
+import { type BackupPlan, backupPlanOf } from '../domain/spec/backup-labels.ts';
 import { Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
@@ -61,6 +67,12 @@ export interface DockerExecutorOptions {
   readonly operationsMax?: number;
   /** Without it the plugins of services are forgotten with this executor. */
   readonly pluginUses?: PluginUses;
+  /** Runs the tasks of backup jobs. `files` fetches their secret. */
+  readonly Backup?: new (
+    engine: EngineClient,
+    plan: BackupPlan,
+    files: (scope: AbortSignal) => Promise<ContainerParts>,
+  ) => Controller;
   /** For the log. Never receives credentials. */
   readonly report?: Report;
 }
@@ -74,6 +86,7 @@ class DockerExecutor implements Executor {
   readonly #client: EngineClient;
   readonly #shared: Shared;
   readonly #plugins: InstalledPlugins;
+  readonly #Backup: DockerExecutorOptions['Backup'];
   /** As the engine last described itself. */
   #host: (ContainerHost & EngineTraits) | undefined;
 
@@ -81,6 +94,7 @@ class DockerExecutor implements Executor {
     this.#client = new EngineClient(options.socketPath, undefined, limits.engineConnectionsMax);
     options.scope.addEventListener('abort', () => this.#client.close(), { once: true });
     const { docker } = this.#client;
+    this.#Backup = options.Backup;
     const uses = options.pluginUses ?? { read: () => [], write: () => undefined };
     this.#plugins = new InstalledPlugins(this.#client, systemClock, uses);
     this.localNetworks = new DockerLocalNetworks(docker);
@@ -124,6 +138,11 @@ class DockerExecutor implements Executor {
     const { docker } = this.#client;
     const { localNetworks } = this;
     if (runsPlugin(task.spec)) return new PluginController(task, this.#plugins);
+    const backup = backupPlanOf(task.spec);
+    if (backup && this.#Backup)
+      return new this.#Backup(this.#client, backup, async (scope) =>
+        hooks.prepare(task, await this.#known(scope), scope),
+      );
     return isAttachment(task)
       ? new AttachmentController(task, { docker, localNetworks, clock: systemClock }, hooks)
       : new DockerController(task, this.#shared, hooks, traceparent);

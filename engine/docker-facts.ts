@@ -10,6 +10,7 @@ import { compareText } from '../domain/ids.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import type { DiscreteOrNamedResource, PortConfig } from '../domain/model/spec.ts';
+import { anonymousVolumeName, keepsAnonymous } from '../domain/spec/volume-labels.ts';
 import { builtVersion, versionShown } from '../domain/version.ts';
 
 /** The parts of the engine's responses that natswarm uses. */
@@ -23,6 +24,8 @@ export interface Facts {
   readonly health?: 'starting' | 'healthy' | 'unhealthy';
   readonly isOutOfMemory: boolean;
   readonly ports: readonly PortConfig[];
+  /** Paths of the anonymous volumes that its slot keeps. */
+  readonly volumes?: readonly string[];
 }
 
 const never = '0001-01-01T00:00:00Z';
@@ -30,7 +33,11 @@ const never = '0001-01-01T00:00:00Z';
 export function factsOf(info: ContainerInspectInfo, task: Task): Facts {
   const { State: state } = info;
   const health = state.Health?.Status;
+  const volumes = (keepsAnonymous(task.serviceLabels) ? info.Mounts : []).flatMap(
+    ({ Name, Destination }) => (Name === anonymousVolumeName(task, Destination) ? Destination : []),
+  );
   return {
+    ...(volumes.length > 0 && { volumes }),
     id: info.Id,
     pid: state.Pid,
     exitCode: state.ExitCode,
@@ -78,14 +85,14 @@ function boundPorts(
 
 export const hasEnded = (facts: Facts): boolean => facts.isStarted && !facts.isRunning;
 
-export const containerRunOf = ({ id, pid, exitCode, ports }: Facts): ContainerRun => ({
-  container: { id, pid, exitCode },
+export const containerRunOf = ({ id, pid, exitCode, ports, volumes }: Facts): ContainerRun => ({
+  container: { id, pid, exitCode, ...(volumes && { volumes }) },
   ports,
 });
 
 /** Out of memory explains failures only: a container may end well although a child of it was killed for that. */
-export function exitOf({ id, exitCode, isOutOfMemory }: Facts): ContainerExit {
-  const container = { id, pid: 0, exitCode };
+export function exitOf({ id, exitCode, isOutOfMemory, volumes }: Facts): ContainerExit {
+  const container = { id, pid: 0, exitCode, ...(volumes && { volumes }) };
   return exitCode !== 0 && isOutOfMemory ? { container, reason: 'out of memory' } : { container };
 }
 

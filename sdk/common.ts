@@ -6,3 +6,5 @@ export { type ServiceEvent, serviceActor } from './service-actor.ts';
 export type { LogLine, LogOptions } from './service-logs.ts';
 export { isSettled, isStopped, type ServiceView } from './service-view.ts';
 export { type Listed, Service, type Shown } from './swarm.ts';
+export { type BackupOptions, type RestoreOptions, Volume } from './volume.ts';
+export type { LocalVolume } from '../domain/model/api-volume.ts';

@@ -7,6 +7,7 @@ import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
+import { Volume } from './volume.ts';
 
 /** An object as Docker's API shows it. */
 export type Shown = Readonly<Record<string, unknown>> & { readonly ID: string };
@@ -55,7 +56,7 @@ export class AnySwarm {
    * @param fields of each object, beside its ID: `['Status']`
    */
   async list(
-    kind: 'service' | 'task' | 'node' | 'secret' | 'config',
+    kind: 'service' | 'task' | 'node' | 'secret' | 'config' | 'volume',
     filters: Readonly<Record<string, readonly string[]>> = {},
     fields?: readonly string[],
   ): Promise<Listed> {
@@ -81,6 +82,10 @@ export class AnySwarm {
 
   service(name: string): Service {
     return new Service(this, name);
+  }
+
+  volume(name: string): Volume {
+    return new Volume(this, name);
   }
 
   /** Changes in their order, each once; it ends with the signal. */

@@ -1,5 +1,5 @@
 import type { FeedAnswer } from '../../bus/feed-bodies.ts';
-import { type TaskPort, type TunnelAsk, tunnelAskFrom } from '../../bus/tunnel-bodies.ts';
+import { type TunnelAsk, tunnelAskFrom, type TunnelTarget } from '../../bus/tunnel-bodies.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { background } from '../../lib/report.ts';
@@ -10,7 +10,7 @@ import { Feed } from './feed.ts';
 import type { AgentPartPorts } from './ports/agent.ts';
 
 /** Connects to a port of a task of this node, or to its engine. */
-export type Connect = (to: TaskPort | undefined) => Promise<ByteStream>;
+export type Connect = (to: TunnelTarget | undefined) => Promise<ByteStream>;
 
 export interface TunnelHandlerPorts extends AgentPartPorts {
   readonly connect: Connect;

@@ -1,6 +1,6 @@
 import { waitFor } from 'xstate';
 import type { NodeLoad } from '../../bus/protocol.ts';
-import type { TaskPort } from '../../bus/tunnel-bodies.ts';
+import type { TunnelTarget } from '../../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import type { PinnedImage } from '../../domain/images/offer.ts';
@@ -31,6 +31,7 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
+import { inventoriesOf } from '../manager/remote/storage.ts';
 import { type LogReading, type NodeAway, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
@@ -337,6 +338,8 @@ export class SwarmNode {
     const found = await findImage(this.#reach, nodesWithImages(view), image, { pins });
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
+  readonly inventories = async () => inventoriesOf(this.#reach.bus, await this.read());
+
   watch(listener: (changes: readonly Applied[]) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -356,7 +359,7 @@ export class SwarmNode {
     return this.#logs.read(reading);
   }
 
-  tunnel(nodeId: string, to?: TaskPort): Promise<ByteStream> {
+  tunnel(nodeId: string, to?: TunnelTarget): Promise<ByteStream> {
     return openTunnel({ ...this.#reach, newId: this.#ports.newId }, nodeId, to);
   }
 

@@ -1,8 +1,10 @@
 import { stackOf } from '../../domain/clients/rights.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
+import { compact } from '../../domain/spec/compact.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { isTerminal } from '../../domain/task-state.ts';
+import { copyOn } from '../../domain/volumes/copies.ts';
 
 export interface BusEvent {
   readonly kind: Applied['kind'];
@@ -58,6 +60,8 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return nodeEvent(change, isCommanded);
     case 'cluster':
       return clusterEvent(change, isCommanded);
+    case 'home':
+      return volumeEvent(change, isCommanded);
     case 'actor':
     case 'request':
     case 'volume':
@@ -160,6 +164,30 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
   const isMoved = before !== undefined && before.status.state !== after?.status.state;
   const action = after !== undefined && isMoved ? after.status.state : lifecycle(change);
   return { kind: 'node', action, name: id, data };
+}
+
+function volumeEvent(
+  { id, before, after }: AppliedTo<'home'>,
+  isCommanded: boolean,
+): BusEvent | undefined {
+  const event = (action: string, data: object = {}): BusEvent => ({
+    kind: 'volume',
+    action,
+    name: id.replaceAll('.', '+'),
+    data: { id, name: id, ...data },
+  });
+  const left = after?.copies.find(
+    ({ nodeId, leftBy }) => leftBy && copyOn(before, nodeId)?.leftBy !== leftBy,
+  );
+  if (left) return event('abandoned', { node: left.nodeId });
+  if (before?.transfer && !after?.transfer) {
+    const error = after?.lastTransfer?.error?.slice(0, limits.clientEventTextMax);
+    return event(
+      error === undefined ? 'transferred' : 'failed',
+      compact({ node: before.transfer.to, error }),
+    );
+  }
+  return isCommanded ? event('updated') : undefined;
 }
 
 /** Leaves out keys and tokens. */

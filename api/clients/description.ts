@@ -71,6 +71,10 @@ export const eventSchemas = {
     { id: text, hostname: text, role: text, state: text, availability: text },
     { previousState: text },
   ),
+  volume: eventOf(named, {
+    node: { ...text, description: 'ID of the node whose copy it concerns' },
+    error: text,
+  }),
   network: eventOf(named),
   secret: eventOf(named),
   config: eventOf(named),

@@ -46,6 +46,17 @@ const fields = {
   },
   state: { type: 'object', description: 'a value that the answer repeats' },
   request: { type: 'string', description: 'a certificate request (PKCS#10, PEM) for its key' },
+  node: { type: 'string', description: 'ID or hostname of a node' },
+  from: { type: 'string', description: 'the node to move from, if the volume has several homes' },
+  overwrite: { type: 'boolean', description: 'replace existing data' },
+  source: { type: 'string', description: 'the volume whose backup to restore' },
+  secret: { type: 'string', description: 'name of the secret with the settings of restic' },
+  snapshot: { type: 'string', description: 'ID of a restic snapshot; default: the latest' },
+  schedule: { type: 'string', description: 'a crontab pattern' },
+  method: { type: 'string', description: 'stop, dump or dump-tar' },
+  command: { type: 'string', description: 'the shell command that prints the dump' },
+  service: { type: 'string', description: 'the service in whose container the dump runs' },
+  keep: { type: 'string', description: 'the retention, such as daily=7,weekly=4' },
   idempotencyKey: {
     type: 'string',
     description: 'a request with the same key and the same other fields is carried out once a day',
@@ -60,7 +71,9 @@ type ValueOf<Schema> = Schema extends { readonly type: 'string' }
       ? readonly string[]
       : Schema extends { readonly additionalProperties: infer Value }
         ? Readonly<Record<string, ValueOf<Value>>>
-        : object;
+        : Schema extends { readonly type: 'boolean' }
+          ? boolean
+          : object;
 type RequestField = keyof typeof fields;
 export type AskedFields = { readonly [Name in RequestField]?: ValueOf<(typeof fields)[Name]> };
 
@@ -103,6 +116,7 @@ function isOf({ type, format }: JsonSchema, value: unknown): boolean {
   if (type === 'string') return typeof value === 'string' && value !== '';
   if (type === 'integer') return Number.isSafeInteger(value) && Number(value) >= 0;
   if (type === 'number') return isFigure(value);
+  if (type === 'boolean') return typeof value === 'boolean';
   if (type === 'array') return Array.isArray(value);
   return isRecord(value);
 }

@@ -9,6 +9,12 @@ import { type Caller, type Deps, type ObjectActions, ok, type RouteReply } from 
 import { Filters } from '../http/filters.ts';
 import { getService } from '../resolve.ts';
 import { configActions, secretActions } from '../routes/dependency.ts';
+import {
+  changeVolume,
+  localVolumeActions,
+  type VolumeVerb,
+  volumeVerbs,
+} from '../routes/local-volume.ts';
 import { networkActions } from '../routes/network.ts';
 import { nodeActions } from '../routes/node.ts';
 import { serviceActions } from '../routes/service.ts';
@@ -145,6 +151,15 @@ const service = (summary: string, needs: Operation['needs'], run: Operation['run
   run,
 });
 
+const volumeChange = (verb: VolumeVerb): Operation => ({
+  ...volumeVerbs[verb],
+  noun: 'volume',
+  isChange: true,
+  about: 'one',
+  needs: ['id'],
+  run: (deps, asked, caller) => changeVolume(deps, verb, asked, caller),
+});
+
 /** The operations on the cluster's objects, by the end of their subject. */
 export const operations: ReadonlyMap<string, Operation> = new Map(
   Object.entries<Operation>({
@@ -183,6 +198,13 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
     ...removal('network', networkActions),
     ...all('secret', secretType.schema, secretActions),
     ...all('config', configType.schema, configActions),
+    ...looks('volume', localVolumeActions),
+    ...Object.fromEntries(
+      (Object.keys(volumeVerbs) as VolumeVerb[]).map((verb) => [
+        `volume.${verb}`,
+        volumeChange(verb),
+      ]),
+    ),
   }),
 );
 
@@ -221,7 +243,9 @@ export const questions = {
 export const described: ReadonlyMap<string, Described> = new Map<string, Described>([
   ...[...operations].map(([name, operation]): [string, Described] => [
     name,
-    operation.isChange ? { ...operation, takes: ['idempotencyKey'] } : operation,
+    operation.isChange
+      ? { ...operation, takes: [...(operation.takes ?? []), 'idempotencyKey'] }
+      : operation,
   ]),
   ...Object.entries(questions),
 ]);

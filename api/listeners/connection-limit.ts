@@ -39,6 +39,9 @@ export function boundConnections(
 
 /** For an HTTP server: when a request was received with its body. */
 function whenAsked(server: Server, isHeard: (socket: Socket) => void): void {
+  // a listener of its own would make the server accept upgrades
+  if (server.listenerCount('upgrade') > 0)
+    server.prependListener('upgrade', (req: IncomingMessage) => isHeard(req.socket));
   server.prependListener('request', (req: IncomingMessage) => {
     if (req.method === 'GET') isHeard(req.socket);
     else req.once('end', () => isHeard(req.socket));

@@ -121,6 +121,26 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     help: 'Services and nodes in trouble, this manager among them, by kind',
     of: ({ state }) => by('kind', state?.troubles),
   },
+  natswarm_volume_bytes: {
+    help: 'Size of each copy of a local volume; the state of a home is live',
+    of: ({ state }) =>
+      (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
+        Copies.flatMap(
+          ({ Size, Hostname, State, Users }): Series =>
+            Size === undefined
+              ? []
+              : [[Size, { volume: ID, node: Hostname, state: State, services: Users.join() }]],
+        ),
+      ),
+  },
+  natswarm_volume_last_backup_seconds: {
+    help: 'When the last backup of a volume completed, as Unix time; 0 for never',
+    of: ({ state }) =>
+      (state?.volumes ?? []).map(({ ID, LastBackupAt }) => [
+        LastBackupAt ? Date.parse(LastBackupAt) / 1_000 : 0,
+        { volume: ID },
+      ]),
+  },
   swarm_manager_networks_total: {
     help: 'Networks',
     of: ({ state }) => one(state?.networks),

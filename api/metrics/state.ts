@@ -3,6 +3,7 @@ import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
 import { troubleKinds } from '../../domain/troubles/trouble.ts';
 import { troubles } from '../../domain/troubles/troubles.ts';
+import { listedHomes, localVolumeView } from '../view/local-volume.ts';
 import { serviceStatus } from '../view/service.ts';
 import type { NodeFigures } from './ports.ts';
 
@@ -61,6 +62,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
         Array.from({ length: Math.max(1, ids.length) }, () => kind),
       ),
     ),
+    volumes: listedHomes(view).map((home) => localVolumeView(view, home)),
     networks: view.count('network'),
     secrets: view.count('secret'),
     configs: view.count('config'),

@@ -1,3 +1,4 @@
+import { listIn } from '../../domain/kinds/kind.ts';
 import { isPinned } from '../../engine/docker-config.ts';
 import { mayMeanOther } from '../../domain/commands/local-images.ts';
 import type { Service } from '../../domain/model/objects.ts';
@@ -84,6 +85,11 @@ async function imagesMeant(
   return { images, warnings: [warning] };
 }
 
+function warningsOf(result: unknown, own: readonly string[] = []): readonly string[] | null {
+  const all = [...own, ...listIn<string>(fieldsOrNone(result)['warnings'])];
+  return all.length > 0 ? all : null;
+}
+
 const statusOf = (view: View, service: Service) => ({
   ServiceStatus: serviceStatus(service, view.tasksOfService(service.id)),
 });
@@ -119,11 +125,11 @@ export const serviceActions: ObjectActions = {
   async create(deps, caller, given) {
     checkServiceBody(given.spec);
     const spec = await withNetworks(deps, given.spec);
-    const { warnings = null, ...images } = await imagesMeant(deps, spec);
+    const { warnings, ...images } = await imagesMeant(deps, spec);
     const body = { ...given, ...images, spec, ...caller };
     const made = await deps.swarm.command('service.create', body);
     const { id } = made as { readonly id: string };
-    return { status: 201, body: { ID: id, Warnings: warnings } };
+    return { status: 201, body: { ID: id, Warnings: warningsOf(made, warnings) } };
   },
 
   async update(deps, caller, given) {
@@ -135,10 +141,9 @@ export const serviceActions: ObjectActions = {
       convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
       throw unknownObject('service', given.id);
     }
-    const { warnings = null, ...images } = await imagesMeant(deps, spec, service.spec);
+    const { warnings, ...images } = await imagesMeant(deps, spec, service.spec);
     const body = { ...given, ...images, id: service.id, spec, ...caller };
-    await deps.swarm.command('service.update', body);
-    return ok({ Warnings: warnings });
+    return ok({ Warnings: warningsOf(await deps.swarm.command('service.update', body), warnings) });
   },
 
   async remove({ swarm }, caller, word) {

@@ -148,7 +148,7 @@ export function serviceStatus(service: Service, tasks: Iterable<Task>) {
   for (const task of tasks) {
     if (isOfJob && task.run !== jobRunOf(service)) continue;
     const { state } = fieldsOrNone(task.status);
-    if (state === 'running') running += 1;
+    if (state === 'running' && !task.isStranded) running += 1;
     // a slot may have two finished tasks if the node of the first was lost for a while
     if (state === 'complete') complete.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
     if (isOfJob ? task.desired === 'complete' && state !== 'complete' : task.desired === 'running')

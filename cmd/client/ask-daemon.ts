@@ -1,4 +1,5 @@
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
+import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
@@ -15,6 +16,8 @@ export interface DaemonRequest {
   readonly headers?: OutgoingHttpHeaders;
   /** Sent as JSON. */
   readonly body?: object | undefined;
+  /** Sent as it is, in place of `body`. */
+  readonly upload?: Readable | undefined;
   readonly signal?: AbortSignal;
 }
 
@@ -81,7 +84,10 @@ const sendUntil = (
 export const openRequest = (host: DaemonHost, asked: DaemonRequest): Promise<IncomingMessage> =>
   whileResponsive(host, (end) => sendUntil(host, asked, end));
 
-function send(host: DaemonHost, { body, ...options }: DaemonRequest): Promise<IncomingMessage> {
+function send(
+  host: DaemonHost,
+  { body, upload, ...options }: DaemonRequest,
+): Promise<IncomingMessage> {
   const type = body && { 'content-type': 'application/json' };
   const headers = { host: 'natswarm', ...type, ...options.headers };
   return new Promise((resolve, reject) => {
@@ -90,7 +96,9 @@ function send(host: DaemonHost, { body, ...options }: DaemonRequest): Promise<In
       if (head.length > 0) socket.unshift(head);
       resolve(response);
     });
-    sent.on('error', reject).end(body && JSON.stringify(body));
+    sent.on('error', reject);
+    if (upload === undefined) sent.end(body && JSON.stringify(body));
+    else upload.on('error', (error) => sent.destroy(error)).pipe(sent);
   });
 }
 

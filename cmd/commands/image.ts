@@ -1,4 +1,3 @@
-import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
@@ -6,6 +5,7 @@ import { HttpError } from '../../lib/http-error.ts';
 import { askDaemon, askDaemonJson, askJson, findHost } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../client/host.ts';
+import { isConfirmed } from '../confirm.ts';
 import { reporting } from '../reporting.ts';
 
 interface ImagesOfNode {
@@ -49,7 +49,7 @@ export function addImageCommands(program: Command): void {
     .option(...hostFlag)
     .option('--to <NODE...>', 'only to these nodes, by ID or hostname')
     .action((name: string, options: { host?: string; to?: string[] }) =>
-      reporting(() => push(name, options)),
+      reporting(() => pushToNodes(name, options)),
     );
   image
     .command('prune')
@@ -76,12 +76,13 @@ async function prune({ host, node: Nodes = [], force }: PruneOptions): Promise<s
     const found = await ask(true);
     process.stderr.write(`${renderImages(found)}\n`);
     if (found.every(({ Images }) => Images.length === 0)) return 'Nothing to remove.';
-    if (!process.stdin.isTTY) throw new Error('add --force to remove these images');
-    const terminal = createInterface({ input: process.stdin, output: process.stderr });
-    const question = `This will remove these images, ${sizeOf(found)}. Are you sure you want to continue? [y/N] `;
-    const answer = await terminal.question(question);
-    terminal.close();
-    if (!/^y(es)?$/i.test(answer.trim())) return 'Nothing was removed.';
+    if (
+      !(await isConfirmed(
+        `This will remove these images, ${sizeOf(found)}.`,
+        'remove these images',
+      ))
+    )
+      return 'Nothing was removed.';
   }
   const removed = await ask(false);
   const isEmpty = removed.every(({ Images, Error }) => Images.length === 0 && Error === undefined);
@@ -123,7 +124,7 @@ export function renderImages(nodes: readonly ImagesOfNode[], only?: string): str
   return [...columns([['IMAGE', 'ID', 'SIZE', 'NODES'], ...lines]), ...more, ...unknown].join('\n');
 }
 
-async function push(
+export async function pushToNodes(
   Image: string,
   { host, to: Nodes = [] }: { readonly host?: string; readonly to?: readonly string[] },
 ): Promise<string> {
@@ -131,9 +132,7 @@ async function push(
   const told = new Map<string, string>();
   const ended = new Map<string, Push>();
   const tell = (about: string, line: string): void => {
-    if (told.get(about) !== line)
-      process.stderr.write(`${line}
-`);
+    if (told.get(about) !== line) process.stderr.write(`${line}\n`);
     told.set(about, line);
   };
   const daemon = await findHost(host);

@@ -49,6 +49,7 @@ export function addDeployCommand(program: Command): void {
         .default(waitMs, '10m'),
     )
     .option('--rollback-on-failure', 'bring the stack back to what it was if it does not run')
+    .option('--allow-unsafe', 'deploy even if an unsupported field weakens security or loses data')
     .option(...hostFlag)
     .addHelpText(
       'after',

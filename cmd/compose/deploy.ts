@@ -2,16 +2,18 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
-import type { ApiService } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { findHost, whileResponsive } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { stackDeploy } from '../stack-deploy.ts';
+import { adaptProject, stackVolumeWarnings, trackedVolumes } from './adapt.ts';
 import { createBindSources } from './bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from './compose.ts';
 import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
 import { buildImages, builtServices, withBuiltImages } from './images.ts';
 import { Interruption } from './interruption.ts';
+import type { Fields } from './kept-fields.ts';
 import { partsOf, prunedServices } from './parts.ts';
 import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
 import { StackApi } from './stack-api.ts';
@@ -26,6 +28,7 @@ export interface DeployOptions extends ComposeOptions {
   readonly resolveImage: string;
   readonly withRegistryAuth?: boolean;
   readonly dryRun?: boolean;
+  readonly allowUnsafe?: boolean;
   readonly detach?: boolean;
   readonly timeout: number;
   readonly rollbackOnFailure?: boolean;
@@ -39,7 +42,14 @@ const say = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 /** `natswarm deploy`. */
 export async function deploy(given: string | undefined, options: DeployOptions): Promise<string> {
-  const { build, detach, dryRun = false, envFile = [], rollbackOnFailure } = options;
+  const {
+    build,
+    detach,
+    dryRun = false,
+    envFile = [],
+    allowUnsafe = false,
+    rollbackOnFailure,
+  } = options;
   if (detach === true && rollbackOnFailure === true)
     throw new Error('--rollback-on-failure has to wait for the services: leave out --detach');
   const interruption = new Interruption('Interrupted; nothing was deployed.');
@@ -53,12 +63,17 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const host = await findHost(options.host);
   const api = new StackApi(host, stack);
   // before anything is built: this daemon may be away, or no manager
-  const nodes = await api.get<readonly object[]>('/nodes');
+  const nodes = await api.get<readonly ApiNode[]>('/nodes');
+  const [isLocal, isCurrent] = [
+    host.url.startsWith('unix:'),
+    (await trackedVolumes(api)) !== undefined,
+  ];
+  const adapted = await adaptProject(api, read, { nodes, isLocal, isCurrent, allowUnsafe, warn });
   if (build && !dryRun) await buildImages(compose, read, envFile, host);
   else if (build)
     for (const [name] of builtServices(read.project))
       warn(`${name}: build: a dry run builds nothing; the plan has the image that was built last`);
-  const project = build ? await withBuiltImages(read.project, api, dryRun) : read.project;
+  const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
   for (const line of made.notes) warn(line);
@@ -69,24 +84,38 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const planned = { ...options, composeFile: [file] };
   if (dryRun) {
     write(made.stack);
-    return plan(stack, { ...planned, renewsContents: true });
+    return plan(stack, { ...planned, renewsContents: true, showsPlacement: isCurrent });
   }
 
-  if (host.url.startsWith('unix:')) createBindSources(project);
+  if (isLocal) createBindSources(project);
+  const send = async (part: Fields): Promise<void> => {
+    write(part);
+    process.stderr.write(
+      await whileResponsive(host, () =>
+        stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
+      ),
+    );
+  };
+  return apply(api, made.stack, { ...options, send, dir, interruption });
+}
+
+interface Applying extends DeployOptions {
+  readonly send: (part: Fields) => Promise<void>;
+  /** Has the contents of secrets. */
+  readonly dir: string;
+  readonly interruption: Interruption;
+}
+
+async function apply(api: StackApi, content: Fields, options: Applying): Promise<string> {
+  const { send, dir, interruption, detach, rollbackOnFailure } = options;
+  const { stack } = api;
   const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
-  const pruned = options.prune === true ? await prunedServices(api, made.stack) : [];
+  const pruned = options.prune === true ? await prunedServices(api, content) : [];
   try {
     interruption.hold(`Interrupted; perhaps only a part of ${stack} was deployed.`);
-    await renewContents(api, made.stack, before !== undefined);
+    await renewContents(api, content, before !== undefined);
     for (const service of pruned) await (before === undefined ? remove : suspend)(api, service);
-    for (const part of partsOf(made.stack)) {
-      write(part);
-      process.stderr.write(
-        await whileResponsive(host, () =>
-          stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
-        ),
-      );
-    }
+    for (const part of partsOf(content)) await send(part);
     // secrets must not stay on the disk while the command waits
     rmSync(dir, { recursive: true, force: true });
     interruption.enter(
@@ -101,6 +130,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     throw new Error(await undo(api, before), { cause: error });
   }
   if (before !== undefined) for (const service of pruned) await remove(api, service);
+  for (const line of await stackVolumeWarnings(api)) warn(`Warning: ${line}`);
   return `${stack} runs.`;
 }
 

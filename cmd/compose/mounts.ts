@@ -6,6 +6,8 @@ export interface ServiceMounts {
   readonly volumes?: readonly {
     readonly type: string;
     readonly source?: string;
+    readonly target?: string;
+    readonly read_only?: boolean;
     readonly bind?: { readonly create_host_path?: boolean };
     readonly tmpfs?: { readonly size?: string };
   }[];

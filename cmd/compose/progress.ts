@@ -2,6 +2,7 @@ import { compareText } from '../../domain/ids.ts';
 import { groupBy } from '../../domain/maps.ts';
 import { convergenceOf, isUpdatePaused, taskCounts } from '../../domain/model/convergence.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { mayFinish } from '../../domain/spec/compose-labels.ts';
 
 export interface ServiceProgress {
   readonly state: 'done' | 'waiting' | 'failed';
@@ -35,16 +36,23 @@ export function progressOf(
   const ended = latest.filter(({ Status: { State } }) => State === 'complete').length;
   const text = `${running}/${desired} running${ended > 0 ? `, ${ended} complete` : ''}`;
   const phase = convergenceOf(update?.State, running + (canEnd(spec) ? ended : 0) >= desired);
-  if (phase === 'converged' || phase === 'rolled back') return { state: 'done', text };
-  return { state: 'waiting', text: text + (phase === 'converging' ? '' : ', updating') + reason };
+  const warning = latest.find(({ Status: { State, Err } }) => State === 'running' && Err)?.Status
+    .Err;
+  const remark = warning === undefined ? '' : ` (${warning})`;
+  if (phase === 'converged' || phase === 'rolled back')
+    return { state: 'done', text: text + remark };
+  return {
+    state: 'waiting',
+    text: text + (phase === 'converging' ? '' : ', updating') + (reason || remark),
+  };
 }
 
 /** Of a job, only the tasks of its last run count. */
 const runOf = (one: ApiService['JobStatus']): number => one?.JobIteration?.Index ?? 0;
 
 /** Whether a task that ended well is left as it is. */
-const canEnd = ({ TaskTemplate: task }: ApiService['Spec']): boolean =>
-  /^(?:none|on-failure)$/.test(task.RestartPolicy?.Condition ?? '');
+const canEnd = ({ TaskTemplate: task, Labels: labels }: ApiService['Spec']): boolean =>
+  mayFinish(labels ?? {}) || /^(?:none|on-failure)$/.test(task.RestartPolicy?.Condition ?? '');
 
 /** The tasks of each slot, the newest first. */
 function slotsOf(tasks: readonly ApiTask[]): readonly (readonly ApiTask[])[] {

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiService, ApiObject } from '../../domain/model/docker-api.ts';
 import { sameData } from '../../domain/same-data.ts';
+import { volumeLabels } from '../../domain/spec/volume-labels.ts';
 import type { StackApi } from './stack-api.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
@@ -43,7 +44,7 @@ export async function suspend(api: StackApi, service: ApiService): Promise<void>
   const { Spec: spec } = service;
   if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) return;
   const labels = Object.entries(spec.Labels ?? {}).filter(
-    ([name]) => !name.startsWith('natswarm.'),
+    ([name]) => !name.startsWith('natswarm.') || name === volumeLabels.policy,
   );
   const stopped = spec.Mode.Replicated
     ? { Mode: { Replicated: { Replicas: 0 } } }

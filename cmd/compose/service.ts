@@ -26,6 +26,10 @@ interface FileUse {
 /** The fields of a service that are translated, as `docker compose config` prints them. */
 export interface ComposeService extends ServiceMounts {
   readonly image?: string;
+  readonly hostname?: string;
+  readonly group_add?: readonly string[];
+  readonly security_opt?: readonly string[];
+  readonly runtime?: string;
   readonly ipc?: string;
   readonly pid?: string;
   readonly volumes_from?: readonly string[];
@@ -39,6 +43,7 @@ export interface ComposeService extends ServiceMounts {
     readonly replicas?: number;
     readonly labels?: Texts;
     readonly resources?: { readonly limits?: Amounts; readonly reservations?: Amounts };
+    readonly placement?: { readonly constraints?: readonly string[] };
     readonly restart_policy?: { readonly condition?: string };
   };
   readonly devices?: readonly {
@@ -92,6 +97,9 @@ export function stackService(
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
     note('ports', 'in the network of the node, all ports of the container are open');
+  const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
+    one.startsWith('node.id=='),
+  );
   const job = isAwaitedJob(name, services);
   return filledOnly({
     ...kept,
@@ -106,7 +114,7 @@ export function stackService(
       }),
     }),
     networks: networksOf(name, services, kept['networks'] as ComposeService['networks'], note),
-    volumes: mountsOf(service, kept['volumes'], projectDir, note),
+    volumes: mountsOf(service, kept['volumes'], isOnOneNode ? undefined : projectDir, note),
     ports,
     environment: service.environment && environmentOf(service.environment, note),
     labels: containerLabels(service, note),
@@ -134,7 +142,7 @@ const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
   !/^(?:always|unless-stopped)/.test(services[name]?.restart ?? '') &&
   Object.values(services).some(({ depends_on: needed }) => needed?.[name]?.condition === completed);
 
-const isJob = (name: string, services: ComposeServices): boolean =>
+export const isComposeJob = (name: string, services: ComposeServices): boolean =>
   isAwaitedJob(name, services) || services[name]?.deploy?.mode?.endsWith('-job') === true;
 
 /** Whether the tasks of a service, which is not a job, end by themselves, after which no other one should wait for a running one. */
@@ -148,10 +156,10 @@ const endsByItself = (name: string, services: ComposeServices): boolean => {
 function jobBefore(name: string, services: ComposeServices, note: Note): string | undefined {
   const needed = Object.entries(services[name]?.depends_on ?? {});
   const jobs = needed.flatMap(([other, { condition }]) =>
-    condition === completed && isJob(other, services) ? other : [],
+    condition === completed && isComposeJob(other, services) ? other : [],
   );
   const last = jobs.pop();
-  if (isJob(name, services)) return undefined;
+  if (isComposeJob(name, services)) return undefined;
   for (const job of jobs) note(`depends_on ${job}`, `later updates wait for ${last} only`);
   return last;
 }
@@ -219,7 +227,7 @@ function startsAfter(name: string, services: ComposeServices, note: Note): strin
     const { healthcheck } = services[other];
     if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable)
       note(`depends_on ${other}`, 'tasks wait until it is healthy, not only started');
-    if (isJob(other, services) ? condition === completed : !endsByItself(other, services))
+    if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
       return [other];
     note(`depends_on ${other}`, 'its tasks end by themselves; both start at once');
     return [];
@@ -274,7 +282,7 @@ function networksOf(
   if (alias !== undefined)
     note(
       'container_name',
-      `the containers are named after their tasks; other services reach it as ${alias}`,
+      'containers are named after their tasks; the name still works as a network alias',
     );
   const linked = linksOf(...Object.values(services))
     .map(({ as }) => as)

@@ -1,4 +1,6 @@
 import { join } from 'node:path';
+import { entryIn, groupBy } from '../../domain/maps.ts';
+import type { Labels } from '../../domain/model/spec.ts';
 import { isRecord } from '../../domain/same-data.ts';
 import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
 import { type ComposeServices, networkOfMode, stackService } from './service.ts';
@@ -6,8 +8,12 @@ import { type ComposeServices, networkOfMode, stackService } from './service.ts'
 interface Named {
   readonly name?: string;
 }
-interface ComposeNetwork extends Named {
+interface Driven extends Named {
   readonly driver?: string;
+  readonly driver_opts?: Labels;
+}
+
+interface ComposeNetwork extends Driven {
   readonly external?: boolean;
 }
 interface ComposeContent extends Named {
@@ -20,7 +26,7 @@ export interface ComposeProject {
   readonly name: string;
   readonly services?: ComposeServices;
   readonly networks?: Readonly<Record<string, ComposeNetwork | null>>;
-  readonly volumes?: Readonly<Record<string, Named | null>>;
+  readonly volumes?: Readonly<Record<string, Driven | null>>;
   readonly secrets?: Readonly<Record<string, ComposeContent>>;
   readonly configs?: Readonly<Record<string, ComposeContent>>;
 }
@@ -29,7 +35,7 @@ export interface StackFile {
   readonly stack: Fields;
   /** Contents of secrets and configs that the project has in itself, by the path that the stack names. */
   readonly files: ReadonlyMap<string, string>;
-  /** A line for each field that is left out, with what happens instead. */
+  /** The fields that are left out, grouped by what happens instead. */
   readonly notes: readonly string[];
 }
 
@@ -53,12 +59,11 @@ export const variablesOf = ({ secrets, configs }: ComposeProject): readonly stri
 
 /** Translates a compose project to a file for `docker stack deploy`. Throws for one that cannot be deployed. */
 export function stackFile(project: ComposeProject, place: StackPlace): StackFile {
-  const notes = new Map<string, Set<string>>();
+  const notes = new Map<string, Noted[]>();
   const noteOf =
     (object: string): Note =>
     (field, instead) => {
-      const line = `${field}: ${instead}`;
-      notes.set(line, (notes.get(line) ?? new Set()).add(object));
+      entryIn(notes, instead, () => []).push({ object, field });
     };
   const {
     services = {},
@@ -93,10 +98,29 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     secrets: contents('secret', secrets),
     configs: contents('config', configs),
   });
-  const lines = [...notes].map(([line, objects]) =>
-    [[...objects].join(', '), line].filter(Boolean).join(': '),
+  return {
+    stack,
+    files,
+    notes: [...notes].map(([instead, all]) => `${namesOfNoted(all)}: ${instead}`),
+  };
+}
+
+interface Noted {
+  readonly object: string;
+  readonly field: string;
+}
+
+/** `web, db: cpu_shares; cache: cpuset` */
+function namesOfNoted(all: readonly Noted[]): string {
+  const fields = [...groupBy(all, ({ field }) => field)];
+  const byObjects = groupBy(fields, ([, noted]) =>
+    [...new Set(noted.map(({ object }) => object))].join(', '),
   );
-  return { stack, files, notes: lines };
+  return [...byObjects]
+    .map(([objects, own]) =>
+      [objects, own.map(([field]) => field).join(', ')].filter(Boolean).join(': '),
+    )
+    .join('; ');
 }
 
 /** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack. */

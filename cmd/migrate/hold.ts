@@ -79,7 +79,7 @@ const isData = ({ Type, Source = '', ReadOnly }: ApiMount): boolean =>
   Type !== 'tmpfs' && ReadOnly !== true && Source !== '' && !Source.endsWith('.sock');
 
 /** The node's attributes for constraints. */
-function asNode({ ID, Spec, Description, Status }: ApiNode): Node {
+export function asNode({ ID, Spec, Description, Status }: ApiNode): Node {
   const { Architecture = '', OS = '' } = Description.Platform ?? {};
   return {
     id: ID,

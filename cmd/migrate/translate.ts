@@ -15,6 +15,7 @@ import type {
   Port,
   Spec,
 } from '../../domain/model/docker-api.ts';
+import { volumeLabels } from '../../domain/spec/volume-labels.ts';
 import type { FoundSwarm } from './found.ts';
 import { hasData, hostnameOf, isPresent, requireKnownHome } from './hold.ts';
 import { isDefaultIngress } from './ingress.ts';
@@ -220,9 +221,12 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
+  // several replicas find their copies as their nodes arrive, which `pinned` would not wait for
+  const isPinned = !found.isNatswarm && spec.Mode.Replicated?.Replicas === 1 && hasData(spec);
   const networkNames = new Set(names.values());
   const moved = {
     ...spec,
+    ...(isPinned && { Labels: { [volumeLabels.policy]: 'pinned', ...spec.Labels } }),
     TaskTemplate: {
       ...TaskTemplate,
       ...(ContainerSpec && {

@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
-import { askHost, findHost } from '../client/ask-daemon.ts';
+import type { Forecast } from '../../domain/volumes/forecast.ts';
+import { askHost, askJson, findHost } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
+import { columns } from '../columns.ts';
 import { type StackDeployOptions, stackDeploy } from '../stack-deploy.ts';
 import { type PlanRow, planRow } from './plan.ts';
 import { Rehearsal, type RehearsedCall } from './rehearsal.ts';
@@ -13,6 +15,7 @@ export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
   /** Secrets and configs get new content under their names. */
   readonly renewsContents?: boolean;
+  readonly showsPlacement?: boolean;
 }
 
 /** Resolves with what `docker stack deploy` would change, and sets the exit code. Rejects with its error. */
@@ -29,14 +32,34 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
     rmSync(dir, { recursive: true, force: true });
   }
   const rows = await rowsOf(daemon, rehearsal.steps, options.renewsContents);
-  if (rows.length === 0) return 'Nothing would change.';
-  process.exitCode = rows.some(({ mark }) => mark === '!') ? 1 : 2;
+  const isRefused = rows.some(({ mark }) => mark === '!');
+  const placement =
+    options.showsPlacement && !isRefused ? await placementLines(daemon, rehearsal.steps) : [];
+  if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
+  process.exitCode = isRefused ? 1 : 2;
   return rows
     .flatMap(({ mark, text: line, details }) => [
       `${mark} ${line}`,
       ...details.map((detail) => `    ${detail}`),
     ])
+    .concat(placement)
     .join('\n');
+}
+
+async function placementLines(
+  daemon: DaemonHost,
+  steps: readonly RehearsedCall[],
+): Promise<readonly string[]> {
+  const Services = steps.flatMap(({ noun, body }) => (noun === 'service' && body ? [body] : []));
+  const tasks = await askJson<readonly Forecast[]>(daemon, {
+    method: 'POST',
+    path: '/natswarm/placement',
+    body: { Services },
+  });
+  const rows = tasks
+    .toSorted((a, b) => compareText(a.task, b.task))
+    .map(({ task, node = '(waits)', reason }) => [task, node, reason]);
+  return rows.length === 0 ? [] : ['', ...columns([['STATEFUL TASK', 'NODE', 'DATA'], ...rows])];
 }
 
 async function rowsOf(

@@ -1,4 +1,6 @@
-import { isIPv6 } from 'node:net';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { OwnAddresses } from '../../actors/node/identity.ts';
 import { type Endpoint, joinHostPort } from '../../domain/members/endpoint.ts';
@@ -18,10 +20,12 @@ export interface AddressesAsked {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
+  /** The managers of a join. */
+  readonly remoteAddrs?: readonly string[];
 }
 
 /**
- * The node's addresses: as requested, else as configured, else the machine's only address. Throws Docker's texts.
+ * The node's addresses: as requested, else as configured, else the one that leads to the manager, else the machine's only address. Throws Docker's texts.
  * @param engineSubnets ranges of the engine's own networks, CIDR: their addresses are never the node's
  */
 export async function ownAddresses(
@@ -36,7 +40,12 @@ export async function ownAddresses(
   const listened = listenedTo(config.advertiseAddr, asked, listen, interfaces);
   const advertise =
     listened ??
-    resolveAdvertise(wanted, listen.port, interfaces, wanted === '' ? await engineSubnets() : []);
+    resolveAdvertise(
+      wanted || (await addressTowards(asked.remoteAddrs?.[0])),
+      listen.port,
+      interfaces,
+      wanted === '' ? await engineSubnets() : [],
+    );
   const named = listened === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
   const dataAddr = resolveDataPath(asked.dataPathAddr, interfaces);
   // by default the node listens there, without IPv6; "everywhere" includes it
@@ -49,6 +58,21 @@ export async function ownAddresses(
     ...(named !== '' && { advertiseNamed: named }),
     ...(dataAddr !== undefined && { dataAddr }),
   };
+}
+
+/** The source address of the route to a manager on another machine; otherwise ''. Sends nothing. */
+async function addressTowards(manager = ''): Promise<string> {
+  const host = splitHostPort(manager)?.host ?? manager;
+  if (isIP(host) === 0) return '';
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
+  socket.connect(1, host);
+  // the join itself reports a missing route
+  const own = await once(socket, 'connect').then(
+    () => socket.address().address,
+    () => '',
+  );
+  socket.close();
+  return own === host || own.startsWith('127.') ? '' : own;
 }
 
 /** Limit for remembered addresses. */

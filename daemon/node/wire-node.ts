@@ -5,8 +5,12 @@ import type { AgentPorts } from '../../actors/node/agent/agent-part.ts';
 import { isManager } from '../../actors/node/identity.ts';
 import type { NodePorts, SwarmEntrances } from '../../actors/node/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
+import { EngineClient } from '../../engine/engine-client.ts';
 import { parseUnlockKey } from '../../pki/mod.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
+import { memberReader } from '../../storage/images/member.ts';
+import { LocalVolumes } from '../../storage/volumes/local-volumes.ts';
+import type { PeerPorts } from '../../storage/volumes/rsync.ts';
 import type { Registry } from '../../supervisors/registry.ts';
 import { connectHere } from '../connect-here.ts';
 import { actorLog } from '../log.ts';
@@ -103,6 +107,12 @@ const describeLimitMs = 10_000;
 
 function agentPorts(wiring: NodeWiring): AgentPorts {
   const { config, files, executor, engineSubnets, networks, logger } = wiring;
+  // the node has no certificates before it joins
+  const peers: PeerPorts = {
+    tls: () => tlsOf(files),
+    memberOf: (socket) => memberReader(files)(socket),
+  };
+  const storage = new LocalVolumes(new EngineClient(config.engineSocket), peers);
   return {
     files,
     executor,
@@ -111,9 +121,12 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
     ...(networks !== undefined && {
       volumes: (report) =>
         nodeVolumes(wiring.api().engine, report, storedList(files.path('volumes.json'))),
-      images: (identity, report, scope) => nodeImages(wiring, identity, report, scope),
+      images: (identity, report, scope) =>
+        nodeImages({ ...wiring, storage }, identity, report, scope),
+      storage,
     }),
-    connectTo: (to) => connectHere(config.engineSocket, to),
+    connectTo: (to) =>
+      to && 'volume' in to ? storage.open(to) : connectHere(config.engineSocket, to),
     probe: (taskId, url) => probeTask(config.engineSocket, taskId, url),
     connect: (identity, servers, report, signal) =>
       openBus(

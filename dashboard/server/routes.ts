@@ -1,6 +1,7 @@
 import type { Rebalanced } from '../../api/routes/rebalance.ts';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { PastPage } from '../../api/watch/past.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
@@ -50,6 +51,7 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
     },
     'networks/ID': async ({ id }) =>
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
+    volumes: () => daemon.get<readonly LocalVolume[]>('/natswarm/volumes'),
     files: async () =>
       fileRows(
         ...(await Promise.all([

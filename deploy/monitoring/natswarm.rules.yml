@@ -68,6 +68,24 @@ groups:
         annotations:
           summary: The update of {{ $value }} services has stopped or was rolled back.
           todo: docker service inspect --pretty NAME says why. Update again or use docker service rollback NAME.
+      - alert: SwarmVolumeUnavailable
+        expr: max(natswarm_troubles{kind="volume-unavailable"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} volumes are on nodes that are down.'
+          todo: natswarm doctor on a manager names them, and says what to do.
+      - alert: SwarmVolumeLeftBehind
+        expr: max(natswarm_troubles{kind="volume-left-behind"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} volumes have data that their services no longer see.'
+          todo: natswarm doctor on a manager names them, and says what to do.
+      - alert: SwarmBackupFailed
+        expr: max(natswarm_troubles{kind="backup-failed"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} backups have failed or are overdue.'
+          todo: natswarm doctor on a manager names them, and says what to do.
       - alert: SwarmJobFailed
         expr: max(natswarm_troubles{kind="job-failed"}) > 0
         labels: { severity: warning }

@@ -113,6 +113,7 @@ export class Allocator {
       case 'config':
       case 'request':
       case 'secret':
+      case 'home':
       case 'volume':
         return false;
     }

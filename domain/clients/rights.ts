@@ -5,7 +5,7 @@ import { didYouMean } from '../nearest.ts';
 
 /**
  * Rights of clients of the bus:
- * - `read`: view services, tasks and nodes, and receive all events;
+ * - `read`: view services, tasks, nodes and volumes, and receive all events;
  * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
  * - `services`: all operations on all services, and `read`;
  * - `logs`: read the logs of all services;
@@ -41,6 +41,7 @@ export const operationNames: ReadonlySet<string> = new Set([
   ...verbsOf('network', 'list get create remove'),
   ...verbsOf('secret', 'list get create update remove'),
   ...verbsOf('config', 'list get create update remove'),
+  ...verbsOf('volume', 'list get move restore cancel adopt release prune backup'),
 ]);
 
 function verbsOf(noun: string, verbs: string): readonly string[] {
@@ -52,7 +53,7 @@ const words: ReadonlySet<string> = new Set([
   actors,
   logs,
   ...operationNames,
-  ...'service task node network secret config client cluster'
+  ...'service task node network secret config client cluster volume'
     .split(' ')
     .map((kind) => `events:${kind}`),
 ]);
@@ -72,7 +73,15 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
 export interface Question {
   /** Its name, such as `service.scale`. */
   readonly operation: string;
-  readonly noun: 'service' | 'task' | 'node' | 'network' | 'secret' | 'config' | 'cluster';
+  readonly noun:
+    | 'service'
+    | 'task'
+    | 'node'
+    | 'network'
+    | 'secret'
+    | 'config'
+    | 'cluster'
+    | 'volume';
   /** Whether it changes something. */
   readonly isChange: boolean;
   /** Whether it reads logs, for which the right to view a service is not enough. */
@@ -81,7 +90,7 @@ export interface Question {
   readonly service?: Pick<ServiceSpec, 'Name' | 'Labels'>;
 }
 
-const readable: ReadonlySet<string> = new Set(['service', 'task', 'node']);
+const readable: ReadonlySet<string> = new Set(['service', 'task', 'node', 'volume']);
 
 /** Throws `PermissionDenied` with the missing right. */
 export function requireRight({ spec: { Name, Allow } }: Client, asked: Question): void {

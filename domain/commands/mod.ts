@@ -3,6 +3,16 @@ import { clientBar, clientCreate, clientRemove } from './client.ts';
 import { clusterUpdate } from './cluster.ts';
 import type { Command } from './command.ts';
 import { createOf, removeOf, updateOf } from './dependency.ts';
+import { homeBackup } from './home-backup.ts';
+import {
+  homeAdopt,
+  homeCancel,
+  homeImport,
+  homeMove,
+  homePrune,
+  homeRelease,
+  homeRestore,
+} from './home.ts';
 import { nodeJoin, nodeRejoin } from './join.ts';
 import { nodePin } from './keys.ts';
 import { managerEnroll, managerSeated, managerStarted } from './manager.ts';
@@ -40,6 +50,14 @@ export const commands: Readonly<Record<string, Command>> = Object.assign(
     'volume.create': volumeCreate,
     'volume.update': volumeUpdate,
     'volume.remove': volumeRemove,
+    'home.move': homeMove,
+    'home.import': homeImport,
+    'home.restore': homeRestore,
+    'home.cancel': homeCancel,
+    'home.adopt': homeAdopt,
+    'home.release': homeRelease,
+    'home.prune': homePrune,
+    'home.backup': homeBackup,
     'node.join': nodeJoin,
     'node.pin': nodePin,
     'node.rejoin': nodeRejoin,

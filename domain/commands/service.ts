@@ -1,6 +1,7 @@
 import { daemonFault, Fault } from '../errors.ts';
 import {
   connectionsLevel,
+  homesLevel,
   jobsLevel,
   movesLevel,
   pluginsLevel,
@@ -15,15 +16,20 @@ import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { checkBackupLabels } from '../spec/backup-labels.ts';
+import { checkComposeLabels } from '../spec/compose-labels.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
+import { portBindingsIn } from '../spec/publish-labels.ts';
 import { checkReleaseLabels } from '../spec/release-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
 import { checkSchedule, scheduleOf } from '../spec/schedule-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../spec/service.ts';
+import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { startFirstWarnings } from '../volumes/warnings.ts';
 import { Body } from './body.ts';
 import type { Command } from './command.ts';
 import { checkDependencies } from './dependency.ts';
@@ -61,6 +67,18 @@ const forcing = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpd
 function checkFeatures(view: View, spec: ServiceSpec): void {
   if (checkReleaseLabels(spec))
     requireFeature(view, releaseLevel, 'updates that wait for a job or an address');
+  const used = [
+    checkVolumeLabels(spec.Labels),
+    checkComposeLabels(spec),
+    checkBackupLabels(spec),
+    portBindingsIn(spec.Labels).size > 0,
+  ];
+  if (used.includes(true))
+    requireFeature(
+      view,
+      homesLevel,
+      'labels for volumes, backups, sidecars, restarts and single ports',
+    );
   if (runsPlugin(spec.TaskTemplate))
     requireFeature(view, pluginsLevel, 'services of runtime "plugin"');
   if (checkScaleLabels(spec)) requireFeature(view, scaleLevel, 'services that scale by their load');
@@ -68,6 +86,11 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
     requireFeature(view, connectionsLevel, 'services that scale by their connections');
   if (takesSentLoad(spec.Labels))
     requireFeature(view, sentLoadLevel, 'services that scale by a figure that a program sends');
+}
+
+function warningsOf(view: View, spec: ServiceSpec): readonly string[] | null {
+  const warnings = startFirstWarnings(view, { spec });
+  return warnings.length > 0 ? warnings : null;
 }
 
 /** The number of tasks that a stack file without one keeps. */
@@ -102,7 +125,7 @@ export const serviceCreate: Command = {
     const id = ctx.newId();
     const object = { id, spec, specVersion: 1, ...runFields(spec, undefined, ctx.now) };
     const change: Change = { op: 'put', kind: 'service', object };
-    return { changes: [change], result: { id, warnings: null } };
+    return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
   },
 };
 
@@ -212,7 +235,7 @@ export const serviceUpdate: Command = {
     const change: Change = scaled
       ? { op: 'patch', kind: 'service', id, fields: scaled }
       : withFields(service, next, ctx.now);
-    return { changes: [change], result: { warnings: null } };
+    return { changes: [change], result: { warnings: warningsOf(view, spec) } };
   },
 };
 

@@ -21,6 +21,7 @@ export const connectionsLevel = 17;
 export const otherNetworksLevel = 18;
 export const imageNamesLevel = 19;
 export const sentLoadLevel = 20;
+export const homesLevel = 21;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -53,6 +54,10 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   },
   { level: imageNamesLevel, adds: 'nodes that give notice when their images change' },
   { level: sentLoadLevel, adds: 'services that scale by a figure that a program sends' },
+  {
+    level: homesLevel,
+    adds: 'homes, moves and backups of local volumes, sidecars, and an address for each published port',
+  },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
 

@@ -1,6 +1,8 @@
 import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../model/spec.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { ownerNameOf } from '../spec/compose-labels.ts';
 import { kindRow, listIn } from './kind.ts';
 
 export const serviceKind = kindRow<Service>()({
@@ -17,6 +19,10 @@ export const serviceKind = kindRow<Service>()({
       listIn<NetworkAttachmentConfig>(
         (spec.TaskTemplate as TaskSpec | null | undefined)?.Networks,
       ).flatMap(({ Target }) => Target ?? []),
+    /** Sidecars, by the name of their owner. */
+    owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
+    /** Backup jobs, by their volume. */
+    backup: ({ spec }) => backupPlanOf(spec.TaskTemplate)?.volume,
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },
 });

@@ -2,6 +2,7 @@ import { actorKind } from './actor.ts';
 import { clientKind } from './client.ts';
 import { clusterKind } from './cluster.ts';
 import { configKind, secretKind } from './dependency.ts';
+import { homeKind } from './home.ts';
 import type { KindRow } from './kind.ts';
 import { networkKind } from './network.ts';
 import { nodeKind } from './node.ts';
@@ -16,6 +17,7 @@ export const table = {
   client: clientKind,
   cluster: clusterKind,
   config: configKind,
+  home: homeKind,
   network: networkKind,
   node: nodeKind,
   request: requestKind,

@@ -51,7 +51,7 @@ export interface Spec {
   readonly Name: string;
   readonly Labels?: Labels | null;
   readonly Mode: {
-    readonly Replicated?: object;
+    readonly Replicated?: { readonly Replicas?: number };
     readonly Global?: object;
     readonly ReplicatedJob?: { readonly TotalCompletions?: number };
     readonly GlobalJob?: object;

@@ -288,6 +288,8 @@ export interface ContainerStatus {
   readonly id: string;
   readonly pid: number;
   readonly exitCode: number;
+  /** Paths of the anonymous volumes that its slot keeps. */
+  readonly volumes?: readonly string[];
 }
 export interface TaskStatus {
   readonly state: TaskState;
@@ -319,7 +321,7 @@ export interface Task extends Stored {
   readonly runningAt?: number;
   /** Until when a replacement waits with desired state `ready` (restart delay), ms. */
   readonly startAfter?: number;
-  /** A task of higher priority needs its place, so it stops, and its replacement waits for a node. */
+  /** A task of higher priority needs its place, or an operation its volume, so it stops, and its replacement waits for a node. */
   readonly displaced?: true;
   /** The task that this one replaces, which must stop before this one starts. */
   readonly replaces?: string;
@@ -332,6 +334,12 @@ export interface Task extends Stored {
   readonly generic?: readonly DiscreteOrNamedResource[];
   /** Volumes of the cluster for its mounts. */
   readonly volumes?: readonly VolumeAttachment[];
+  /** Local volumes that should exist on its node. Without a required one, the node rejects the task. */
+  readonly localVolumes?: readonly { readonly name: string; readonly isRequired: boolean }[];
+  /** Its node is down, and it stays there because of its volumes. */
+  readonly isStranded?: boolean;
+  /** For a sidecar: the task whose network namespace it joins. */
+  readonly owner?: { readonly id: string; readonly container: string };
   /** The run of the job to which it belongs (`jobRunOf`). */
   readonly run?: number;
   /** Its addresses on the cluster's networks, in the order of its spec, the ingress network last; absent until they are allocated. */
@@ -345,4 +353,5 @@ export interface Task extends Stored {
 /** Docker's name of a task: `service.slot` or `service.nodeId`; containers add `.taskId`. */
 export const taskName = (t: Pick<Task, 'serviceName' | 'slot' | 'nodeId'>): string =>
   `${t.serviceName}.${t.slot > 0 ? t.slot : t.nodeId}`;
-export const containerName = (task: Task): string => `${taskName(task)}.${task.id}`;
+export const containerName = (task: Pick<Task, 'id' | 'serviceName' | 'slot' | 'nodeId'>): string =>
+  `${taskName(task)}.${task.id}`;

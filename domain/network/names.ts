@@ -10,6 +10,8 @@ export interface Resolved {
   readonly ipv6?: readonly string[];
   /** An external name has priority, so that no container can take `github.com`. */
   readonly yields?: true;
+  /** The addresses must stay in this order. */
+  readonly isOrdered?: true;
 }
 
 /**
@@ -40,12 +42,13 @@ export class ClusterNames {
   resolve(client: string, name: string): Resolved | undefined {
     const wanted = name.toLowerCase();
     const networks = this.#named(client);
-    const { nodeId = '' } = this.#taskAt(client) ?? {};
+    const { id = '', nodeId = '' } = this.#taskAt(client) ?? {};
     const find = (
       of: (network: NetworkNames) => Resolved | undefined,
     ): ReturnType<typeof firstServed> =>
       firstServed(networks.map((network) => network.withIpv6(of(network))));
     return (
+      find((network) => network.resolveOwn(wanted, id)) ??
       find((network) => network.resolve(wanted)) ??
       find((network) => network.resolveAttached(wanted, nodeId))
     );
@@ -177,6 +180,19 @@ class NetworkNames {
     // a name that resolves to others is not a name of this container
     if (isAttached(row) && !this.#leadsTo(row)) return undefined;
     return `${row.name}${this.#suffix}`;
+  }
+
+  /** Until a task serves, the name of its service leads to the task itself, for its health check, and then to the other replicas. */
+  resolveOwn(name: string, taskId: string): Resolved | undefined {
+    const task = this.#rows.get(rowKey({ kind: 'task', id: taskId }));
+    if (task?.kind !== 'task' || task.isServing) return undefined;
+    const service = this.#rows.get(rowKey({ kind: 'service', id: task.serviceId }));
+    if (
+      service?.kind !== 'service' ||
+      !namesOf(service).includes(this.#withoutSuffix(name) ?? name)
+    )
+      return undefined;
+    return { addresses: [task.address, ...this.#serving(service)], isOrdered: true };
   }
 
   /** Resolves names of services and tasks: `name` and `tasks.name`, each also followed by the network's name. */

@@ -44,6 +44,8 @@ export interface ServiceRow {
   readonly virtualIp?: string;
   /** Ports on the routing mesh, in the table of the ingress network only. Each has its published port. */
   readonly ports: readonly PortConfig[];
+  /** Ports with their own address or interface. They are not in `ports`, which older nodes would open everywhere. */
+  readonly boundPorts?: readonly (PortConfig & { readonly bind: string })[];
   /** Tasks see the node's address instead of the client's. */
   readonly hidesClients?: boolean;
   /** A node with a serving task of the service sends clients of the mesh only there. */
@@ -74,6 +76,15 @@ export interface TaskRow {
 }
 
 export type TableRow = NetworkRow | NodeRow | ServiceRow | TaskRow;
+
+export const publishedPortsOf = ({
+  ports,
+  bind,
+  boundPorts = [],
+}: ServiceRow): readonly (PortConfig & { readonly bind: string | undefined })[] => [
+  ...ports.map((port) => ({ ...port, bind })),
+  ...boundPorts,
+];
 
 export const rowKey = ({ kind, id }: Pick<TableRow, 'kind' | 'id'>): string => `${kind}/${id}`;
 

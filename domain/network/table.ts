@@ -10,7 +10,7 @@ import {
   type Task,
 } from '../model/objects.ts';
 import type { PortConfig } from '../model/spec.ts';
-import { publishingOf } from '../spec/publish-labels.ts';
+import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
@@ -151,7 +151,12 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
     const ports = (endpoint?.ports ?? []).filter(isMeshed);
     return ports.length === 0
       ? undefined
-      : { ...common, aliases: [], ports, ...publishingOf(spec.Labels) };
+      : {
+          ...common,
+          aliases: [],
+          ...splitByBinding(ports, spec.Labels),
+          ...publishingOf(spec.Labels),
+        };
   }
   const target = spec.TaskTemplate.Networks?.find(({ Target }) => Target === network.id);
   const virtualIp = endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.address;

@@ -10,6 +10,7 @@ import { recordErrorOf } from '../schedule/record-error.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal, isWanted, taskStateRank } from '../task-state.ts';
+import { strandingOf } from '../volumes/outage.ts';
 import { specDifference } from './dirty.ts';
 import type { Plan } from './plan.ts';
 import { isActive, isPaused } from './update-state.ts';
@@ -60,7 +61,7 @@ function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan
   return bounded(
     ctx,
     [...view.tasksOfNode(nodeId)]
-      .filter(isLive)
+      .filter((task) => isLive(task) && !strandingOf(view, task, ctx.now))
       .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { status } })),
   );
 }

@@ -1,3 +1,5 @@
+import { hasAffinity } from '../schedule/affinity.ts';
+import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import { newTask } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -11,7 +13,15 @@ export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] 
   const replicas = builder.service.spec.Mode.Replicated?.Replicas ?? 1;
   const slots = [...builder.slots.values()].filter((slot) => newestOf(slot) !== undefined);
   if (slots.length <= replicas) return [...slots, ...added(builder, replicas - slots.length)];
-  const leaving = surplus(slots, replicas);
+  // slots with their own data or sidecars keep their numbers, so that scaling up finds them again
+  const isOrdered = slots.some(
+    ({ tasks: [task] }) =>
+      task &&
+      (hasAffinity(builder.view, task) || sidecarsOf(builder.view, task.serviceName).length > 0),
+  );
+  const leaving = isOrdered
+    ? slots.toSorted((a, b) => Number(a.key) - Number(b.key)).slice(replicas)
+    : surplus(slots, replicas);
   for (const slot of leaving) for (const task of slot.tasks) builder.remove(slot, task);
   const gone = new Set(leaving);
   return slots.filter((slot) => !gone.has(slot));

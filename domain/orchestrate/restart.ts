@@ -1,7 +1,10 @@
 import { isGivenUp } from '../assign/node-state.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
+import { compact } from '../spec/compact.ts';
+import { hasFinished } from '../spec/compose-labels.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
+import { strandingOf } from '../volumes/outage.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
 import { newTask, wantedAs } from './new-task.ts';
@@ -17,8 +20,26 @@ type Break = 'dead' | 'lost';
 
 function breakOf(builder: ServicePlanBuilder, task: Task): Break | undefined {
   if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
-  if (task.displaced === true) return 'lost';
-  return losesNode(builder, task) && !staysForNow(builder, task) ? 'lost' : undefined;
+  if (isEvicted(builder, task)) return 'lost';
+  if (!losesNode(builder, task) || strandingOf(builder.view, task, builder.now)) return undefined;
+  return task.owner !== undefined || staysForNow(builder, task) ? undefined : 'lost';
+}
+
+/** It has to make room, or is a sidecar whose owner stops. */
+function isEvicted({ view }: ServicePlanBuilder, { displaced, owner }: Task): boolean {
+  if (displaced === true || owner === undefined) return displaced === true;
+  const task = view.task(owner.id);
+  return task === undefined || !isWanted(task.desired) || isTerminal(task.status.state);
+}
+
+/** Shows why a task stays on a node that is down, until that node is back. */
+function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+  if (isTerminal(task.status.state)) return;
+  const { err, until } = strandingOf(builder.view, task, builder.now) ?? {};
+  const isStranded = until !== undefined;
+  if (isStranded) builder.wake(until);
+  if (isStranded !== (task.isStranded ?? false))
+    builder.patch(slot, task, { isStranded, status: compact({ ...task.status, err }) });
 }
 
 function losesNode(builder: ServicePlanBuilder, task: Task): boolean {
@@ -31,7 +52,7 @@ function losesNode(builder: ServicePlanBuilder, task: Task): boolean {
 export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
   const [task, other] = slot.tasks.length === 1 ? slot.tasks : wantedOf(slot);
   if (task?.desired !== 'running' || other !== undefined) return false;
-  if (isTerminal(task.status.state) || task.displaced === true) return false;
+  if (isTerminal(task.status.state) || isEvicted(builder, task) || task.isStranded) return false;
   return !losesNode(builder, task) && !builder.isDirty(task);
 }
 
@@ -40,6 +61,7 @@ export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
  * has two, because the old task stays until the new one runs; only the new one is restarted then.
  */
 export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
+  for (const task of wantedOf(slot)) markStranded(builder, slot, task);
   const wanted = wantedOf(slot);
   const current = retainBest(
     builder,
@@ -118,7 +140,8 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
 /** Whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
 function mayRestart(task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
-  if (Condition === 'none') return false;
+  if ((task.displaced || task.owner) && !endedItself(task)) return true;
+  if (Condition === 'none' || hasFinished(task)) return false;
   if (Condition === 'on-failure' && task.status.state === 'complete') return false;
   if (MaxAttempts === 0 || !endedItself(task)) return true;
   if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;

@@ -14,7 +14,7 @@ import type { Plan } from './plan.ts';
 import { type Slot, type SlotKey, slotsOf } from './slot.ts';
 
 type TaskPatch = Partial<
-  Pick<Task, 'desired' | 'status' | 'replaces' | 'byUpdate' | 'takenOverBy'>
+  Pick<Task, 'desired' | 'status' | 'replaces' | 'byUpdate' | 'takenOverBy' | 'isStranded'>
 >;
 type ServiceChange = Extract<Change, { op: 'patch'; kind: 'service' }>;
 type TaskChange =

@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import type { Service, Task, UpdateState } from '../model/objects.ts';
+import { hasFinished } from '../spec/compose-labels.ts';
 import { isWanted } from '../task-state.ts';
 import { isGated, rollbackSpecOf } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -39,6 +40,7 @@ export function countUpdateFailures(builder: ServicePlanBuilder): boolean {
 function endedEarly(service: Service, task: Task, monitorMs: number): boolean {
   if (updateVersionOf(task) !== service.specVersion) return false;
   if (!isWanted(task.desired) || !endedItself(task)) return false;
+  if (hasFinished(task) && !isGated(service)) return false;
   if (task.runningAt === undefined || isGated(service)) return true;
   return task.meta.updatedAt - task.runningAt <= monitorMs;
 }

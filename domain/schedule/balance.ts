@@ -3,6 +3,7 @@ import type { Service, Task } from '../model/objects.ts';
 import { placementOf } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { hasAffinity } from './affinity.ts';
 import { filtersOf } from './filter.ts';
 import { loadedNodes, loadOf } from './load.ts';
 import type { Load, LoadedNode, NodeSet } from './node-set.ts';
@@ -64,7 +65,7 @@ export class Balance {
     const spread = new Spread(service, this.#nodes);
     for (const task of tasks) {
       const from = this.#nodes.host(task.nodeId);
-      if (from === undefined) continue;
+      if (from === undefined || hasAffinity(this.#view, task)) continue;
       const use = placement === 'use' ? this.#useOf(task) : undefined;
       if (placement === 'use' && use === undefined) continue;
       const load = loadOf(task);

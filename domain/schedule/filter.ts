@@ -1,4 +1,10 @@
-import { dependenciesLevel, levelOf, networksLevel, pluginsLevel } from '../format/levels.ts';
+import {
+  dependenciesLevel,
+  homesLevel,
+  levelOf,
+  networksLevel,
+  pluginsLevel,
+} from '../format/levels.ts';
 import { isEncrypted } from '../model/network.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
@@ -6,6 +12,8 @@ import type { Platform, TaskSpec } from '../model/spec.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { ownerNameOf } from '../spec/compose-labels.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { clusterNetworks, localDrivers, localNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
@@ -33,12 +41,13 @@ export function filtersOf(
 ): readonly Filter[] {
   return [
     readable,
-    ready,
+    readyFilter,
     ...resources(task),
     ...plugins(task.spec),
     ...volumes(task, chosen),
     ...networks(task, view),
     ...dependencies(task.spec),
+    ...sidecarsAndBackups(task.spec),
     ...constraints(task.spec),
     ...platforms(task.spec),
     ...access(task.spec),
@@ -53,7 +62,7 @@ const readable: Filter = {
     `unreadable record of ${nodes(count)} (${node.id}: ${recordError})`,
 };
 
-const ready: Filter = {
+export const readyFilter: Filter = {
   accepts: (host) => host.isReady,
   explain: (count) => `${nodes(count)} not available for new tasks`,
 };
@@ -169,10 +178,21 @@ const dependencies = ({ ContainerSpec }: TaskSpec): readonly Filter[] =>
         ),
       ];
 
-const onNode = (accepts: (node: Node) => boolean, refusal: string): Filter => ({
+export const onNode = (accepts: (node: Node) => boolean, refusal: string): Filter => ({
   accepts: ({ node }) => accepts(node),
   explain: (count) => `${refusal} ${nodes(count)}`,
 });
+
+/** Older nodes would run these as ordinary containers. */
+const sidecarsAndBackups = (spec: TaskSpec): readonly Filter[] =>
+  ownerNameOf(spec) || backupPlanOf(spec)
+    ? [
+        onNode(
+          ({ description }) => levelOf(description) >= homesLevel,
+          'natswarm is too old for sidecars and backups on',
+        ),
+      ]
+    : [];
 
 function constraints(spec: TaskSpec): readonly Filter[] {
   const parsed = parseConstraints(spec.Placement?.Constraints ?? []);

@@ -4,23 +4,26 @@ import type { Node, Task, TaskStatus } from '../model/objects.ts';
 import type { Applied, Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { Claims, holdsPlace } from './claims.ts';
+import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
+import { holdsPlace } from './claims.ts';
 import { makeRoom } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
 import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from './needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
+import { claimed, explainWait, newPass, type PassDraft, roomIn } from './pass.ts';
 import { pickHosts, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
-import { clusterMounts, Volumes } from './volumes.ts';
 import { groupKey, isWaiting, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
 
 export interface SchedulerPass {
   readonly changes: readonly Change[];
   /** The pass ended at `changesMax`, and another one is due. */
   readonly more: boolean;
+  /** When a task stops waiting for its preferred node, ms. */
+  readonly wakeAt?: number;
 }
 
 /** An unreadable object that the scheduler ignores. */
@@ -36,16 +39,6 @@ interface Proposal {
   readonly load: Load;
   readonly ids: readonly string[];
   readonly hosts: readonly LoadedNode[];
-}
-
-/** A pass under way. */
-interface Draft {
-  readonly view: View;
-  readonly now: number;
-  readonly changes: Change[];
-  readonly changesMax: number;
-  readonly claims: Claims;
-  readonly volumes: Volumes;
 }
 
 /**
@@ -104,14 +97,7 @@ export class Scheduler {
     if (this.#takeBack()) this.#room += 1;
     this.#release();
     this.#isAwaiting = false;
-    const draft: Draft = {
-      view,
-      now: ctx.now,
-      changes: [],
-      changesMax,
-      claims: new Claims(view),
-      volumes: new Volumes(view),
-    };
+    const draft = newPass(view, ctx.now, changesMax);
     const left = [...this.#left.values()].sort((a, b) => a.load.priority - b.load.priority);
     let highest = left.pop();
     for (const group of this.#waiting.groups()) {
@@ -122,10 +108,13 @@ export class Scheduler {
       }
       this.#try(group, draft);
     }
-    return { changes: draft.changes, more: roomIn(draft) <= 0 };
+    const { homes, changes, wakeAt } = draft;
+    // a home is recorded before its first task, also if only a part of the changes is written
+    changes.unshift(...homes.changes());
+    return { changes, more: roomIn(draft) <= 0, ...(Number.isFinite(wakeAt) && { wakeAt }) };
   }
 
-  /** Whether tasks waited for other services to run in the last pass. */
+  /** Whether tasks waited for other services or for volumes in the last pass. */
   get isAwaiting(): boolean {
     return this.#isAwaiting;
   }
@@ -136,7 +125,7 @@ export class Scheduler {
   }
 
   /** A failure of one group does not affect the others. */
-  #try(group: WaitingGroup, draft: Draft): void {
+  #try(group: WaitingGroup, draft: PassDraft): void {
     const before = group.stuck?.err;
     try {
       const ids = waitingIds(draft.view, group, draft.view.index === this.#index);
@@ -146,14 +135,15 @@ export class Scheduler {
       const awaited = awaitedBy(first, draft.view);
       if (awaited !== undefined) {
         this.#isAwaiting = true;
-        for (const id of ids) explain(id, awaited, draft);
-      } else if (first.nodeId === '') this.#assign(group, first, ids, draft);
+        for (const id of ids) explainWait(id, awaited, draft);
+      } else if (anyHasAffinity(draft.view, first, ids)) this.#assignEach(group, first, ids, draft);
+      else if (first.nodeId === '') this.#assign(group, first, ids, draft);
       else this.#confirm(group, first, ids, draft);
     } catch (error) {
       const err = `the scheduler cannot read this task: ${errorText(error)}`;
       if (before !== err) this.#fail('service', group.serviceId, errorText(error));
       group.stuck = { err, room: this.#room };
-      for (const id of group.ids) explain(id, err, draft);
+      for (const id of group.ids) explainWait(id, err, draft);
     }
   }
 
@@ -192,7 +182,7 @@ export class Scheduler {
     for (const { host, needs } of this.#held.splice(0)) host.capacity.give(needs);
   }
 
-  #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: Draft): void {
+  #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     let done = 0;
     if (group.stuck?.room !== this.#room) {
       delete group.stuck;
@@ -205,7 +195,32 @@ export class Scheduler {
       }
     }
     if (group.stuck === undefined) return;
-    for (const id of ids.slice(done)) explain(id, group.stuck.err, draft);
+    for (const id of ids.slice(done)) explainWait(id, group.stuck.err, draft);
+  }
+
+  #assignEach(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
+    const { view, homes, now } = draft;
+    const filters = filtersOf(first, view, draft.volumes);
+    for (const task of ids.flatMap((id) => view.task(id) ?? [])) {
+      if (roomIn(draft) <= 0) return;
+      const affinity = affinityOf(view, homes, task, filters, now);
+      if ('err' in affinity) {
+        this.#isAwaiting = true;
+        draft.wakeAt = Math.min(draft.wakeAt, affinity.until ?? draft.wakeAt);
+        if (affinity.err !== '') explainWait(task.id, affinity.err, draft);
+        continue;
+      }
+      const { attempts, explain, take } = affinity;
+      if (attempts.some((one) => this.#place(group, task, [task.id], one, draft, take) > 0))
+        continue;
+      const required = attempts.at(-1) ?? filters;
+      explainWait(
+        task.id,
+        explain(this.#nodes) ?? explainNone(required, this.#nodes.hosts()),
+        draft,
+      );
+      this.#displace(task, 1, required, this.#nodes.hosts(), draft);
+    }
   }
 
   /** Returns how many of the tasks got a node. */
@@ -214,7 +229,8 @@ export class Scheduler {
     first: Task,
     ids: readonly string[],
     filters: readonly Filter[],
-    draft: Draft,
+    draft: PassDraft,
+    take?: Affinity['take'],
   ): number {
     const { serviceId, spec } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
@@ -232,6 +248,7 @@ export class Scheduler {
       this.#nodes.add(host, load);
       hosts.push(host);
       const fields = { nodeId: host.node.id, status, ...claimed(draft, host, load, first) };
+      if (take) Object.assign(fields, take(host.node.id));
       draft.changes.push({ op: 'patch', kind: 'task', id, fields });
     }
     this.#propose(group, load, ids.slice(0, hosts.length), hosts);
@@ -239,7 +256,7 @@ export class Scheduler {
   }
 
   /** Checks tasks of global services, which are created with a node, against that node. */
-  #confirm(group: WaitingGroup, first: Task, ids: readonly string[], draft: Draft): void {
+  #confirm(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     const filters = filtersOf(first, draft.view, draft.volumes);
     const { serviceId } = first;
     const load = { serviceId, needs: needsOf(first), active: true, priority: group.priority };
@@ -261,7 +278,7 @@ export class Scheduler {
         const fields = { status, ...claimed(draft, host, load, first) };
         draft.changes.push({ op: 'patch', kind: 'task', id, fields });
       } else if (host !== undefined && err !== undefined) {
-        explain(id, err, draft);
+        explainWait(id, err, draft);
         this.#displace(first, 1, filters, [host], draft);
       }
     }
@@ -277,7 +294,7 @@ export class Scheduler {
     count: number,
     filters: readonly Filter[],
     hosts: Iterable<LoadedNode>,
-    draft: Draft,
+    draft: PassDraft,
   ): void {
     for (const { host, tasks, held } of makeRoom(waiting, count, filters, hosts, draft.view)) {
       if (roomIn(draft) < tasks.length) return;
@@ -348,17 +365,6 @@ export class Scheduler {
   }
 }
 
-/** Most tasks reserve neither generic resources nor volumes. */
-const claimed = (
-  { claims, volumes }: Draft,
-  { node }: LoadedNode,
-  { needs }: Load,
-  task: Task,
-): Pick<Task, 'generic' | 'volumes'> => ({
-  ...(needs.generic.length > 0 && { generic: claims.claim(node, needs) }),
-  ...(clusterMounts(task).length > 0 && { volumes: volumes.take(task, node) }),
-});
-
 /** Whether a change of a task leaves its load as it was. */
 const countsAlike = (before: Task | undefined, after: Task | undefined): boolean =>
   before !== undefined &&
@@ -370,13 +376,3 @@ const countsAlike = (before: Task | undefined, after: Task | undefined): boolean
 const hasEnded = ({ status: { state } }: Task): boolean => isTerminal(state);
 const hasFailed = ({ status: { state } }: Task): boolean =>
   state === 'failed' || state === 'rejected';
-
-/** Writes the reason into the task if it is new. */
-function explain(id: string, err: string, { view, now, changes, changesMax }: Draft): void {
-  const task = view.task(id);
-  if (task === undefined || task.status.err === err || changes.length >= changesMax) return;
-  const status = { ...task.status, at: now, err };
-  changes.push({ op: 'patch', kind: 'task', id, fields: { status } });
-}
-
-const roomIn = ({ changes, changesMax }: Draft): number => changesMax - changes.length;

@@ -2,6 +2,7 @@ import { stackOf } from '../clients/rights.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';
+import { hasFinished } from '../spec/compose-labels.ts';
 import { startsAfter } from '../spec/labels.ts';
 import { isAsleep } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
@@ -36,10 +37,14 @@ export function awaitedBy(task: Task, view: View): string | undefined {
 export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
   new Set([...namedBy(task, view)].flatMap(([, service]) => service?.id ?? []));
 
-/** Whether the service has a running task, which is then also healthy, or gets one when a client connects. */
+/** Whether the service has a running task, which is then also healthy, has done its work, or gets a task when a client connects. */
 function runs({ id, spec }: Service, view: View): boolean {
   if (isAsleep(spec)) return true;
-  for (const { status, desired } of view.tasksOfService(id))
-    if (status.state === 'running' && isWanted(desired)) return true;
+  for (const task of view.tasksOfService(id))
+    if (
+      (task.status.state === 'running' && isWanted(task.desired) && !task.isStranded) ||
+      hasFinished(task)
+    )
+      return true;
   return false;
 }

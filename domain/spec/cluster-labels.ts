@@ -3,6 +3,7 @@ import { limits } from '../limits.ts';
 import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
+import { checkVolumeLabels } from './volume-labels.ts';
 
 const settings = {
   'natswarm.nodes.max': { least: 1, most: 1_000_000 },
@@ -16,6 +17,7 @@ type Setting = keyof typeof settings;
 export const clusterLabels = Object.keys(settings) as readonly Setting[];
 
 export function checkClusterLabels(labels: Labels): void {
+  checkVolumeLabels(labels);
   for (const name of clusterLabels) {
     if (!Object.hasOwn(labels, name) || numberOf(labels, name) !== undefined) continue;
     const { least, most } = settings[name];

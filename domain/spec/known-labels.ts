@@ -2,14 +2,17 @@
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { meant, nearest } from '../nearest.ts';
 import { accessLabels } from './access-labels.ts';
+import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
 import { clusterLabels } from './cluster-labels.ts';
+import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
 import { invalid } from './faults.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { publishLabels } from './publish-labels.ts';
 import { releaseLabels } from './release-labels.ts';
 import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
+import { volumeLabels } from './volume-labels.ts';
 import { windowLabels } from './window-labels.ts';
 
 const known = {
@@ -23,9 +26,17 @@ const known = {
     placementLabel,
     priorityLabel,
     startLabel,
+    restartLabel,
+    ...Object.values(volumeLabels),
   ],
-  container: accessLabels,
-  cluster: clusterLabels,
+  container: [
+    ...accessLabels,
+    sidecarLabel,
+    groupsLabel,
+    noNewPrivilegesLabel,
+    ...Object.values(backupLabels),
+  ],
+  cluster: [...clusterLabels, volumeLabels.policy],
   node: [zoneLabel],
   network: [],
 } as const satisfies Readonly<Record<string, readonly string[]>>;

@@ -1,7 +1,8 @@
 /** How the routing mesh publishes the ports of a service, from labels, because Docker's spec has no fields for it. */
 
-import type { Labels } from '../model/spec.ts';
+import type { Labels, PortConfig } from '../model/spec.ts';
 import { ipv4Number } from '../network/ipv4.ts';
+import type { ServiceRow } from '../network/rows.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
 
@@ -9,6 +10,7 @@ const names = {
   hidesClients: 'natswarm.publish.snat',
   prefersLocal: 'natswarm.publish.prefer-local',
   bind: 'natswarm.publish.bind',
+  bindPorts: 'natswarm.publish.bind-ports',
 } as const;
 export const publishLabels = Object.values(names);
 
@@ -26,7 +28,21 @@ const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
 const isPlace = (text: string): boolean =>
   ipv4Number(text) !== undefined || interfaceName.test(text);
 
+/** Addresses or interfaces of single published ports, by `8181/tcp`. */
+export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
+  new Map(
+    labelOf(labels, names.bindPorts)
+      ?.split(',')
+      .map((entry) => {
+        const [, port = '', protocol = 'tcp', place = ''] =
+          /^([1-9]\d{0,4})(?:\/(tcp|udp|sctp))?=(.*)$/.exec(entry.trim()) ?? [];
+        return [`${port}/${protocol}`, place];
+      }),
+  );
+
 export function checkPublishLabels(labels: Labels): void {
+  if (![...portBindingsIn(labels).values()].every(isPlace))
+    throw invalid(`label ${names.bindPorts} must be a list such as 8181=127.0.0.1,53/udp=eth1`);
   for (const name of [names.hidesClients, names.prefersLocal]) {
     const value = labelOf(labels, name);
     if (value !== undefined && value !== 'true' && value !== 'false')
@@ -44,5 +60,22 @@ export function publishingOf(labels: Labels): Publishing {
     hidesClients: labelOf(labels, names.hidesClients) === 'true',
     prefersLocal: labelOf(labels, names.prefersLocal) === 'true',
     ...(place !== undefined && isPlace(place) && { bind: place }),
+  };
+}
+
+/** Separates the ports that have their own address. */
+export function splitByBinding(
+  all: readonly PortConfig[],
+  labels: Labels,
+): Pick<ServiceRow, 'ports' | 'boundPorts'> {
+  const bindings = portBindingsIn(labels);
+  const bindOf = (port: PortConfig): string =>
+    bindings.get(`${port.PublishedPort}/${port.Protocol}`) ?? '';
+  const boundPorts = all
+    .map((port) => ({ ...port, bind: bindOf(port) }))
+    .filter(({ bind }) => isPlace(bind));
+  return {
+    ports: all.filter((port) => bindOf(port) === ''),
+    ...(boundPorts.length > 0 && { boundPorts }),
   };
 }

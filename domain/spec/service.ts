@@ -11,6 +11,7 @@ import type { NetworkAttachmentConfig, ServiceMode, ServiceSpec, TaskSpec } from
 import { checkAccessLabels } from './access-labels.ts';
 import { checkCanaryLabels } from './canary-labels.ts';
 import { compact } from './compact.ts';
+import { withLabelledFields } from './compose-labels.ts';
 import { checkContainer, containerFrom, containerType } from './container.ts';
 import {
   always,
@@ -168,7 +169,7 @@ export function convertServiceSpec(input: unknown, options: SpecOptions): Servic
   // The deprecated field counts only if the task has no networks.
   const asked = wire.TaskTemplate.Networks ?? wire.Networks;
   const { networkId = (word) => word } = options;
-  const TaskTemplate = taskFrom(wire, asked && networksFrom(asked, networkId));
+  const TaskTemplate = withLabelledFields(taskFrom(wire, asked && networksFrom(asked, networkId)));
   const UpdateConfig = wire.UpdateConfig && updateConfigFrom(wire.UpdateConfig);
   const RollbackConfig = wire.RollbackConfig && updateConfigFrom(wire.RollbackConfig);
   const EndpointSpec = wire.EndpointSpec && endpointSpecFrom(wire.EndpointSpec);

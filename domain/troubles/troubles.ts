@@ -1,5 +1,6 @@
 import { errorText } from '../errors.ts';
 import { isJob } from '../model/mode.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { clusterTroubles } from './cluster.ts';
 import { jobTroubles } from './jobs.ts';
@@ -8,6 +9,7 @@ import { PlaceSearch } from './place-search.ts';
 import { serviceTroubles } from './services.ts';
 import { type Shortage, shortageTroubles } from './shortage.ts';
 import { type KnownState, type Trouble, troubleKinds } from './trouble.ts';
+import { backupTroubles, volumeTroubles } from './volumes.ts';
 
 /**
  * Lists what is wrong, the most urgent first. Updates that roll or wait for their window, drained and paused nodes, services
@@ -17,7 +19,8 @@ import { type KnownState, type Trouble, troubleKinds } from './trouble.ts';
 export function troubles(state: KnownState, now: number): readonly Trouble[] {
   const { view } = state;
   const found = [...clusterTroubles(state, now)];
-  if (view !== undefined) found.push(...nodeTroubles(view, now), ...ofServices(view, now));
+  if (view !== undefined)
+    found.push(...nodeTroubles(view, now), ...ofServices(view, now), ...volumeTroubles(view));
   return found.sort(
     (a, b) =>
       troubleKinds.indexOf(a.kind) - troubleKinds.indexOf(b.kind) ||
@@ -32,7 +35,9 @@ function ofServices(view: View, now: number): readonly Trouble[] {
   const found: Trouble[] = [];
   for (const service of view.list('service'))
     try {
-      if (isJob(service)) found.push(...jobTroubles(view, service, now));
+      if (backupPlanOf(service.spec.TaskTemplate))
+        found.push(...backupTroubles(view, service, now));
+      else if (isJob(service)) found.push(...jobTroubles(view, service, now));
       else {
         const own = serviceTroubles(view, service, places, now);
         found.push(...own.troubles);

@@ -66,7 +66,10 @@ export function answer(
   // Record types that the name does not have are empty, which is not an error.
   const recordsOf = (type: 'A' | 'AAAA', addresses: readonly string[]): readonly Answer[] =>
     question.type === type || (question.type as string) === 'ANY'
-      ? shuffled(addresses, order).map((data) => ({ ...record(question, type), data }))
+      ? (found.isOrdered ? addresses : shuffled(addresses, order)).map((data) => ({
+          ...record(question, type),
+          data,
+        }))
       : [];
   const answers = [...recordsOf('A', found.addresses), ...recordsOf('AAAA', found.ipv6 ?? [])];
   if (found.yields !== true) return reply(answers);

@@ -2,7 +2,13 @@ import { isIPv4, isIPv6 } from 'node:net';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
-import type { NetworkRow, NodeRow, ServiceRow, TaskRow } from '../../domain/network/rows.ts';
+import {
+  type NetworkRow,
+  type NodeRow,
+  publishedPortsOf,
+  type ServiceRow,
+  type TaskRow,
+} from '../../domain/network/rows.ts';
 import { heldVerdict } from '../connections/held.ts';
 import type { Entries } from './ledger.ts';
 import { macOf } from '../links/names.ts';
@@ -204,10 +210,11 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): Trac
 function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, self: string): Traces {
   const backends = publishedBackends(table, service, self);
   const ofIpv6 = backends.flatMap((address) => ipv6Of(network.overlay, address) ?? []);
-  const place = placeOf(service);
-  const elements = service.ports.flatMap(({ Protocol, PublishedPort, TargetPort }): Entries => {
+  const elements = publishedPortsOf(service).flatMap((published): Entries => {
+    const { Protocol, PublishedPort, TargetPort, bind } = published;
+    const place = placeOf(bind);
     if (PublishedPort === undefined) return [];
-    if (backends.length === 0) return heldPort(network, service, `${Protocol}`, PublishedPort);
+    if (backends.length === 0) return heldPort(network, service, Protocol, PublishedPort, place);
     const leadTo = (addresses: readonly string[], family: string): Entries => {
       const targets = addresses.map((address) => `${address} . ${TargetPort}`);
       const port = String(PublishedPort);
@@ -229,9 +236,9 @@ function heldPort(
   service: ServiceRow,
   protocol: string,
   port: number,
+  { set, before }: typeof anywhere,
 ): Entries {
   if (service.holdsClients !== true) return [];
-  const { set, before } = placeOf(service);
   const families = overlay.ipv6 === undefined || set === 'at_address' ? ['ip'] : ['ip', 'ip6'];
   return families.map((family) => [
     `${family} ${protocol}_${set} ${before}${port}`,
@@ -240,7 +247,7 @@ function heldPort(
 }
 
 /** Where a node publishes a port: on all addresses, on one address, or on one interface. */
-function placeOf({ bind }: ServiceRow): typeof anywhere {
+function placeOf(bind: string | undefined): typeof anywhere {
   if (bind === undefined) return anywhere;
   return isIPv4(bind)
     ? { ...anywhere, set: 'at_address', before: `${bind} . ` }

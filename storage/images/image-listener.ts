@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import type { TLSSocket } from 'node:tls';
 import { boundConnections } from '../../api/listeners/connection-limit.ts';
@@ -11,6 +11,7 @@ import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
+import type { VolumeSender } from '../volumes/rsync.ts';
 import type { Blob, Span } from './blob.ts';
 import type { MemberOf } from './member.ts';
 
@@ -29,6 +30,7 @@ export interface ImageListenerOptions {
   readonly memberOf: MemberOf;
   /** By the ID, and the ticket that a manager has given to the other node. */
   readonly find: (id: string, ticket: string) => SharedImage | undefined;
+  readonly volumes?: Pick<VolumeSender, 'serve'>;
   /** Bytes per second for all nodes together; 0: no limit. */
   readonly bytesPerS: number;
   readonly report: Report;
@@ -57,7 +59,7 @@ const paceEveryMs = 20;
  * distribution API. It only reads. Only nodes of the cluster get an answer, and only for images that a manager has named to them.
  */
 export async function listenForImages(options: ImageListenerOptions): Promise<ImageListener> {
-  const { host, port, tls, report } = options;
+  const { host, port, tls, volumes, report } = options;
   const server = createServer({
     ...tls(),
     minVersion: 'TLSv1.2',
@@ -69,7 +71,16 @@ export async function listenForImages(options: ImageListenerOptions): Promise<Im
     maxHeaderSize: 16 * 1024,
   });
   const sender = new Sender(options);
+  const sendVolume = (req: IncomingMessage, res: ServerResponse | Socket): void => {
+    req.socket.on('error', () => undefined);
+    volumes?.serve(req, res).catch((error: unknown) => {
+      report('volume_not_sent', { error: errorText(error) }, 'warn');
+      res.destroy();
+    });
+  };
+  if (volumes) server.on('upgrade', (req) => sendVolume(req, req.socket));
   server.on('request', (req, res) => {
+    if (volumes && req.url?.startsWith('/volumes/')) return sendVolume(req, res);
     sender.answer(req, res).catch((error: unknown) => {
       report('image_not_sent', { error: errorText(error) });
       res.destroy();

@@ -32,6 +32,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   schedule: () => import('./schedule.ts'),
   stack: () => import('./stack.ts'),
   start: () => import('./start.ts'),
+  volumes: () => import('./volumes.ts'),
   wake: () => import('./wake.ts'),
 };
 

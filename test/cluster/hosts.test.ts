@@ -26,7 +26,7 @@ let one: Host;
 let two: Host;
 
 beforeAll(async () => {
-  hosts = await startHosts(2);
+  hosts = await startHosts(2, { hasFirewall: false });
   one = hosts.host(1);
   two = hosts.host(2);
   await hosts.loadImage();

@@ -16,7 +16,7 @@ let two: Host;
 const docker = (line: string): Promise<string> => one.mustDocker(...line.split(' '));
 
 beforeAll(async () => {
-  hosts = await startHosts(2);
+  hosts = await startHosts(2, { hasFirewall: false });
   [one, two] = hosts.all as [Host, Host];
   await hosts.loadImage();
   await Promise.all(hosts.all.map((host) => installNetworkDriver(host.engine, 'wires')));

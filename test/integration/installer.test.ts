@@ -42,6 +42,8 @@ async function archive(name: string, docker: string, postinst = 'true'): Promise
   const packages = {
     'docker.io': ['dockerd', 'docker'],
     'wireguard-tools': ['wg'],
+    rsync: ['rsync'],
+    restic: ['restic'],
     'wireguard-go': ['wireguard-go'],
     'busybox-static': ['busybox'],
   };

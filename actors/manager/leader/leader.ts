@@ -31,6 +31,8 @@ import { schedulerOf } from './reconcile/scheduler.ts';
 import { objectReconcilers } from './reconcile/table.ts';
 import { UpdateChecks } from './reconcile/update-checks.ts';
 import { PluginNetworks } from './reconcile/plugin-networks.ts';
+import { volumeHomesOf, volumeSizesOf } from './reconcile/volume-homes.ts';
+import { VolumeTransfers } from './reconcile/volume-transfers.ts';
 import { VolumeReconciler } from './reconcile/volumes.ts';
 
 export interface LeaderPorts
@@ -109,6 +111,9 @@ export class Leader {
         new UpdateChecks(shared),
         this.#volumes,
         new PluginNetworks(shared),
+        volumeHomesOf(shared),
+        volumeSizesOf(shared),
+        new VolumeTransfers(shared),
       ],
       supervision: (name) => this.#supervision(name, 'transient'),
       actor: (name) => this.#parts.get(name),

@@ -1,6 +1,6 @@
 import { type FeedAnswer, feedAnswerFrom } from '../../../bus/feed-bodies.ts';
 import { BusError } from '../../../bus/ports.ts';
-import type { TaskPort, TunnelAsk } from '../../../bus/tunnel-bodies.ts';
+import type { TunnelAsk, TunnelTarget } from '../../../bus/tunnel-bodies.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
@@ -25,7 +25,7 @@ const keepEveryMs = 10_000;
 export async function openTunnel(
   ports: TunnelPorts,
   nodeId: string,
-  to?: TaskPort,
+  to?: TunnelTarget,
 ): Promise<ByteStream> {
   const tunnel = new Tunnel(ports, nodeId);
   try {
@@ -55,7 +55,7 @@ class Tunnel implements ByteStream {
     this.#keep().catch(() => this.#scope.abort());
   }
 
-  async open(to: TaskPort | undefined): Promise<void> {
+  async open(to: TunnelTarget | undefined): Promise<void> {
     await this.#ask({ ask: 'open', stream: this.#stream, ...(to && { to }) }, holdMs);
   }
 

@@ -33,8 +33,11 @@ interface Written extends Omit<CheckpointState, 'objects'> {
 const packr = new Packr({ useRecords: false, moreTypes: false });
 
 /** Earlier versions refuse kinds that they do not know, even without objects. */
-const withoutNewKinds = ({ volume, ...objects }: Objects): Written['objects'] =>
-  volume.length === 0 ? objects : { ...objects, volume };
+const withoutNewKinds = ({ volume, home, ...objects }: Objects): Written['objects'] => ({
+  ...objects,
+  ...(volume.length > 0 && { volume }),
+  ...(home.length > 0 && { home }),
+});
 
 export function encodeCheckpoint({ objects, ...state }: CheckpointState): Uint8Array {
   const known = withoutNewKinds(objects);

@@ -20,8 +20,10 @@ import type { Executor } from '../../agent/ports/executor.ts';
 import type { FileStore } from '../../agent/ports/hooks.ts';
 import type { NodeImages } from '../../agent/ports/images.ts';
 import type { NodeNetplane } from '../../agent/ports/networks.ts';
+import type { VolumeStorage } from '../../agent/ports/storage.ts';
 import type { NodeVolumes } from '../../agent/ports/volumes.ts';
 import { type Probe, ProbeHandler } from '../../agent/probe-handler.ts';
+import { StorageHandler } from '../../agent/storage-handler.ts';
 import { unmountVolume } from '../../agent/volume-handler.ts';
 import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts';
 import { renewalAddress } from '../membership/certificate/renewal.machine.ts';
@@ -62,6 +64,7 @@ export interface AgentPorts {
   readonly fileStore?: FileStore;
   /** Without it the node mounts no volumes of the cluster. */
   readonly volumes?: (report: Report) => NodeVolumes;
+  readonly storage?: VolumeStorage;
   /** Without it images come from registries only. */
   readonly images?: (identity: NodeIdentity, report: Report, scope: AbortSignal) => NodeImages;
   readonly connectTo?: AgentOptions['connect'];
@@ -108,12 +111,13 @@ interface Answering {
   readonly handler: ImageHandler | undefined;
   readonly prober: ProbeHandler | undefined;
   readonly volumes: NodeVolumes | undefined;
+  readonly storage: StorageHandler;
   readonly agent: Pick<Agent, 'mayUseVolume'>;
 }
 
 /** Answers requests of managers that concern neither tasks nor the session. Returns how to end that. */
 const answerManagers = (
-  { bus, nodeId, report, handler, prober, volumes, agent }: Answering,
+  { bus, nodeId, report, handler, prober, volumes, storage, agent }: Answering,
   scope: AbortSignal,
 ): readonly ((() => void) | undefined)[] => [
   // without a subscriber, the bus tells the manager at once that no answer will come
@@ -125,6 +129,9 @@ const answerManagers = (
     bus.subscribe(subjects.node(nodeId, 'probe'), (message) =>
       background(prober.answer(message), report, 'address_not_checked'),
     ),
+  bus.subscribe(subjects.node(nodeId, 'storage'), (message) =>
+    background(storage.answer(message), report, 'storage_not_answered'),
+  ),
   bus.subscribe(subjects.node(nodeId, 'volume'), (message) =>
     background(unmountVolume({ volumes, agent }, message, scope), report, 'volume_not_unmounted'),
   ),
@@ -169,6 +176,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   const { handler, imageParts } = images ? shareImages(images, { bus, nodeId }, scope) : {};
   const prober = ports.probe && new ProbeHandler(ports.probe);
   const volumes = ports.volumes?.(report);
+  const storage = new StorageHandler({ storage: ports.storage, clock, terms: files.terms, scope });
   const agent = new Agent({
     clock,
     wallNow,
@@ -201,7 +209,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
       if (notice === undefined || isNewer(files.terms.load(), notice)) return;
       applyNotice(options, notice, bus);
     }),
-    ...answerManagers({ bus, nodeId, report, handler, prober, volumes, agent }, scope),
+    ...answerManagers({ bus, nodeId, report, handler, prober, volumes, storage, agent }, scope),
     // the node's description contains its certificate and its roots; a rotation waits for it
     files.onCertificates(() => agent.refresh()),
   ];

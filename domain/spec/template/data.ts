@@ -5,7 +5,10 @@ import type { TemplateData } from './template.ts';
 export type TemplateNode = Omit<TemplateData['Node'], 'ID'>;
 
 /** What the templates of a task may say. */
-export const templateDataOf = (task: Task, node: TemplateNode): TemplateData => ({
+export const templateDataOf = (
+  task: Omit<Task, 'meta' | 'status' | 'desired'>,
+  node: TemplateNode,
+): TemplateData => ({
   Service: { ID: task.serviceId, Name: task.serviceName, Labels: task.serviceLabels },
   Node: { ...node, ID: task.nodeId },
   Task: {

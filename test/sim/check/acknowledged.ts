@@ -77,7 +77,13 @@ export class AcknowledgedCheck {
         if (!this.#removals.has(id))
           throw new Violation('explained', `record ${seq}: nobody removed ${kind} ${id}`);
       }
-      if (after === undefined || kind === 'task' || kind === 'request' || kind === 'actor')
+      if (
+        after === undefined ||
+        kind === 'task' ||
+        kind === 'request' ||
+        kind === 'actor' ||
+        kind === 'home'
+      )
         continue;
       const op = after.spec.Labels[opLabel];
       if (before === undefined && op !== undefined) this.#create(op, seq);

@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert';
+import { entryIn } from '../../../domain/maps.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
@@ -20,6 +21,8 @@ export class Guarantees {
   readonly #proven = new Set<string>();
   /** Whether autoscaling has set the size since the last change by a user. */
   #isAutoscaled = false;
+  /** The first node of each slot. */
+  readonly #homes = new Map<number, string>();
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
@@ -44,6 +47,13 @@ export class Guarantees {
         this.#checkNew(service, after, applied);
     }
     this.#checkGates(live);
+    for (const { slot, nodeId } of this.#scenario.features.isPinned ? live : [])
+      if (nodeId !== '')
+        assert.equal(
+          nodeId,
+          entryIn(this.#homes, slot, () => nodeId),
+          'a pinned task has left its volume',
+        );
     assert(replicasOf(service) <= replicasMax, 'scaled beyond the maximum');
   }
 

@@ -36,6 +36,7 @@ function drawFeatures(random: Random) {
     hasJob: random.chance(0.4),
     hasWindow: random.chance(0.25),
     autoscales: !isGlobal && random.chance(0.5),
+    isPinned: !isGlobal && random.chance(0.3),
   };
 }
 
@@ -85,6 +86,9 @@ export class Scenario {
       task: {
         ContainerSpec: {
           Image: 'good:0',
+          ...(features.isPinned && {
+            Mounts: [{ Type: 'volume', Source: 'data-{{.Task.Slot}}', Target: '/data' }],
+          }),
           Secrets: [{ SecretID: secret.id, SecretName: 'key', File }],
         },
         Resources: { Reservations: { NanoCPUs: 1e9 } },
@@ -96,8 +100,9 @@ export class Scenario {
   }
 
   #labels(): Record<string, string> {
-    const { canaries, hasCheck, hasJob, hasWindow, autoscales } = this.features;
+    const { canaries, hasCheck, hasJob, hasWindow, autoscales, isPinned } = this.features;
     return {
+      ...(isPinned && { 'natswarm.volumes': 'pinned' }),
       ...(canaries > 0 && {
         'natswarm.update.canary': `${canaries}`,
         'natswarm.update.canary.wait': `${canaryWaitMs / 1_000}s`,

@@ -327,6 +327,8 @@ function changeText({ kind, id, before, after }: Applied): string {
       return `${kind} ${after.spec.Name}`;
     case 'network':
       return `network ${after.spec.Name} ${after.overlay?.subnet ?? ''}`;
+    case 'home':
+      return `volume ${id} ${after.transfer?.step ?? ''} ${after.copies.map(({ nodeId, state }) => `${short(nodeId)} ${state}`).join()}`;
     case 'actor':
     case 'cluster':
     case 'request':

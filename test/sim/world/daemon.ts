@@ -1,5 +1,6 @@
 import { Agent } from '../../../actors/agent/agent.ts';
 import type { Executor } from '../../../actors/agent/ports/executor.ts';
+import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { LeaderTermStore } from '../../../actors/agent/term-gate.ts';
 import { Manager } from '../../../actors/manager/manager.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
@@ -56,6 +57,8 @@ export class SimHost {
   #supervisor: Supervisor | undefined;
   #epoch: LeaderTerm = { generation: 0, epoch: 0 };
   #process: SimProcess | undefined;
+  /** Its local volumes, as one incarnation of the daemon sees them. */
+  volumes: ((process: SimProcess) => VolumeStorage) | undefined;
   agent: Agent | undefined;
   agentBus: SimBus | undefined;
   manager: Manager | undefined;

@@ -1,6 +1,7 @@
 import { ImageHandler } from '../../../actors/agent/image-handler.ts';
 import type { ImageExchange } from '../../../actors/agent/ports/images.ts';
 import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
+import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { pause } from '../../../lib/clock.ts';
 import { statusOf } from '../workload/specs.ts';
@@ -30,7 +31,15 @@ export function serveManagers(
     return { status: statusOf(container.task.spec.ContainerSpec.Image), text: '' };
   });
   const handler = images && new ImageHandler(images, scope);
+  const terms = { load: () => ({ generation: 0, epoch: 0 }) };
+  const storage = new StorageHandler({
+    storage: host.volumes?.(process),
+    clock: process.clock,
+    terms,
+    scope,
+  });
   const ends = [
+    bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message)),
     bus.subscribe(subjects.node(id, 'probe'), (message) => void prober.answer(message)),
     bus.subscribe(subjects.node(id, 'image'), (message) => void handler?.answer(message)),
   ];

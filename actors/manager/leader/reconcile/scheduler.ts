@@ -1,6 +1,7 @@
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
+import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
 import { type TraceSpan, tracer } from '../../../../lib/tracer.ts';
@@ -30,9 +31,9 @@ export function schedulerOf(
     async plan() {
       let spans: readonly TraceSpan[] = [];
       const outcome = await commitPlan(ports, { part: 'scheduler' }, (view, ctx) => {
-        const { changes, more } = scheduler.pass(view, ctx);
-        spans = tracer.continue('schedule', () => changes.map(changedId));
-        return { changes, ...(more && { wakeAt: ctx.now }) };
+        const { more, ...pass } = scheduler.pass(view, ctx);
+        spans = tracer.continue('schedule', () => pass.changes.map(changedId));
+        return { ...pass, ...(more && { wakeAt: ctx.now }) };
       });
       for (const span of spans) span.end();
       for (const { kind, id, reason } of scheduler.takeFailures())
@@ -46,9 +47,12 @@ export function schedulerOf(
   };
 }
 
-/** A node or a volume changed, a task waits for a node, or one freed resources: it ended, or has ended and is no longer wanted. */
+/** A node, a volume or its policy changed, a task waits for a node, or one freed resources: it ended, or has ended and is no longer wanted. */
 function concernsScheduler({ kind, before, after }: Applied): boolean {
-  return kind === 'node' || kind === 'volume' || (kind === 'task' && needsPass(before, after));
+  if (kind === 'task') return needsPass(before, after);
+  if (kind === 'service' || kind === 'cluster')
+    return volumePolicyIn(before?.spec.Labels) !== volumePolicyIn(after?.spec.Labels);
+  return kind === 'node' || kind === 'volume' || kind === 'home';
 }
 
 /** Tasks of services that depend on this one may wait for that. */

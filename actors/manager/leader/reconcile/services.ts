@@ -5,6 +5,7 @@ import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { isTerminal } from '../../../../domain/task-state.ts';
+import { sidecarsOf } from '../../../../domain/volumes/claims.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 
 /** Plans the tasks of each service, and its updates. */
@@ -46,7 +47,7 @@ function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
     (before.status.err === undefined && after.status.err !== undefined) ||
     isTerminal(after.status.state) ||
     (after.status.state === 'running' && view.service(serviceId)?.updateStatus !== undefined);
-  return matters ? [serviceId] : [];
+  return matters ? [serviceId, ...sidecarsOf(view, task.serviceName).map(({ id }) => id)] : [];
 }
 type TaskChange = Extract<Applied, { kind: 'task' }>;
 

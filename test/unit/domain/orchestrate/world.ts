@@ -25,6 +25,14 @@ import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { assertSuccession } from '../../../../domain/store/succession.ts';
 import { isTerminal, taskStateRank } from '../../../../domain/task-state.ts';
+import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
+import { isNodeUp } from '../../../../domain/volumes/copies.ts';
+import {
+  mayUseVolumes,
+  planHomes,
+  surveyDue,
+  surveyed,
+} from '../../../../domain/volumes/tracking.ts';
 
 export const seconds = 1e9;
 
@@ -55,6 +63,8 @@ export class World {
   cut: (plan: Plan) => number = (plan) => plan.changes.length;
   onPlan: (plan: Plan, serviceId: string, written: number) => void = () => {};
   onApplied: (applied: readonly Applied[]) => void = () => {};
+  /** The volumes that each node has before any task runs, each with whether it is shared. */
+  readonly disks = new Map<string, ReadonlyMap<string, boolean>>();
   #ids = 0;
   #index = 0;
   readonly #stops = new Map<string, number>();
@@ -215,10 +225,25 @@ export class World {
       for (const id of ids) next = Math.min(next, this.plan(id).wakeAt ?? next);
       for (const { id } of this.store.list('node')) next = Math.min(next, this.#planNode(id));
       if (this.isAllocationDue) this.#allocate();
-      this.apply(this.scheduler.pass(this.store, this.ctx()).changes);
-      next = Math.min(next, this.#work());
+      this.#trackVolumes();
+      const { changes, wakeAt = next } = this.scheduler.pass(this.store, this.ctx());
+      this.apply(changes);
+      next = Math.min(next, wakeAt, this.#work());
       if (this.#index === index && next > this.now) return next;
     }
+  }
+
+  #trackVolumes(): void {
+    const { store, now } = this;
+    const tasks = tracksVolumes(store)
+      ? [...store.list('task')].filter((task) => mayUseVolumes(store, task))
+      : [];
+    if (tasks.length === 0) return;
+    this.apply(planHomes(store, tasks, now));
+    const found = [...store.list('node')].map(
+      ({ id }) => [id, isNodeUp(store, id) ? new Map(this.disks.get(id)) : undefined] as const,
+    );
+    this.apply(surveyed(store, surveyDue(store, tasks), new Map(found), now));
   }
 
   #allocate(): void {

@@ -1,0 +1,113 @@
+import type { BusMessage } from '../../bus/ports.ts';
+import { isNewer, type LeaderTerm } from '../../bus/protocol.ts';
+import { type StorageAsk, storageAskFrom } from '../../bus/storage-bodies.ts';
+import { respond } from '../../bus/wire-fault.ts';
+import { Fault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { StepReport } from '../../domain/volumes/transfer.ts';
+import { ChangeSignal, KeyedQueue, Queue } from '../../lib/async.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { JobResult, JobRun, VolumeStorage } from './ports/storage.ts';
+import type { LeaderTermStore } from './term-gate.ts';
+
+export interface StorageHandlerPorts {
+  /** Absent on a node with simulated containers, which has no volumes. */
+  readonly storage: VolumeStorage | undefined;
+  readonly clock: Clock;
+  readonly terms: Pick<LeaderTermStore, 'load'>;
+  readonly scope: AbortSignal;
+}
+
+interface Job {
+  readonly key: string;
+  readonly end: AbortController;
+  readonly changed: ChangeSignal;
+  lease?: number;
+  report: StepReport;
+  error?: unknown;
+}
+
+/** How long a response waits for the job's end, and how long a job continues without a request, ms. */
+const holdMs = 500;
+const leaseMs = 30_000;
+
+/** Handles the leader's requests about local volumes. Each volume has one job at a time. */
+export class StorageHandler {
+  readonly #ports: StorageHandlerPorts;
+  readonly #jobs = new Map<string, Job>();
+  readonly #byVolume = new KeyedQueue();
+  readonly #running = new Queue(limits.volumeJobsMax);
+  #term: LeaderTerm = { generation: 0, epoch: 0 };
+
+  constructor(ports: StorageHandlerPorts) {
+    this.#ports = ports;
+    ports.scope.addEventListener('abort', () => {
+      for (const volume of this.#jobs.keys()) this.#drop(volume);
+    });
+  }
+
+  /** Never rejects. */
+  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+    return respond(reply, async () => {
+      const { storage, terms } = this.#ports;
+      const ask = storageAskFrom(body);
+      if (ask === undefined)
+        throw new Fault('InvalidArgument', 'not a request about local volumes');
+      if (ask.ask === 'list') return { volumes: (await storage?.list()) ?? [] };
+      if (storage === undefined) throw new Fault('FailedPrecondition', 'this node has no volumes');
+      if (ask.ask === 'measure')
+        return { sizes: await Promise.all(ask.volumes.map((one) => storage.measure(one))) };
+      if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
+        throw new Fault('Aborted', 'the request comes from a former leader');
+      this.#term = ask.term;
+      return ask.ask === 'offer' ? { port: await storage.offer(ask) } : this.#follow(storage, ask);
+    });
+  }
+
+  async #follow(
+    storage: VolumeStorage,
+    ask: Extract<StorageAsk, { ask: 'run' }>,
+  ): Promise<StepReport> {
+    const { clock } = this.#ports;
+    const { volume, key } = ask;
+    if (this.#jobs.get(volume)?.key !== key) this.#drop(volume);
+    const job = entryIn(this.#jobs, volume, () =>
+      this.#begin(volume, key, (run) => storage.run(volume, ask.job, run)),
+    );
+    clock.clearTimeout(job.lease);
+    job.lease = clock.setTimeout(() => this.#drop(volume), leaseMs);
+    if (!job.report.isDone && job.error === undefined) await job.changed.pause(clock, holdMs);
+    if (job.error === undefined) return job.report;
+    if (this.#jobs.get(volume) === job) this.#drop(volume);
+    throw job.error;
+  }
+
+  #begin(volume: string, key: string, work: (run: JobRun) => Promise<JobResult>): Job {
+    const job: Job = {
+      key,
+      end: new AbortController(),
+      changed: new ChangeSignal(),
+      report: { isDone: false },
+    };
+    const { signal: scope } = job.end;
+    const onProgress = (copiedBytes: number): void => {
+      job.report = { ...job.report, copiedBytes };
+    };
+    const finish = (fields: Partial<Job>): void => Object.assign(job, fields).changed.notify();
+    this.#byVolume
+      .run(volume, () => this.#running.run(() => work({ scope, onProgress }), scope), scope)
+      .then(
+        (result) => finish({ report: { ...result, isDone: true } }),
+        (error: unknown) => finish({ error }),
+      );
+    return job;
+  }
+
+  #drop(volume: string): void {
+    const job = this.#jobs.get(volume);
+    this.#jobs.delete(volume);
+    this.#ports.clock.clearTimeout(job?.lease);
+    job?.end.abort();
+  }
+}

@@ -1,0 +1,126 @@
+import type { LeaderTerm } from '../../../../bus/protocol.ts';
+import { groupBy } from '../../../../domain/maps.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
+import type { View } from '../../../../domain/store/view.ts';
+import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
+import { isNodeUp } from '../../../../domain/volumes/copies.ts';
+import { measured, type Measurement } from '../../../../domain/volumes/sizes.ts';
+import {
+  mayUseVolumes,
+  planHomes,
+  surveyDue,
+  surveyed,
+} from '../../../../domain/volumes/tracking.ts';
+import { askStorage, inventoriesOf, type StorageBus } from '../../remote/storage.ts';
+import type { PlanOutcome } from './reconciler.machine.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+export interface StoragePorts extends ReconcilerPorts {
+  readonly bus: StorageBus;
+  readonly term: LeaderTerm;
+  /** The log's time, ms. */
+  readonly now: () => number;
+}
+
+/** Intervals of the search for a volume whose home is in doubt, and of measurements, ms. */
+const surveyEveryMs = 3_000;
+const measureEveryMs = 30_000;
+
+const nothing: PlanOutcome = { gone: false, idle: true };
+
+/** Finds existing volumes before their first task is placed, and records what tasks do with them. */
+export function volumeHomesOf(ports: StoragePorts): ClusterReconciler {
+  const { bus, view, now } = ports;
+  const name = 'volume-homes';
+  const ids = new Set(
+    [...view.list('task')].filter((task) => mayUseVolumes(view, task)).map(({ id }) => id),
+  );
+  const tasksIn = (state: View): readonly Task[] => [...ids].flatMap((id) => state.task(id) ?? []);
+  let surveyedAt = 0;
+  return {
+    name,
+    observe(applied) {
+      let isDue = false;
+      for (const { kind, id, after } of applied)
+        if (kind !== 'task') isDue ||= ids.size > 0 && kind !== 'request' && kind !== 'actor';
+        else if (after === undefined) ids.delete(id);
+        else if (mayUseVolumes(view, after)) {
+          ids.add(id);
+          isDue = true;
+        }
+      return isDue;
+    },
+    async plan() {
+      if (ids.size === 0 || !tracksVolumes(view)) return nothing;
+      const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
+        changes: planHomes(state, tasksIn(state), ctx.now),
+      }));
+      const due = surveyDue(view, tasksIn(view));
+      if (due.names.length === 0) return outcome;
+      if (due.isUrgent || now() >= surveyedAt + surveyEveryMs) {
+        surveyedAt = now();
+        const found = await inventoriesOf(bus, view);
+        await commitPlan(ports, { part: name }, (state) => ({
+          changes: surveyed(state, due, found, surveyedAt),
+        }));
+      }
+      return { ...outcome, wakeAt: surveyedAt + surveyEveryMs };
+    },
+  };
+}
+
+const layoutOf = (home: VolumeHome | undefined): string =>
+  JSON.stringify(
+    home?.copies.map(({ nodeId, state, confirmedAt }) => [nodeId, state, confirmedAt]),
+  );
+
+/** Records the size of each copy, and notices copies that users have removed. */
+export function volumeSizesOf(ports: StoragePorts): ClusterReconciler {
+  const { bus, view, now } = ports;
+  const name = 'volume-sizes';
+  return {
+    name,
+    observe: (applied) =>
+      applied.some(({ kind, before, after }) =>
+        kind === 'home'
+          ? layoutOf(before) !== layoutOf(after)
+          : kind === 'task' && after?.status.state === 'rejected' && mayUseVolumes(view, after),
+      ),
+    async plan() {
+      const homes = [...view.list('home')];
+      if (homes.length === 0) return nothing;
+      const copies = homes.flatMap(({ id, copies: all }) =>
+        all.map(({ nodeId }) => ({ id, nodeId })),
+      );
+      const reports = new Map<string, Measurement | undefined>();
+      const byNode = groupBy(
+        copies.filter(({ nodeId }) => isNodeUp(view, nodeId)),
+        ({ nodeId }) => nodeId,
+      );
+      // the copies of a node that does not respond stay unknown
+      await Promise.allSettled(
+        [...byNode].map(async ([nodeId, own]) => {
+          const { sizes } = await askStorage(bus, nodeId, {
+            ask: 'measure',
+            volumes: own.map(({ id }) => id),
+          });
+          for (const [i, { id }] of own.entries()) reports.set(`${nodeId}/${id}`, sizes[i]);
+        }),
+      );
+      const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
+        changes: homes
+          .filter(({ id, meta }) => state.get('home', id)?.meta.version === meta.version)
+          .flatMap((home) =>
+            measured(
+              state,
+              home,
+              (nodeId) => reports.get(`${nodeId}/${home.id}`) ?? 'unknown',
+              ctx.now,
+            ),
+          ),
+      }));
+      return { ...outcome, wakeAt: now() + measureEveryMs };
+    },
+  };
+}

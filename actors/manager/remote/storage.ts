@@ -1,0 +1,53 @@
+import type { Bus } from '../../../bus/ports.ts';
+import { type StorageAsk, storageReplies, type StorageReply } from '../../../bus/storage-bodies.ts';
+import { subjects } from '../../../bus/subjects.ts';
+import { refusalBody } from '../../../bus/wire-fault.ts';
+import { readAs } from '../../../bus/wire.ts';
+import { daemonFault } from '../../../domain/errors.ts';
+import { homesLevel, levelOf } from '../../../domain/format/levels.ts';
+import { limits } from '../../../domain/limits.ts';
+import type { Node } from '../../../domain/model/objects.ts';
+import { isDown } from '../../../domain/network/table.ts';
+import { printableLine } from '../../../domain/printable.ts';
+import type { View } from '../../../domain/store/view.ts';
+import type { Inventories } from '../../../domain/volumes/tracking.ts';
+import { Queue } from '../../../lib/async.ts';
+
+export type StorageBus = Pick<Bus, 'request'>;
+
+const answerMs = 3_000;
+
+/** Rejects with the node's `Fault`, or with a `BusError`. */
+export async function askStorage<Ask extends StorageAsk>(
+  bus: StorageBus,
+  nodeId: string,
+  ask: Ask,
+): Promise<StorageReply<Ask>> {
+  const body = await bus.request(subjects.node(nodeId, 'storage'), ask, answerMs);
+  const reply = readAs(storageReplies[ask.ask], body);
+  if (reply !== undefined) return reply;
+  const { code = 'Internal', message = 'malformed response' } =
+    readAs(refusalBody, body)?.error ?? {};
+  throw daemonFault(code, printableLine(message.slice(0, limits.statusTextLengthMax)));
+}
+
+/** Asks all nodes which volumes they have. Nodes of earlier versions cannot tell, and are left out. Never rejects. */
+export async function inventoriesOf(bus: StorageBus, view: View): Promise<Inventories> {
+  const nodes = [...view.list('node')].filter(
+    ({ description }) => levelOf(description) >= homesLevel,
+  );
+  const turns = new Queue(limits.imageNodesAskedMax);
+  const ask = (node: Node) =>
+    askStorage(bus, node.id, { ask: 'list' }).then(
+      ({ volumes }) => new Map(volumes),
+      () => undefined,
+    );
+  return new Map(
+    await Promise.all(
+      nodes.map(
+        async (node) =>
+          [node.id, isDown(node) ? undefined : await turns.run(() => ask(node))] as const,
+      ),
+    ),
+  );
+}

@@ -1,0 +1,47 @@
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { VolumeHome } from '../../domain/model/volume-home.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import type { View } from '../../domain/store/view.ts';
+import { backupJobOf } from '../../domain/volumes/backup.ts';
+import { presentUsers } from '../../domain/volumes/claims.ts';
+import { hostOfCopy, hostOfNode, isNodeUp, isOrphanedVolume } from '../../domain/volumes/copies.ts';
+import { volumeWarnings } from '../../domain/volumes/warnings.ts';
+import { goTime } from './meta.ts';
+
+export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
+  const { id, copies, transfer, lastTransfer, lastBackupAt } = home;
+  return compact({
+    ID: id,
+    Copies: copies.map((copy) =>
+      compact({
+        NodeID: copy.nodeId,
+        Hostname: hostOfCopy(view, copy),
+        Available: isNodeUp(view, copy.nodeId),
+        State: copy.isPruned ? ('deleting' as const) : copy.state,
+        Size: copy.bytes,
+        Users: [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))],
+        Error: copy.error,
+      }),
+    ),
+    Orphaned: isOrphanedVolume(view, home),
+    BackupJob: backupJobOf(view, id)?.spec.Name,
+    LastBackupAt: lastBackupAt === undefined ? undefined : goTime(lastBackupAt),
+    Transfer:
+      transfer &&
+      compact({
+        ID: transfer.id,
+        Kind: transfer.source.kind,
+        Step: transfer.step,
+        To: hostOfNode(view, transfer.to),
+        CopiedBytes: transfer.copiedBytes ?? 0,
+        TotalBytes: transfer.facts?.bytes,
+      }),
+    LastTransfer: lastTransfer && compact({ ID: lastTransfer.id, Error: lastTransfer.error }),
+    Warnings: volumeWarnings(view, home),
+  });
+}
+
+export const listedHomes = (view: View): readonly VolumeHome[] =>
+  [...view.list('home')].filter(
+    ({ isShared, copies, transfer }) => !isShared && (copies.length > 0 || transfer),
+  );

@@ -1,0 +1,78 @@
+import * as v from 'valibot';
+import { limits } from '../domain/limits.ts';
+import { isVolumeName } from '../domain/spec/volume-labels.ts';
+import { leaderTerm } from './protocol.ts';
+import { count, countWithin, cutLabels, name, reader, shortText } from './wire.ts';
+
+/* The leader's requests about a node's local volumes, and the node's responses. */
+
+const volume = v.pipe(v.string(), v.check(isVolumeName));
+const id = name(limits.descriptionNameMax);
+const labels = cutLabels(limits.statusTextLengthMax);
+const port = countWithin(1, 65_535);
+const perVolume = <Schema extends v.GenericSchema>(schema: Schema) =>
+  v.pipe(v.array(v.unknown()), v.maxLength(limits.volumeHomesMax), v.array(schema), v.readonly());
+
+const job = v.variant('do', [
+  v.object({ do: v.picklist(['inspect', 'import', 'activate', 'remove']) }),
+  v.object({
+    do: v.literal('prepare'),
+    bytes: count,
+    labels,
+    mayOverwrite: v.boolean(),
+    isMove: v.boolean(),
+  }),
+  v.object({
+    do: v.literal('pull'),
+    peer: v.object({ nodeId: id, addr: id, port }),
+    isFinal: v.boolean(),
+  }),
+  v.object({ do: v.literal('restore'), source: volume, snapshot: id, settings: shortText(65_536) }),
+]);
+export type VolumeJob = Readonly<v.InferOutput<typeof job>>;
+
+/** Lets one peer read one volume for a few seconds. */
+const offer = v.object({
+  ask: v.literal('offer'),
+  term: leaderTerm,
+  volume,
+  peer: id,
+  since: count,
+  isFinal: v.boolean(),
+});
+export type VolumeOffer = Readonly<v.InferOutput<typeof offer>>;
+
+const storageAsk = v.variant('ask', [
+  // names no volume, so that a node does not learn which ones it could claim
+  v.object({ ask: v.literal('list') }),
+  v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
+  offer,
+  // begins the job once for each key, and reports on it when repeated
+  v.object({ ask: v.literal('run'), term: leaderTerm, volume, key: id, job }),
+]);
+export type StorageAsk = Readonly<v.InferOutput<typeof storageAsk>>;
+export const storageAskFrom = reader(storageAsk);
+
+export const storageReplies = {
+  list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
+  measure: v.object({
+    sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),
+  }),
+  offer: v.object({ port }),
+  run: v.object({
+    isDone: v.boolean(),
+    copiedBytes: v.exactOptional(count),
+    isEmpty: v.exactOptional(v.boolean()),
+    facts: v.exactOptional(v.object({ bytes: count, labels, at: count })),
+  }),
+};
+export type StorageReply<Ask extends StorageAsk> = v.InferOutput<
+  (typeof storageReplies)[Ask['ask']]
+>;
+
+/** A tunnel that carries a volume as a tar stream. `snapshot` tolerates running containers. */
+export const volumeArchive = v.object({
+  volume,
+  use: v.picklist(['import', 'export', 'snapshot']),
+});
+export type VolumeArchive = Readonly<v.InferOutput<typeof volumeArchive>>;

@@ -1,0 +1,78 @@
+import type { ApiInfo } from '../../api/view/info.ts';
+import { limits } from '../../domain/limits.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { ApiNode, ApiObject, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { volumePolicyIn } from '../../domain/spec/volume-labels.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import type { ReadProject } from './compose.ts';
+import { withFieldsLabelled } from './labelled-fields.ts';
+import type { StackApi } from './stack-api.ts';
+import type { ComposeProject } from './stack-file.ts';
+import { deployedAs, withDataPlaced } from './stateful.ts';
+import { risksIn } from './unsafe.ts';
+
+/** Undefined while a manager is too old for local volumes, and for the labels that came with them. */
+export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | undefined> =>
+  api.get<readonly LocalVolume[]>('/natswarm/volumes').catch((error: unknown) => {
+    if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
+    throw error;
+  });
+
+export interface Adapting {
+  readonly nodes: readonly ApiNode[];
+  readonly isLocal: boolean;
+  readonly isCurrent: boolean;
+  readonly allowUnsafe: boolean;
+  readonly warn: (line: string) => void;
+}
+
+/** Adapts a project to this swarm. Throws if it cannot be deployed safely; services that are deployed already get a warning instead. */
+export async function adaptProject(
+  api: StackApi,
+  { project: given, projectDir }: ReadProject,
+  options: Adapting,
+): Promise<ComposeProject> {
+  const { nodes, isLocal, isCurrent, allowUnsafe, warn } = options;
+  const { stack } = api;
+  const names = Object.keys(given.services ?? {});
+  for (const name of names) requireShortName(stack, name);
+  const [info, swarm, services, tasks] = await Promise.all([
+    api.get<ApiInfo>('/info'),
+    api.get<ApiObject>('/swarm'),
+    api.list<ApiService>('services'),
+    api.list<ApiTask>('tasks'),
+  ]);
+  const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
+  const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
+  const target = { stack, projectDir, here, hasDefaultPolicy, services, tasks };
+  if (!isCurrent) warn('Services do not stay with their volumes until all managers are upgraded.');
+  const project = isCurrent ? withFieldsLabelled(withDataPlaced(given, target), stack) : given;
+  const refused = names
+    .filter((name) => !allowUnsafe && !deployedAs(target, name))
+    .flatMap((name) => risksIn(project, name));
+  if (refused.length > 0)
+    throw new Error(
+      `these fields cannot be deployed:\n  ${refused.join('\n  ')}\nRemove them, or deploy without them with --allow-unsafe.`,
+    );
+  for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
+  return project;
+}
+
+function requireShortName(stack: string, service: string): void {
+  const over = `${stack}_${service}`.length - limits.nameLengthMax;
+  if (over > 0)
+    throw new Error(
+      `the name ${stack}_${service} is ${counted(over, 'character')} over the limit of ${limits.nameLengthMax}: choose a shorter stack name ("natswarm deploy NAME"), or rename the service`,
+    );
+}
+
+export async function stackVolumeWarnings(api: StackApi): Promise<ReadonlySet<string>> {
+  const own = new Set((await api.list<ApiService>('services')).map(({ Spec }) => Spec.Name));
+  const volumes = (await trackedVolumes(api)) ?? [];
+  return new Set(
+    volumes.flatMap(({ Copies, Warnings }) =>
+      Copies.some(({ Users }) => Users.some((name) => own.has(name))) ? Warnings : [],
+    ),
+  );
+}

@@ -1,0 +1,93 @@
+import { errorText } from '../../domain/errors.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { pushToNodes } from '../commands/image.ts';
+import { liveCopies, type VolumeClient, volumePath } from './client.ts';
+import type { VolumeOptions } from './command.ts';
+
+export async function moveVolumes(
+  client: VolumeClient,
+  name: string,
+  options: VolumeOptions,
+): Promise<string> {
+  const { from, to } = options;
+  if (from === undefined && (name === '' || to === undefined))
+    throw new Error('name a volume and --to NODE, or empty a node with --from NODE');
+  const nodeId = from && (await client.get<ApiNode>(`/nodes/${encodeURIComponent(from)}`)).ID;
+  const isThere = (volume: LocalVolume): boolean =>
+    !volume.Orphaned && liveCopies(volume).some(({ NodeID }) => NodeID === nodeId);
+  const names = name === '' ? (await client.list()).filter(isThere).map(({ ID }) => ID) : [name];
+  if (names.length === 0) return `Node ${from} is the home of no volume.`;
+  const failures: string[] = [];
+  for (const one of names) {
+    const volume = await client.get<LocalVolume>(volumePath(one));
+    // it may have moved together with an earlier one
+    if (name === '' && !isThere(volume)) continue;
+    const targets = to === undefined ? await targetsBeside(client, nodeId) : [to];
+    await moveTo(client, volume, targets, options).catch((error: unknown) =>
+      failures.push(errorText(error)),
+    );
+  }
+  if (failures.length > 0) throw new Error(failures.join('\n'));
+  return 'The source keeps its copy until you run "natswarm volume prune".';
+}
+
+/** The other active nodes, the one with the least data first. */
+async function targetsBeside(
+  client: VolumeClient,
+  nodeId: string | undefined,
+): Promise<readonly string[]> {
+  const copies = (await client.list()).flatMap(liveCopies);
+  const dataOn = (id: string): number =>
+    copies.reduce((sum, { NodeID, Size = 1 }) => sum + (NodeID === id ? Size : 0), 0);
+  return (await client.get<readonly ApiNode[]>('/nodes'))
+    .flatMap(({ ID, Spec, Status }) =>
+      ID !== nodeId && Status.State === 'ready' && Spec.Availability === 'active' ? ID : [],
+    )
+    .sort((a, b) => dataOn(a) - dataOn(b));
+}
+
+/** Uses the first target that the swarm accepts. */
+async function moveTo(
+  client: VolumeClient,
+  volume: LocalVolume,
+  [node, ...others]: readonly string[],
+  options: VolumeOptions,
+): Promise<void> {
+  if (node === undefined) throw new Error(`no other node can take volume ${volume.ID}`);
+  const { Description } = await client.get<ApiNode>(`/nodes/${encodeURIComponent(node)}`);
+  await sendImages(client, volume, node, options);
+  let id: string;
+  try {
+    id = await client.send('move', volume.ID, {
+      node,
+      from: options.from,
+      overwrite: options.overwrite,
+    });
+  } catch (error) {
+    if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
+    return moveTo(client, volume, others, options);
+  }
+  await client.follow(volume.ID, id);
+  for (const { ID, LastTransfer } of await client.list())
+    if (LastTransfer?.ID === id) process.stdout.write(`Moved ${ID} to ${Description.Hostname}.\n`);
+}
+
+/** Otherwise the target would download them while the services are stopped. */
+async function sendImages(
+  client: VolumeClient,
+  volume: LocalVolume,
+  node: string,
+  { host }: VolumeOptions,
+): Promise<void> {
+  for (const user of new Set(liveCopies(volume).flatMap(({ Users }) => Users))) {
+    const { Image = '' } =
+      (await client.get<ApiService>(`/services/${user}`)).Spec.TaskTemplate.ContainerSpec ?? {};
+    client.progress(`${user}: sending its image`);
+    await pushToNodes(Image, compact({ host, to: [node] })).catch(() =>
+      client.progress(`${user}: the target will pull the image itself`),
+    );
+  }
+}

@@ -1,0 +1,34 @@
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import { bytes, moment } from '../model/words.ts';
+import { useAnswer } from './answer.ts';
+import { isPast, minute } from './model.ts';
+import { Columns } from './parts.tsx';
+
+export function Volumes() {
+  const { answer = [] } = useAnswer<readonly LocalVolume[]>(
+    isPast.value ? undefined : 'volumes',
+    `${minute.value}`,
+  );
+  if (answer.length === 0) return null;
+  return (
+    <table class="volumes" aria-label="Volumes">
+      <Columns names={['Volume', 'Node', 'Size', 'Used by', 'Last backup']} />
+      <tbody>
+        {answer.flatMap(({ ID, Copies, LastBackupAt }) =>
+          Copies.map(({ NodeID, Hostname, State, Size, Users }) => (
+            <tr key={`${ID} ${NodeID}`} class={State === 'live' ? undefined : 'quiet'}>
+              <td>{ID}</td>
+              <td>{Hostname}</td>
+              <td>{Size === undefined ? '' : bytes(Size)}</td>
+              <td>{State === 'live' ? Users.join(', ') : `leftover copy (${State})`}</td>
+              <td>
+                {State === 'live' &&
+                  (LastBackupAt ? moment(Date.parse(LastBackupAt), minute.value) : 'never')}
+              </td>
+            </tr>
+          )),
+        )}
+      </tbody>
+    </table>
+  );
+}

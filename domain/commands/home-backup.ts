@@ -1,0 +1,96 @@
+import { daemonFault } from '../errors.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { backupLabels, backupPlanOf } from '../spec/backup-labels.ts';
+import { never } from '../spec/schedule-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { Context, View } from '../store/view.ts';
+import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
+import { Body } from './body.ts';
+import type { Command } from './command.ts';
+import { requireLiveCopy } from './home.ts';
+import { serviceCreate, serviceUpdate } from './service.ts';
+
+/**
+ * `{id, secret?, schedule?, method?, command?, service?, keep?}` → `{id}` of the job. Creates or changes the volume's backup job; absent
+ * settings stay. Without `schedule`, it also runs the job now.
+ */
+export const homeBackup: Command = {
+  decide(view, ctx, input) {
+    const body = new Body('volume.backup', input);
+    requireLiveCopy(view, body.id());
+    const job = backupJobOf(view, body.id());
+    const spec = withSettings(view, job?.spec ?? newJob(view, body.id(), ctx), body);
+    if (job !== undefined) {
+      const { changes } = serviceUpdate.decide(view, ctx, {
+        id: job.id,
+        version: job.meta.version,
+        spec,
+      });
+      return { changes, result: { id: job.id } };
+    }
+    const id = ctx.newId();
+    const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
+    const run: Change = {
+      op: 'patch',
+      kind: 'service',
+      id,
+      fields: { runVersion: 1, executedAt: ctx.now },
+    };
+    return { changes: body.text('schedule') ? changes : [...changes, run], result: { id } };
+  },
+};
+
+function newJob(view: View, volume: string, ctx: Context): ServiceSpec {
+  const name = `${volume.replaceAll('.', '-').slice(0, 48)}-backup`;
+  return {
+    Name: view.serviceByName(name) ? `${name}-${ctx.newId().slice(0, 6)}` : name,
+    Labels: { 'natswarm.schedule': never },
+    Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+    TaskTemplate: {
+      // shown in lists, and never pulled
+      ContainerSpec: {
+        Image: 'natswarm.invalid/backup',
+        Mounts: [{ Type: 'volume', Source: volume, Target: '/volume', ReadOnly: true }],
+      },
+      RestartPolicy: { Condition: 'on-failure', MaxAttempts: 2, Delay: 60e9 },
+      ForceUpdate: 0,
+    },
+  };
+}
+
+function withSettings(view: View, spec: ServiceSpec, body: Body): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  const before = backupPlanOf(task);
+  const [schedule, command, method] = [
+    body.text('schedule'),
+    body.text('command'),
+    body.text('method'),
+  ];
+  const secretName = body.text('secret') || before?.secret;
+  if (!secretName || !(method || before))
+    throw daemonFault(
+      'InvalidArgument',
+      'the first backup of a volume needs a secret (--secret) and a method (--stop, --dump or --dump-tar)',
+    );
+  const secret = repositorySecret(view, secretName);
+  const labels = Object.entries(backupLabels).flatMap(([field, label]) =>
+    body.text(field) ? [[label, body.text(field)] as const] : [],
+  );
+  const ContainerSpec = {
+    ...task.ContainerSpec,
+    Labels: { ...task.ContainerSpec.Labels, ...Object.fromEntries(labels) },
+    Secrets: [
+      {
+        SecretID: secret.id,
+        SecretName: secret.name,
+        File: { Name: 'restic', UID: '0', GID: '0', Mode: 0o400 },
+      },
+    ],
+    ...((method || command) && { Args: command ? ['sh', '-c', command] : [] }),
+  };
+  return {
+    ...spec,
+    Labels: { ...spec.Labels, ...(schedule && { 'natswarm.schedule': schedule }) },
+    TaskTemplate: { ...task, ContainerSpec, ForceUpdate: task.ForceUpdate + (schedule ? 0 : 1) },
+  };
+}

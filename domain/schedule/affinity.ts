@@ -1,0 +1,224 @@
+import { limits } from '../limits.ts';
+import { containerName, type Node, type Task } from '../model/objects.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { ownerNameOf } from '../spec/compose-labels.ts';
+import { keepsAnonymous, volumePeersIn } from '../spec/volume-labels.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import {
+  claimsOf,
+  localClaimsOf,
+  sidecarsOf,
+  slotNameOf,
+  tracksVolumes,
+  type VolumeClaim,
+} from '../volumes/claims.ts';
+import { copiesIn, copyOn, type Home, type HomeDrafts } from '../volumes/copies.ts';
+import {
+  constraintsAllow,
+  homesFor,
+  lockOn,
+  needsSurvey,
+  peersOf,
+  volumesAround,
+  type Wait,
+} from '../volumes/homes.ts';
+import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { explainRefusal } from './explain.ts';
+import { type Filter, onNode, readyFilter } from './filter.ts';
+import type { NodeSet } from './node-set.ts';
+
+/** A deploy creates its services one by one. For so long the first waits for the others, ms. */
+const peersWaitMs = 30_000;
+
+/** Where one task may run. */
+export interface Affinity {
+  /** Alternatives, the best first. The last one has only what is required. */
+  readonly attempts: readonly (readonly Filter[])[];
+  /** Explains why the last attempt has failed, if a volume is the reason. */
+  readonly explain: (nodes: NodeSet) => string | undefined;
+  /** Records the choice, and returns further fields of the task. */
+  readonly take: (nodeId: string) => Pick<Task, 'owner' | 'localVolumes'>;
+}
+
+interface Need extends VolumeClaim {
+  readonly home: Home;
+  readonly copies: readonly VolumeCopy[];
+}
+
+/** Whether the task is placed by its volumes or its owner, and not like any other task of its service. */
+export const hasAffinity = (view: View, task: Task): boolean =>
+  ownerNameOf(task.spec) !== undefined || localClaimsOf(view, task).length > 0;
+
+/** The same for waiting tasks with the spec of `first`. Only anonymous volumes and sidecars differ between slots. */
+export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
+  if (!tracksVolumes(view)) return false;
+  if (ownerNameOf(first.spec) !== undefined) return true;
+  if (first.nodeId !== '') return false;
+  if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
+  const mayDiffer =
+    keepsAnonymous(first.serviceLabels) || sidecarsOf(view, first.serviceName).length > 0;
+  return (
+    mayDiffer &&
+    view.count('home') > 0 &&
+    ids.some((id) => hasAffinity(view, view.task(id) ?? first))
+  );
+}
+
+export function affinityOf(
+  view: View,
+  homes: HomeDrafts,
+  task: Task,
+  filters: readonly Filter[],
+  now: number,
+): Affinity | Wait {
+  const owner = ownerFor(view, task);
+  if (owner !== undefined && 'err' in owner) return owner;
+  const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
+  if ('err' in needs) return needs;
+  const placed = needs.filter(({ copies }) => copies.length > 0);
+  const pinned = placed.filter(({ isPinned }) => isPinned);
+  const required = [
+    ...filters.map((filter) => (filter === readyFilter ? readyOrHome(placed, owner) : filter)),
+    ...(owner
+      ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
+      : []),
+    ...pinned.map(atHome),
+    ...needs.map(avoidLeftovers),
+  ];
+  const preferred = placed.filter(({ isPinned }) => !isPinned).map(atHome);
+  const wishes = [
+    [...preferred, ...nearPeers(view, homes, task)],
+    preferred,
+    ...preferred.map((one) => [one]),
+  ];
+  return {
+    attempts: [
+      ...wishes.filter((wish) => wish.length > 0).map((wish) => [...wish, ...required]),
+      required,
+    ],
+    explain(nodes) {
+      const [need] = pinned;
+      const [copy] = need?.copies ?? [];
+      const host = nodes.host(copy?.nodeId ?? '');
+      return (
+        need && copy && homeProblem(view, need.name, copy, host && explainRefusal(required, host))
+      );
+    },
+    take(nodeId) {
+      if (!backupPlanOf(task.spec)) for (const need of needs) homes.bind(need, nodeId);
+      const localVolumes = expectedVolumes(view, task, needs, nodeId);
+      return {
+        ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
+        ...(localVolumes.length > 0 && { localVolumes }),
+      };
+    },
+  };
+}
+
+function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): Wait | undefined {
+  const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
+  if (now < until && peersOf(view, task).includes(undefined)) return { err: '', until };
+  const isFull = view.count('home') >= limits.volumeHomesMax;
+  const unknown = volumesAround(view, task).map((name) => homes.get(name));
+  return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
+    ? { err: '' }
+    : undefined;
+}
+
+function volumeNeeds(
+  view: View,
+  homes: HomeDrafts,
+  task: Task,
+  now: number,
+): readonly Need[] | Wait {
+  const needs: Need[] = [];
+  for (const claim of claimsOf(view, task)) {
+    const home = homes.get(claim.name);
+    if (home === undefined) {
+      if (claim.isPinned)
+        return {
+          err: `the swarm already tracks ${limits.volumeHomesMax} volumes: remove unused ones`,
+        };
+      continue;
+    }
+    const copies = lockOn(view, task, home) ?? homesFor(view, task, claim, home);
+    if ('err' in copies) return copies;
+    const own = copies.find(({ users }) => users.includes(claim.user));
+    const until = awaitedUntil(view.node(own?.nodeId ?? ''));
+    if (own && until > now) return { err: homeProblem(view, claim.name, own), until };
+    needs.push({ ...claim, isPinned: claim.isPinned && !home.isShared, home, copies });
+  }
+  return needs;
+}
+
+const isOn = (copies: readonly VolumeCopy[], { id }: Node): boolean =>
+  copies.some(({ nodeId }) => nodeId === id);
+
+const atHome = ({ name, copies }: Need): Filter =>
+  onNode((node) => isOn(copies, node), `volume ${name} is not on`);
+
+const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
+  onNode(({ id }) => {
+    const { state = 'found', isPruned } = copyOn(home, id) ?? {};
+    if (isPruned || state === 'partial') return false;
+    return state === 'live' || (home.transfer?.to !== id && (state === 'found' || !isPinned));
+  }, `an outdated copy of volume ${name} ("natswarm volume prune ${name}") is on`);
+
+/** The cooldown of a flapping node must not separate tasks from their data. */
+const readyOrHome = (needs: readonly Need[], owner: Task | undefined): Filter => ({
+  ...readyFilter,
+  accepts: ({ isReady, recordError, node }) =>
+    isReady ||
+    (recordError === undefined &&
+      node.status.state === 'ready' &&
+      node.spec.Availability === 'active' &&
+      (owner !== undefined || needs.some(({ copies }) => isOn(copies, node)))),
+});
+
+const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[] =>
+  peersOf(view, task).flatMap((peer) => {
+    if (peer === undefined) return [];
+    const places = claimsOf(view, peer).map(({ name }) => {
+      const live = copiesIn(homes.get(name), 'live');
+      return live.length > 0 ? live : copiesIn(homes.get(name), 'found');
+    });
+    return onNode(
+      (node) =>
+        constraintsAllow(peer, node) &&
+        places.every((copies) => copies.length === 0 || isOn(copies, node)),
+      '',
+    );
+  });
+
+/** A volume that a user has removed together with its service may start empty, with a warning. */
+function expectedVolumes(
+  view: View,
+  task: Task,
+  needs: readonly Need[],
+  nodeId: string,
+): NonNullable<Task['localVolumes']> {
+  const createdAt = view.service(task.serviceId)?.meta.createdAt ?? 0;
+  return needs.flatMap(({ name, home, user, isPinned }) => {
+    const { confirmedAt } = copyOn(home, nodeId) ?? {};
+    if (confirmedAt === undefined || user !== slotNameOf(task)) return [];
+    return { name, isRequired: isPinned && confirmedAt >= createdAt };
+  });
+}
+
+/** The running task whose network namespace a sidecar joins: that of the same node or slot, or else the first. */
+function ownerFor(view: View, task: Task): Task | Wait | undefined {
+  const name = ownerNameOf(task.spec);
+  if (name === undefined) return undefined;
+  const service = view.serviceByName(name);
+  const slot = task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0) ? task.slot : 0;
+  const owner = [...view.tasksOfService(service?.id ?? '')].findLast(
+    (other) =>
+      other.status.state === 'running' &&
+      isWanted(other.desired) &&
+      !other.displaced &&
+      (task.nodeId === '' ? slot === 0 || other.slot === slot : other.nodeId === task.nodeId),
+  );
+  return owner ?? { err: `waiting for service ${name} to run` };
+}

@@ -1,0 +1,64 @@
+import type { Task } from '../model/objects.ts';
+import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
+import { compact } from './compact.ts';
+import { invalid } from './faults.ts';
+import { wordOf } from './labels.ts';
+
+/** Labels for parts of Compose files that stack files cannot express. */
+
+export const sidecarLabel = 'natswarm.sidecar-of';
+export const restartLabel = 'natswarm.restart';
+export const groupsLabel = 'natswarm.groups';
+export const noNewPrivilegesLabel = 'natswarm.no-new-privileges';
+
+/** The full name of the service whose node and network namespace these tasks share. */
+export const ownerNameOf = (spec: TaskSpec | undefined): string | undefined =>
+  spec?.ContainerSpec?.Labels?.[sidecarLabel];
+
+/** A task that exits with 0 by itself has done its work: it is neither restarted nor a failure of its update. */
+export const mayFinish = (labels: Labels): boolean =>
+  wordOf(labels, restartLabel) === 'unless-done';
+
+export const hasFinished = ({ status, serviceLabels }: Task): boolean =>
+  status.state === 'complete' && mayFinish(serviceLabels);
+
+/** Replaces the labels that stand for fields of the spec by those fields. */
+export function withLabelledFields(spec: TaskSpec): TaskSpec {
+  const { ContainerSpec: container } = spec;
+  const {
+    [groupsLabel]: groups,
+    [noNewPrivilegesLabel]: confined,
+    ...labels
+  } = container.Labels ?? {};
+  // docker stack deploy gives every service a network
+  const task = ownerNameOf(spec) === undefined ? spec : compact({ ...spec, Networks: undefined });
+  if ((groups ?? confined) === undefined) return task;
+  if (!['true', 'false'].includes(confined ?? 'true'))
+    throw invalid(`label ${noNewPrivilegesLabel} must be true or false`);
+  const privileges = { CredentialSpec: null, SELinuxContext: null, ...container.Privileges };
+  const ContainerSpec = compact({
+    ...container,
+    Labels: Object.keys(labels).length > 0 ? labels : undefined,
+    ...(groups && { Groups: groups.split(',').map((group) => group.trim()) }),
+    ...(confined && { Privileges: { ...privileges, NoNewPrivileges: confined === 'true' } }),
+  });
+  return { ...task, ContainerSpec };
+}
+
+/** Returns whether any of the labels is set. Throws for invalid values. */
+export function checkComposeLabels({
+  Name,
+  Labels: labels,
+  TaskTemplate,
+  EndpointSpec,
+}: ServiceSpec): boolean {
+  if (Object.hasOwn(labels, restartLabel) && !mayFinish(labels))
+    throw invalid(`label ${restartLabel} must be unless-done`);
+  const owner = ownerNameOf(TaskTemplate);
+  if (owner === undefined) return mayFinish(labels);
+  if (!/^[\w-]{1,63}$/.test(owner) || owner.toLowerCase() === Name.toLowerCase())
+    throw invalid(`label ${sidecarLabel} must be the name of another service`);
+  if (EndpointSpec?.Ports?.length)
+    throw invalid(`a sidecar cannot publish ports: publish them on ${owner}`);
+  return true;
+}

@@ -1,0 +1,60 @@
+import { limits } from '../limits.ts';
+import type { Task } from '../model/objects.ts';
+import type { Labels } from '../model/spec.ts';
+import { invalid } from './faults.ts';
+import { labelOf, wordOf } from './labels.ts';
+
+/** How tasks follow their local volumes (docs/volumes.md). */
+
+export const volumeLabels = {
+  policy: 'natswarm.volumes',
+  peers: 'natswarm.volumes.with',
+  anonymous: 'natswarm.volumes.anonymous',
+} as const;
+
+const policies = ['pinned', 'prefer', 'any'] as const;
+export type VolumePolicy = (typeof policies)[number];
+
+export const volumePolicyIn = (labels: Labels = {}): VolumePolicy | undefined =>
+  policies.find((policy) => policy === wordOf(labels, volumeLabels.policy));
+
+/** Services whose volumes and constraints count when this one is first placed. */
+export const volumePeersIn = (labels: Labels): readonly string[] =>
+  labelOf(labels, volumeLabels.peers)
+    ?.split(/[\s,]+/)
+    .filter(Boolean) ?? [];
+
+export const keepsAnonymous = (labels: Labels): boolean =>
+  wordOf(labels, volumeLabels.anonymous) === 'keep';
+
+/** Returns whether any of the labels is set. Throws for invalid values. */
+export function checkVolumeLabels(labels: Labels): boolean {
+  const { policy, peers, anonymous } = volumeLabels;
+  if (Object.hasOwn(labels, policy) && volumePolicyIn(labels) === undefined)
+    throw invalid(`label ${policy} must be one of ${policies.join(', ')}`);
+  if (!['keep', 'discard'].includes(wordOf(labels, anonymous) ?? 'keep'))
+    throw invalid(`label ${anonymous} must be keep or discard`);
+  if (volumePeersIn(labels).length > limits.volumePeersMax)
+    throw invalid(`label ${peers} names more than ${limits.volumePeersMax} services`);
+  return [policy, peers, anonymous].some((name) => Object.hasOwn(labels, name));
+}
+
+/** The names that the engine's local driver accepts. */
+export const isVolumeName = (name: string): boolean => /^[a-zA-Z0-9][\w.-]{0,254}$/.test(name);
+
+/** Whether a volume with this driver and these options keeps its data on the node's own disks. */
+export const isNodeLocal = (
+  driver: string | undefined,
+  options: Labels | null | undefined,
+): boolean =>
+  (driver || 'local') === 'local' &&
+  !/^(nfs|cifs|smb|ceph|glusterfs|tmpfs)/.test(options?.['type'] ?? '');
+
+/** The name under which a slot keeps the anonymous volume at `target`. A new service of the same name starts empty, as in Compose. */
+export function anonymousVolumeName(
+  task: Pick<Task, 'serviceId' | 'serviceName' | 'slot'>,
+  target: string,
+): string {
+  const path = target.replaceAll(/[^a-zA-Z0-9/]/g, (sign) => `_${sign.charCodeAt(0).toString(16)}`);
+  return `${task.serviceName}.${task.slot}${path.replaceAll('/', '-')}.${task.serviceId.slice(0, 8)}`;
+}

@@ -1,0 +1,58 @@
+import type { Service } from '../model/objects.ts';
+import { isDown } from '../network/table.ts';
+import { isWaiting } from '../schedule/waiting.ts';
+import type { View } from '../store/view.ts';
+import { presentUsers } from '../volumes/claims.ts';
+import { copiesIn, hostOfCopy } from '../volumes/copies.ts';
+import { homeProblem } from '../volumes/outage.ts';
+import { jobTroubles } from './jobs.ts';
+import { patienceMs, type Trouble } from './trouble.ts';
+
+export const volumeTroubles = (view: View): readonly Trouble[] =>
+  [...view.list('home')].flatMap((home) => {
+    const { id } = home;
+    const about = { name: `volume ${id}`, ids: [], missing: 0 };
+    const live = copiesIn(home, 'live');
+    const lost = live.find(
+      (copy) => isDown(view.node(copy.nodeId)) && presentUsers(view, id, copy).length > 0,
+    );
+    const left =
+      home.copies.find(({ leftBy }) => leftBy) ??
+      (live.length > 0 ? copiesIn(home, 'found')[0] : undefined);
+    const found: Trouble[] = [];
+    if (lost)
+      found.push({
+        ...about,
+        kind: 'volume-unavailable',
+        what: 'is unavailable',
+        why: `The ${homeProblem(view, id, lost)}.`,
+      });
+    if (left) {
+      const host = hostOfCopy(view, left);
+      found.push({
+        ...about,
+        kind: 'volume-left-behind',
+        what: `has data left behind on ${host}`,
+        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${id} --node ${host}", or discard it with "natswarm volume prune ${id}".`,
+      });
+    }
+    return found;
+  });
+
+/** A backup that has failed, has missed its time, or finds no node. */
+export function backupTroubles(view: View, job: Service, now: number): readonly Trouble[] {
+  const waiting = [...view.tasksOfService(job.id)].filter(
+    (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,
+  );
+  const overdue = waiting.map(({ meta, status }) => ({
+    name: job.spec.Name,
+    ids: [job.id],
+    missing: 0,
+    what: 'is overdue',
+    since: meta.createdAt,
+    why: `It cannot start: ${status.err ?? 'its volume is in use'}.`,
+  }));
+  return [...overdue, ...jobTroubles(view, job, now)]
+    .slice(0, 1)
+    .map((trouble) => ({ ...trouble, kind: 'backup-failed' }));
+}

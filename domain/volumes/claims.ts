@@ -1,0 +1,145 @@
+import { homesLevel, levelOf } from '../format/levels.ts';
+import { listIn } from '../kinds/kind.ts';
+import { limits } from '../limits.ts';
+import { isGlobal, isJob } from '../model/mode.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { Mount, TaskSpec } from '../model/spec.ts';
+import { type Template, templateFrom } from '../model/template.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import { isHere } from '../network/table.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { templateDataOf } from '../spec/template/data.ts';
+import { expandTemplate, isTemplate } from '../spec/template/template.ts';
+import {
+  isNodeLocal,
+  isVolumeName,
+  keepsAnonymous,
+  type VolumePolicy,
+  volumePolicyIn,
+} from '../spec/volume-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+
+/** A slot's need for a local volume. */
+export interface VolumeClaim {
+  readonly name: string;
+  /** `service.slot`. Names outlive a service, unlike its ID. */
+  readonly user: string;
+  readonly isPinned: boolean;
+}
+
+export type Claimant = Template & Pick<Task, 'slot'>;
+
+export const tracksVolumes = (view: View): boolean => levelOf(view.cluster()) >= homesLevel;
+
+export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${serviceName}.${slot}`;
+
+/** The slot that every service of this mode has. */
+export const firstSlotOf = (service: Service): Claimant => ({
+  ...templateFrom(service),
+  slot: isJob(service) ? 0 : 1,
+});
+
+/** The service of a slot that is recorded as a volume's user, if it still exists. */
+export const serviceOfUser = (view: View, user: string): Service | undefined =>
+  view.serviceByName(user.slice(0, user.lastIndexOf('.')));
+
+export const sidecarsOf = (view: View, serviceName: string): readonly Service[] => [
+  ...view.where('service', 'owner', serviceName.toLowerCase()),
+];
+
+/** The service's present policy applies to all of its tasks, so a new one takes effect without a restart. */
+export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): VolumePolicy {
+  if (isGlobal(service) || !tracksVolumes(view)) return 'any';
+  const { Labels: labels, Mode, TaskTemplate } = service.spec;
+  if (backupPlanOf(TaskTemplate)) return 'pinned';
+  const policy = volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels) ?? 'prefer';
+  const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
+  return policy === 'prefer' && slots > limits.volumeUsersMax ? 'any' : policy;
+}
+
+/** The volumes that decide where a task runs: its own and those of its sidecars. */
+export const claimsOf = (view: View, task: Claimant): readonly VolumeClaim[] => [
+  ...ownClaimsOf(view, task),
+  ...sidecarsOf(view, task.serviceName)
+    .filter(({ spec }) => task.slot <= (spec.Mode.Replicated?.Replicas ?? 0))
+    .flatMap((sidecar) => ownClaimsOf(view, { ...templateFrom(sidecar), slot: task.slot })),
+];
+
+/** Those of `claimsOf` whose data is on one node. */
+export const localClaimsOf = (view: View, task: Claimant): readonly VolumeClaim[] =>
+  claimsOf(view, task).filter(({ name }) => !view.get('home', name)?.isShared);
+
+export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
+  const named = volumeNamesOf(task);
+  const anonymous = keepsAnonymous(task.serviceLabels)
+    ? [...view.where('home', 'anonymousOf', `${task.serviceId}.${task.slot}`)]
+    : [];
+  if (named.length + anonymous.length === 0) return [];
+  const service = view.service(task.serviceId);
+  const policy = service === undefined ? 'prefer' : volumePolicyOf(view, service);
+  if (policy === 'any') return [];
+  const user = slotNameOf(task);
+  return [
+    ...named.map((name) => ({ name, user, isPinned: policy === 'pinned' })),
+    ...anonymous.map(({ id }) => ({ name: id, user, isPinned: false })),
+  ];
+}
+
+/** Tolerates the malformed specs that earlier versions may have stored. */
+export const localMountsOf = (spec: TaskSpec | undefined): readonly Mount[] =>
+  listIn<Mount>(spec?.ContainerSpec?.Mounts).filter(
+    ({ Type, Source, VolumeOptions }) =>
+      Type === 'volume' &&
+      Source &&
+      isNodeLocal(VolumeOptions?.DriverConfig?.Name, VolumeOptions?.DriverConfig?.Options),
+  );
+
+export const volumeNamesOf = (task: Claimant): readonly string[] =>
+  [...new Set(localMountsOf(task.spec).map(({ Source = '' }) => stableName(Source, task)))].filter(
+    isVolumeName,
+  );
+
+/** '' for a template that gives each task or node another name, or that the task's node will reject. */
+function stableName(source: string, task: Claimant): string {
+  if (!isTemplate(source)) return source;
+  try {
+    const [one = '', other] = ['a', 'b'].map((id) =>
+      expandTemplate(
+        source,
+        templateDataOf(
+          { ...task, id, nodeId: id },
+          { Hostname: id, Platform: { Architecture: id, OS: 'linux' } },
+        ),
+      ),
+    );
+    return one === other ? one : '';
+  } catch {
+    return '';
+  }
+}
+
+/** The tasks on a node that have, or may soon have, the volume open. */
+export const tasksUsing = (view: View, name: string, nodeId: string): readonly Task[] =>
+  [...view.tasksOfNode(nodeId)].filter(
+    (task) => isHere(task) && claimsOf(view, task).some((claim) => claim.name === name),
+  );
+
+/** Stops these tasks. Their replacements wait until the volume is available. */
+export const evictions = (tasks: readonly Task[]): readonly Change[] =>
+  [...new Set(tasks)]
+    .filter(({ desired, displaced }) => isWanted(desired) && !displaced)
+    .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { displaced: true } }));
+
+/** The recorded users of a copy whose service still mounts the volume, though perhaps in fewer slots. */
+export const presentUsers = (
+  view: View,
+  name: string,
+  { users }: VolumeCopy,
+): readonly Claimant[] =>
+  users.flatMap((user) => {
+    const service = serviceOfUser(view, user);
+    const slot = service && { ...templateFrom(service), slot: Number(user.split('.').at(-1)) };
+    return slot && ownClaimsOf(view, slot).some((claim) => claim.name === name) ? slot : [];
+  });

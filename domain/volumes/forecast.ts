@@ -1,0 +1,87 @@
+import { type Objects, ofKinds } from '../kinds/table.ts';
+import type { Task } from '../model/objects.ts';
+import { hostPorts } from '../model/ports.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { planService } from '../orchestrate/plan-service.ts';
+import { Scheduler } from '../schedule/schedule.ts';
+import { sidecarLabel } from '../spec/compose-labels.ts';
+import { startLabel } from '../spec/labels.ts';
+import type { Change } from '../store/changes.ts';
+import { Store } from '../store/store.ts';
+import type { View } from '../store/view.ts';
+import { localClaimsOf, slotNameOf } from './claims.ts';
+import { hostOfNode } from './copies.ts';
+import { type Inventories, surveyDue, surveyed } from './tracking.ts';
+
+export interface Forecast {
+  readonly task: string;
+  /** A hostname; absent if the task would wait. */
+  readonly node?: string;
+  readonly reason: string;
+}
+
+/** Where the stateful tasks of these services would run, by the scheduler's own rules. */
+export function forecastPlacement(
+  view: View,
+  specs: readonly ServiceSpec[],
+  inventories: Inventories,
+  now: number,
+): readonly Forecast[] {
+  const store = Store.load(
+    view.index,
+    ofKinds<Objects>((kind) => [...view.list(kind)]),
+  );
+  const apply = (changes: readonly Change[]): unknown =>
+    store.apply({ index: store.index + 1, at: now, changes });
+  const ids = specs.map((given) => {
+    const { id = given.Name, specVersion = 0 } = store.serviceByName(given.Name) ?? {};
+    apply(
+      [...store.tasksOfService(id)].map((task) => ({ op: 'delete', kind: 'task', id: task.id })),
+    );
+    apply([
+      {
+        op: 'put',
+        kind: 'service',
+        object: { id, spec: startingAtOnce(given), specVersion: specVersion + 1 },
+      },
+    ]);
+    return id;
+  });
+  let count = 0;
+  for (const id of ids)
+    apply(planService(store, id, { now, newId: () => `planned${++count}` }).changes);
+  const tasks = (): readonly Task[] => ids.flatMap((id) => [...store.tasksOfService(id)]);
+  apply(surveyed(store, surveyDue(store, tasks()), inventories, now));
+  apply(new Scheduler(store).pass(store, { now }).changes);
+  return tasks().flatMap((task) => {
+    const volumes = localClaimsOf(store, task).map(
+      ({ name }) =>
+        `${task.localVolumes?.some((one) => one.name === name) ? 'existing' : 'new'} volume ${name}`,
+    );
+    const binds = (task.spec.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source = '' }) =>
+      Type === 'bind' ? Source : [],
+    );
+    const reason = task.status.err ?? [...volumes, ...binds].join(', ');
+    if (volumes.length + binds.length === 0 || task.nodeId + (task.status.err ?? '') === '')
+      return [];
+    return {
+      task: slotNameOf(task),
+      reason,
+      ...(task.nodeId !== '' && { node: hostOfNode(store, task.nodeId) }),
+    };
+  });
+}
+
+/** Leaves out what a task would wait for first: addresses, other services and its schedule. */
+function startingAtOnce(spec: ServiceSpec): ServiceSpec {
+  const { [startLabel]: _, ...labels } = spec.Labels;
+  const { [sidecarLabel]: _owner, ...own } = spec.TaskTemplate.ContainerSpec.Labels ?? {};
+  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Labels: own };
+  const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: [] };
+  return {
+    ...spec,
+    Labels: labels,
+    TaskTemplate,
+    EndpointSpec: { Ports: hostPorts(spec.EndpointSpec) },
+  };
+}

@@ -1,0 +1,138 @@
+import type { Node, Task } from '../model/objects.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { needsOf } from '../schedule/needs.ts';
+import { recordErrorOf } from '../schedule/record-error.ts';
+import { serviceMeant } from '../schedule/start-order.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { volumePeersIn } from '../spec/volume-labels.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { listed } from '../troubles/trouble.ts';
+import {
+  type Claimant,
+  claimsOf,
+  firstSlotOf,
+  presentUsers,
+  slotNameOf,
+  tasksUsing,
+  type VolumeClaim,
+} from './claims.ts';
+import { copiesIn, type Home, hostOfCopy, isNodeUp, hostOfNode } from './copies.ts';
+
+/** A task cannot be placed yet. */
+export interface Wait {
+  /** Empty for a short wait in the normal course, which users need not see. */
+  readonly err: string;
+  /** When to try again even if nothing changes, ms. */
+  readonly until?: number;
+}
+
+export function constraintsAllow({ spec }: Claimant, node: Node | undefined): boolean {
+  if (node === undefined || recordErrorOf(node) !== undefined) return true;
+  return nodeMatches(parseConstraints(spec.Placement?.Constraints ?? []), node);
+}
+
+/** Whether the nodes must be searched for the volume before this task is placed. */
+export const needsSurvey = (home: Home | undefined, task: Task): boolean =>
+  copiesIn(home, 'live').length === 0 && (home?.survey?.at ?? -1) < task.meta.createdAt;
+
+/** The copies that count as the task's data, of which it needs one; none if it may create the volume. */
+export function homesFor(
+  view: View,
+  task: Task,
+  claim: VolumeClaim,
+  home: Home,
+): readonly VolumeCopy[] | Wait {
+  const [live, found] = [copiesIn(home, 'live'), copiesIn(home, 'found')];
+  if (backupPlanOf(task.spec))
+    return live.length === 1
+      ? live
+      : { err: `volume ${home.id} has ${live.length} homes, and a backup needs exactly one` };
+  const own = live.filter(({ users }) => users.includes(claim.user));
+  if (own.length > 0) return own;
+  const isPinned = claim.isPinned && !home.isShared;
+  const shared = live.filter((copy) =>
+    isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
+  );
+  if (shared.length > 0) return shared;
+  const fitting = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
+  if (!isPinned || live.length > 0) return fitting;
+  return doubtAbout(view, task, home, fitting) ?? (fitting.length > 0 ? fitting : found);
+}
+
+function doubtAbout(
+  view: View,
+  task: Task,
+  { id, survey }: Home,
+  found: readonly VolumeCopy[],
+): Wait | undefined {
+  const adopt = `"natswarm volume adopt ${id} --node NODE"`;
+  const replicas = view.service(task.serviceId)?.spec.Mode.Replicated?.Replicas ?? 1;
+  if (found.length > Math.max(1, replicas / replicasPerNode(task)))
+    return {
+      err: `volume ${id} exists on ${listed(found.map((copy) => hostOfCopy(view, copy)))}: choose a copy with ${adopt}`,
+    };
+  const silent = survey?.silent.find(
+    (nodeId) => view.node(nodeId) && constraintsAllow(task, view.node(nodeId)),
+  );
+  if (silent === undefined) return undefined;
+  const choice =
+    found.length > 0
+      ? `choose a copy with ${adopt}`
+      : `start empty with "natswarm volume release ${id}"`;
+  return {
+    err: `volume ${id} may exist on node ${hostOfNode(view, silent)}, which does not respond: bring it back, or ${choice}`,
+  };
+}
+
+const replicasOn = ({ serviceName }: Task, { users }: VolumeCopy): number =>
+  users.filter((user) => user.startsWith(`${serviceName}.`)).length;
+
+function replicasPerNode(task: Task): number {
+  const { MaxReplicas, Preferences = [] } = task.spec.Placement ?? {};
+  return Preferences.length > 0 || needsOf(task).ports.length > 0
+    ? 1
+    : MaxReplicas || Number.POSITIVE_INFINITY;
+}
+
+/** Whether the task's placement deliberately keeps it apart from the present users of a copy. */
+const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): boolean =>
+  replicasOn(task, copy) >= replicasPerNode(task) ||
+  (!constraintsAllow(task, view.node(copy.nodeId)) &&
+    presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length));
+
+/** A backup reads the files while its task is `starting`. */
+export const stopsUsers = (task: Task): boolean =>
+  task.status.state === 'starting' &&
+  isWanted(task.desired) &&
+  backupPlanOf(task.spec)?.method === 'stop';
+
+/** Why the task must not open the volume at present. */
+export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
+  const { id, transfer } = home;
+  const live = copiesIn(home, 'live');
+  if (transfer && (transfer.step === 'stop' || transfer.step === 'finish' || live.length === 0))
+    return { err: `waiting for the ${transfer.source.kind} of volume ${id}` };
+  for (const { nodeId, users } of live) {
+    if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(slotNameOf(task)))) continue;
+    const others = tasksUsing(view, id, nodeId);
+    if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
+    if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
+      return { err: '' };
+  }
+  return undefined;
+}
+
+/** The first slots of the services that should share the task's node; undefined for those that do not exist. */
+export const peersOf = (view: View, { serviceLabels }: Task): readonly (Claimant | undefined)[] =>
+  volumePeersIn(serviceLabels).map((name) => {
+    const service = serviceMeant(view, serviceLabels, name);
+    return service && firstSlotOf(service);
+  });
+
+/** The volumes whose places must be known before the task is placed. */
+export const volumesAround = (view: View, task: Task): readonly string[] =>
+  [task, ...peersOf(view, task)].flatMap((one) =>
+    one ? claimsOf(view, one).map(({ name }) => name) : [],
+  );

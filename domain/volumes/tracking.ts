@@ -1,0 +1,157 @@
+import { limits } from '../limits.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { isHere } from '../network/table.ts';
+import { isWaiting } from '../schedule/waiting.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import {
+  anonymousVolumeName,
+  isVolumeName,
+  keepsAnonymous,
+  volumeLabels,
+} from '../spec/volume-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import {
+  evictions,
+  localMountsOf,
+  ownClaimsOf,
+  sidecarsOf,
+  slotNameOf,
+  tasksUsing,
+  volumePolicyOf,
+} from './claims.ts';
+import { copiesIn, copyOn, HomeDrafts, newCopy, withCopy } from './copies.ts';
+import { needsSurvey, stopsUsers, volumesAround } from './homes.ts';
+
+/** Keeps the records of volumes in line with what tasks do. */
+
+/** A cheap test for whether a task can matter to the records. */
+export const mayUseVolumes = (
+  view: View,
+  { spec, status, serviceName, serviceLabels }: Task,
+): boolean =>
+  localMountsOf(spec).length > 0 ||
+  status?.container?.volumes !== undefined ||
+  serviceLabels?.[volumeLabels.peers] !== undefined ||
+  sidecarsOf(view, serviceName).length > 0;
+
+/** Adopts the volumes of running tasks, records completed backups, and stops the users of volumes that a backup reads. */
+export function planHomes(view: View, tasks: readonly Task[], now: number): readonly Change[] {
+  const homes = new HomeDrafts(view);
+  const stopped: Task[] = [];
+  const assigned = tasks
+    .filter(({ nodeId }) => nodeId !== '')
+    .toSorted((a, b) => a.meta.createdAt - b.meta.createdAt);
+  const newest = new Map(assigned.map((task) => [slotNameOf(task), task]));
+  for (const task of assigned) {
+    const service = view.service(task.serviceId);
+    if (service === undefined || volumePolicyOf(view, service) === 'any') continue;
+    const backup = backupPlanOf(task.spec);
+    if (backup === undefined) {
+      if (newest.get(slotNameOf(task)) === task) adopt(view, homes, task);
+      if (hasStarted(task)) confirm(view, homes, task, service, now);
+    } else if (stopsUsers(task))
+      stopped.push(
+        ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
+      );
+    else if (task.status.state === 'complete') {
+      const home = homes.get(backup.volume);
+      if (home)
+        homes.set({ ...home, lastBackupAt: Math.max(home.lastBackupAt ?? 0, task.status.at) });
+    }
+  }
+  return [...homes.changes(), ...evictions(stopped)];
+}
+
+const hasStarted = ({ runningAt, status }: Task): boolean =>
+  runningAt !== undefined || status.container !== undefined;
+
+/** A node names only the paths of anonymous volumes, so it cannot claim the volume of another slot. */
+function adopt(view: View, homes: HomeDrafts, task: Task): void {
+  const anonymousOf = `${task.serviceId}.${task.slot}`;
+  const room =
+    limits.anonymousVolumesMax - [...view.where('home', 'anonymousOf', anonymousOf)].length;
+  const targets = keepsAnonymous(task.serviceLabels) ? (task.status.container?.volumes ?? []) : [];
+  const added = targets
+    .map((target) => anonymousVolumeName(task, target))
+    .filter((name) => isVolumeName(name) && !homes.get(name));
+  for (const id of added.slice(0, room))
+    homes.set({
+      id,
+      anonymousOf,
+      copies: [{ ...newCopy(view, task.nodeId, 'live'), users: [slotNameOf(task)] }],
+    });
+  if (isHere(task) && isWanted(task.desired) && !task.displaced)
+    for (const claim of ownClaimsOf(view, task)) homes.bind(claim, task.nodeId);
+}
+
+function confirm(view: View, homes: HomeDrafts, task: Task, { meta }: Service, now: number): void {
+  for (const { name } of ownClaimsOf(view, task)) {
+    const home = homes.get(name);
+    const copy = copyOn(home, task.nodeId);
+    // tasks from before a release say nothing about the new copy
+    if (
+      home &&
+      copy?.state === 'live' &&
+      (copy.confirmedAt ?? -1) < meta.createdAt &&
+      isWanted(task.desired)
+    )
+      homes.set(withCopy(home, { ...copy, confirmedAt: now }));
+  }
+}
+
+/** The volumes without a home that waiting tasks need. `isUrgent` if a task waits for the search itself. */
+export function surveyDue(
+  view: View,
+  tasks: readonly Task[],
+): { readonly names: readonly string[]; readonly isUrgent: boolean } {
+  const names = new Set<string>();
+  let isUrgent = false;
+  for (const task of tasks.filter(isWaiting))
+    for (const name of volumesAround(view, task)) {
+      const home = view.get('home', name);
+      if (home ? copiesIn(home, 'live').length > 0 : view.count('home') >= limits.volumeHomesMax)
+        continue;
+      names.add(name);
+      isUrgent ||= needsSurvey(home, task);
+    }
+  return { names: [...names], isUrgent };
+}
+
+/** For each node, whether each of its volumes is shared; undefined for a node that has not responded. */
+export type Inventories = ReadonlyMap<string, ReadonlyMap<string, boolean> | undefined>;
+
+/** Records what a search has found. It never changes a volume that has a home. */
+export function surveyed(
+  view: View,
+  { names, isUrgent }: ReturnType<typeof surveyDue>,
+  inventories: Inventories,
+  at: number,
+): readonly Change[] {
+  const homes = new HomeDrafts(view);
+  const nodes = [...inventories.keys()];
+  for (const id of names) {
+    const home = homes.get(id) ?? { id, copies: [] };
+    if (copiesIn(home, 'live').length > 0) continue;
+    const known = home.copies.filter(
+      ({ state, nodeId }) => state !== 'found' || inventories.get(nodeId)?.has(id) !== false,
+    );
+    const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
+    const added = holders
+      .filter((nodeId) => !copyOn(home, nodeId) && nodeId !== home.transfer?.to)
+      .map((nodeId) => ({
+        ...newCopy(view, nodeId, home.isReleased ? 'replaced' : 'found'),
+        confirmedAt: at,
+      }));
+    const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
+    const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
+    homes.set({
+      ...home,
+      copies: [...known, ...added],
+      isShared: mayBeShared && holders.every((nodeId) => inventories.get(nodeId)?.get(id)),
+      survey: { at: isUrgent ? at : (home.survey?.at ?? at), silent },
+    });
+  }
+  return homes.changes();
+}

@@ -1,0 +1,35 @@
+import { isGlobal } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
+import type { View } from '../store/view.ts';
+import { listed } from '../troubles/trouble.ts';
+import { localMountsOf, presentUsers, volumePolicyOf } from './claims.ts';
+import { copiesIn, type Home, hostOfCopy } from './copies.ts';
+
+/** Warns of two writers on one volume during updates. */
+export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {
+  const { Name, TaskTemplate, UpdateConfig, RollbackConfig } = service.spec;
+  if (![UpdateConfig?.Order, RollbackConfig?.Order].includes('start-first')) return [];
+  if (!isGlobal(service) && volumePolicyOf(view, service) === 'any') return [];
+  return localMountsOf(TaskTemplate)
+    .filter(({ ReadOnly }) => !ReadOnly)
+    .map(
+      ({ Source }) =>
+        `with start-first, two tasks of ${Name} write to volume ${Source} during an update. Use stop-first for a database`,
+    );
+}
+
+export function volumeWarnings(view: View, home: Home): readonly string[] {
+  const live = copiesIn(home, 'live');
+  const ids = new Set(
+    live.flatMap((copy) => presentUsers(view, home.id, copy).map(({ serviceId }) => serviceId)),
+  );
+  const services = [...ids].flatMap((id) => view.service(id) ?? []);
+  return [
+    ...(live.length > 1
+      ? [
+          `volume ${home.id} is split: ${listed(live.map((copy) => hostOfCopy(view, copy)))} each have their own data`,
+        ]
+      : []),
+    ...services.flatMap((service) => startFirstWarnings(view, service)),
+  ];
+}

@@ -1,0 +1,84 @@
+import { hasTransferEnded, type LocalVolume } from '../domain/model/api-volume.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+import type { AnySwarm, Shown } from './swarm.ts';
+
+export interface RestoreOptions {
+  readonly node?: string;
+  /** The volume whose backup to restore; by default this one. */
+  readonly source?: string;
+  readonly secret?: string;
+  readonly snapshot?: string;
+  readonly overwrite?: boolean;
+}
+
+export interface BackupOptions {
+  readonly secret?: string;
+  /** A crontab pattern. Without it, the backup also runs now. */
+  readonly schedule?: string;
+  readonly method?: 'stop' | 'dump' | 'dump-tar';
+  readonly command?: string;
+  readonly service?: string;
+  readonly keep?: string;
+}
+
+const pollMs = 500;
+
+/** One local volume, by its name (docs/volumes.md). Nodes are given by ID or hostname. */
+export class Volume {
+  readonly name: string;
+  readonly #swarm: Pick<AnySwarm, 'request'>;
+
+  constructor(swarm: Pick<AnySwarm, 'request'>, name: string) {
+    this.#swarm = swarm;
+    this.name = name;
+  }
+
+  async get(): Promise<LocalVolume> {
+    return (await this.#swarm.request('volume.get', { id: this.name })) as LocalVolume;
+  }
+
+  /** Resolves when the node is its home. Rejects if the move fails. */
+  async move(
+    node: string,
+    options: { readonly from?: string; readonly overwrite?: boolean } = {},
+  ): Promise<void> {
+    await this.#follow(await this.#send('move', { ...options, node }));
+  }
+
+  /** Resolves when the restored data is in place. */
+  async restore(options: RestoreOptions = {}): Promise<void> {
+    await this.#follow(await this.#send('restore', options));
+  }
+
+  /** Creates or changes the backup job, and resolves with its ID. */
+  backup(options: BackupOptions = {}): Promise<string> {
+    return this.#send('backup', options);
+  }
+
+  async cancel(): Promise<void> {
+    await this.#send('cancel', {});
+  }
+
+  async adopt(node: string): Promise<void> {
+    await this.#send('adopt', { node });
+  }
+
+  async release(options: { readonly node?: string } = {}): Promise<void> {
+    await this.#send('release', options);
+  }
+
+  async prune(options: { readonly node?: string } = {}): Promise<void> {
+    await this.#send('prune', options);
+  }
+
+  async #send(verb: string, fields: object): Promise<string> {
+    return ((await this.#swarm.request(`volume.${verb}`, { ...fields, id: this.name })) as Shown)
+      .ID;
+  }
+
+  async #follow(transferId: string): Promise<void> {
+    const { signal } = new AbortController();
+    while (!hasTransferEnded(await this.get(), transferId))
+      await pause(systemClock, pollMs, signal);
+  }
+}

@@ -1,0 +1,124 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import type { Labels } from '../../domain/model/spec.ts';
+import { boundCommand } from '../../lib/bound-command.ts';
+import { firstToEnd } from '../../lib/scopes.ts';
+
+export interface LaunchOptions {
+  readonly scope: AbortSignal;
+  readonly cwd?: string;
+  readonly env?: Labels;
+  /** An exit code that also means success. */
+  readonly tolerated?: number | undefined;
+  /** Runs it without a network, in a root that has only the system's programs, and `cwd` at /volume. */
+  readonly sandbox?: 'ro' | 'rw';
+}
+
+export interface Launched {
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  /** Its file descriptor 3. */
+  readonly channel: Duplex;
+  /** Settles when the program has ended. Rejects with the start of its error output. */
+  readonly done: Promise<void>;
+}
+
+/** Whatever a peer, an archive or a link in the volume makes rsync or tar do, they see no other data of the node. */
+const sandboxScript = String.raw`
+mount -t tmpfs -o size=1m,nodev sandbox /tmp
+mkdir /tmp/volume /tmp/dev /tmp/proc
+mount --no-canonicalize --bind . /tmp/volume
+mount -o "remount,bind,nodev,$0" /tmp/volume
+for dir in /usr /bin /lib /lib64; do
+  if [ -L $dir ]; then cp -P $dir /tmp; elif [ -d $dir ]; then mkdir /tmp$dir; mount --bind -o ro $dir /tmp$dir; fi
+done
+: >/tmp/dev/null
+mount --bind /dev/null /tmp/dev/null
+mount -t proc -o ro,subset=pid proc /tmp/proc
+printf '%s\n' 'log file=/dev/null' 'reverse lookup=no' '[volume]' path=/volume 'use chroot=yes' uid=0 gid=0 >/tmp/rsyncd.conf
+mount -o remount,ro /tmp
+exec unshare --root=/tmp --wd=/volume "$@"`;
+const namespaces = ['unshare', '--mount', '--net', '--pid', '--kill-child'];
+const errorBytesMax = 600;
+
+/** Starts a program that ends with the scope, and with this process. */
+export function launch(
+  command: readonly string[],
+  { scope, cwd, env, tolerated = 0, sandbox }: LaunchOptions,
+): Launched {
+  scope.throwIfAborted();
+  const wrapper = sandbox ? [...namespaces, 'sh', '-ec', sandboxScript, sandbox] : [];
+  const [program, ...args] = boundCommand([...wrapper, ...command], process.pid);
+  const child = spawn(program, args, {
+    cwd,
+    env: { PATH: process.env['PATH'], ...env },
+    stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
+  });
+  const channel = child.stdio[3] as Duplex;
+  const kill = (): void => {
+    child.kill('SIGKILL');
+    child.stdout.destroy();
+    stdout.end();
+  };
+  const stdout = child.stdout.pipe(new PassThrough());
+  scope.addEventListener('abort', kill);
+  let said = '';
+  child.stderr.on(
+    'data',
+    (chunk: Buffer) => (said = (said + chunk.toString()).slice(0, errorBytesMax)),
+  );
+  // the exit code explains a broken pipe
+  for (const stream of [child.stdin, channel, stdout]) stream.on('error', () => undefined);
+  const done = Promise.all([once(child, 'exit'), once(child.stderr, 'close')]).then(([[code]]) => {
+    scope.removeEventListener('abort', kill);
+    scope.throwIfAborted();
+    if (code === 0 || code === tolerated) return;
+    throw new Error(
+      `${command[0]} failed: ${said.trim().replaceAll(/\s+/g, ' ') || `exit code ${String(code)}`}`,
+    );
+  });
+  // callers may read the output first
+  done.catch(() => undefined);
+  return { stdin: child.stdin, stdout, channel, done };
+}
+
+export async function outputOf(
+  command: readonly string[],
+  options: LaunchOptions,
+): Promise<string> {
+  const { stdin, stdout, done } = launch(command, options);
+  stdin.end();
+  return (await Promise.all([text(stdout), done]))[0];
+}
+
+/** Passes one program's output to another, which sees its end only if the first has succeeded. */
+export async function feed(from: Launched, to: Launched): Promise<void> {
+  from.stdin.end();
+  from.stdout.pipe(to.stdin, { end: false });
+  await Promise.all([
+    Promise.all([once(from.stdout, 'end'), from.done]).then(() => to.stdin.end()),
+    to.done,
+  ]);
+}
+
+/** Runs work in a scope that ends with it, and so do its programs. */
+export async function withPrograms<T>(
+  scope: AbortSignal,
+  work: (scope: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const end = new AbortController();
+  try {
+    return await work(firstToEnd([scope, end.signal]));
+  } finally {
+    end.abort();
+  }
+}
+
+export const flushDisk = (dir: string, scope: AbortSignal): Promise<unknown> =>
+  outputOf(['sync', '--file-system', dir], { scope });
+
+/** Files that vanish meanwhile make du fail, and are not counted. */
+export const diskUsage = async (cwd: string, scope: AbortSignal): Promise<number> =>
+  Number.parseInt(await outputOf(['du', '-sxB1'], { cwd, scope, tolerated: 1 }), 10) || 0;

@@ -1,0 +1,184 @@
+// One project under `docker compose up` on a plain engine, and under `natswarm deploy` on two nodes. Its containers observe the same.
+
+import { writeFile } from 'node:fs/promises';
+import { join as pathTo } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { findCompose } from '../../cmd/compose/compose.ts';
+import { type CommandResult, run, SLEEP } from '../support/engine.ts';
+import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { copiesOf, homeHost, shellIn } from '../support/volumes.ts';
+
+const project = (version: number): string => `
+name: app
+x-base: &base { image: ${SLEEP}, environment: { VERSION: "${version}" } }
+x-web: &web { <<: *base, command: start-web }
+services:
+  writer: { <<: *base, volumes: ["data:/data"] }
+  reader: { <<: *base, volumes: ["data:/data", "more:/more"] }
+  third: { <<: *base, volumes: ["more:/more"] }
+  config: { <<: *base, volumes: ["./app.conf:/etc/app.conf:ro"], deploy: { placement: { constraints: [node.role==worker] } } }
+  binds: { <<: *base, volumes: ["./app.conf:/etc/app.conf", "./data:/data", ".:/code"] }
+  anonymous: { <<: *base, image: "declaring:1", volumes: [/data] }
+  vpn: { <<: *web }
+  client: { <<: *base, network_mode: "service:vpn" }
+  self:
+    <<: *web
+    hostname: portal
+    ports: ["127.0.0.1:8181:80", "8182:80"]
+    healthcheck: { test: "wget -qO- http://self/", interval: 1s }
+  once: { <<: *base, command: "sh -c 'echo migrated >>/data/runs'", volumes: ["data:/data"] }
+  confined: { <<: *base, group_add: ["4242"], security_opt: ["no-new-privileges:true"] }
+volumes: { data: , more: }
+`;
+
+let hosts: Hosts;
+let manager: Host;
+const deploy = (...args: string[]): Promise<CommandResult> =>
+  manager.daemon.natswarm(
+    { timeoutMs: 120_000 },
+    'deploy',
+    '--timeout=90s',
+    '--resolve-image=never',
+    '--file',
+    pathTo(manager.dir, 'app/compose.yaml'),
+    ...args,
+  );
+
+interface System {
+  readonly nodes: readonly [Host, ...Host[]];
+  readonly label: string;
+  readonly up: () => Promise<CommandResult>;
+}
+
+async function observe({ nodes, label, up }: System): Promise<object> {
+  const [first] = nodes;
+  const inside = async (service: string, script: string): Promise<string> => {
+    for (const { engine } of nodes) {
+      const id = await engine.mustDocker('ps', '--quiet', `--filter=label=${label}${service}`);
+      if (id !== '') return said(await engine.docker('exec', id, 'sh', '-c', script));
+    }
+    return `${service} does not run`;
+  };
+  const release = async (version: number): Promise<void> => {
+    await writeFile(pathTo(first.dir, 'app/compose.yaml'), project(version));
+    const result = await up();
+    if (result.code !== 0) throw new Error(said(result));
+  };
+  const get = (address: string): string[] => [
+    'timeout',
+    '2',
+    'busybox',
+    'wget',
+    '-qO-',
+    `http://${address}/`,
+  ];
+  await shellIn(first.dir, 'mkdir app; echo setting >app/app.conf');
+  await release(1);
+  for (const service of ['writer', 'binds', 'anonymous'])
+    await inside(service, `echo ${service} | tee /data/file /declared/file`);
+  await inside('third', 'echo third >/more/file');
+  await release(2);
+  const namespace = 'readlink /proc/self/ns/net';
+  const ports = [
+    first.net(get('127.0.0.1:8181')),
+    hosts.outside(get(`${first.ip}:8181`)),
+    hosts.outside(get(`${first.ip}:8182`)),
+  ];
+  return {
+    shared: await inside('reader', 'cat /data/file /more/file'),
+    config: await inside('config', 'cat /etc/app.conf'),
+    binds: await inside('binds', 'cat /etc/app.conf /data/file /code/data/file'),
+    anonymous: await inside('anonymous', 'echo $VERSION; cat /data/file /declared/file'),
+    sharesNetwork: (await inside('client', namespace)) === (await inside('vpn', namespace)),
+    hostname: await inside('client', 'wget -qO- http://portal/ | cut -d, -f1'),
+    once: await inside('reader', 'cat /data/runs'),
+    ports: (await Promise.all(ports)).map(({ code }) => code === 0),
+    confined: await inside('confined', 'id -G; grep NoNewPrivs /proc/self/status'),
+  };
+}
+
+beforeAll(async () => {
+  hosts = await startHosts(3);
+  manager = hosts.host(1);
+  await hosts.loadImage();
+  for (const { engine } of [manager, hosts.host(3)])
+    await engine.mustDocker(
+      'commit',
+      '--change=VOLUME /declared',
+      await engine.mustDocker('create', SLEEP),
+      'declaring:1',
+    );
+  await Promise.all([manager.startDaemon(), hosts.host(2).startDaemon()]);
+  await swarmOfManagers([manager]);
+  await join(hosts.host(2), manager, 'worker');
+});
+afterAll(() => hosts?.down());
+
+test('containers observe the same as under Docker Compose', async () => {
+  const plain = hosts.host(3);
+  const compose = [
+    ...(await findCompose()),
+    '--project-directory',
+    pathTo(plain.dir, 'app'),
+    'up',
+    '--detach',
+  ];
+  const up = (): Promise<CommandResult> =>
+    run(compose, { env: { DOCKER_HOST: `unix://${plain.engine.socket}` } });
+  const expected = await observe({ nodes: [plain], label: 'com.docker.compose.service=', up });
+  expect(JSON.stringify(expected)).not.toMatch(/does not run|No such/);
+  expect(expected).toMatchObject({
+    sharesNetwork: true,
+    ports: [true, false, true],
+    once: 'migrated\nmigrated',
+  });
+  expect(
+    await observe({
+      nodes: [manager, hosts.host(2)],
+      label: 'com.docker.swarm.service.name=app_',
+      up: deploy,
+    }),
+  ).toEqual(expected);
+}, 300_000);
+
+test('a dry run shows where the stateful services run', async () => {
+  const { name } = await homeHost(hosts, manager, 'app_data');
+  const { stdout } = await deploy('--dry-run');
+  expect(stdout).toContain('Nothing would change.');
+  expect(stdout).toMatch(new RegExp(`app_writer.1 +${name} +existing volume app_data`));
+  expect(stdout).toMatch(/app_binds.1 +h1/);
+});
+
+test('a name that is too long, and a field that is unsafe to ignore, deploy nothing', async () => {
+  expect(said(await deploy('x'.repeat(60)))).toContain('choose a shorter stack name');
+  await writeFile(
+    pathTo(manager.dir, 'app/compose.yaml'),
+    `services: { web: { image: ${SLEEP}, security_opt: ["apparmor:strict"] } }`,
+  );
+  expect(await deploy('unsafe')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('--allow-unsafe'),
+  });
+  expect(await manager.mustDocker('stack', 'ls')).not.toContain('unsafe');
+  expect(await deploy('unsafe', '--allow-unsafe', '--detach')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('Warning'),
+  });
+});
+
+test('an existing volume is adopted; other options and start-first get warnings', async () => {
+  const plain = hosts.host(3);
+  await plain.startDaemon();
+  await join(plain, manager, 'worker');
+  await plain.engine.mustDocker('volume', 'create', 'old_data');
+  await writeFile(
+    pathTo(manager.dir, 'app/compose.yaml'),
+    `services: { db: { image: ${SLEEP}, volumes: ["data:/data"], deploy: { update_config: { order: start-first } } } }
+volumes: { data: { driver_opts: { type: none, o: bind, device: /srv } } }`,
+  );
+  expect(said(await deploy('old'))).toMatch(
+    /already exists with other options[^]*with start-first/,
+  );
+  expect(await copiesOf(manager, 'old_data')).toEqual(['h3 live']);
+});

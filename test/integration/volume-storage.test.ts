@@ -1,0 +1,144 @@
+// Two engines, with rsync and tar between their volumes.
+
+import { createReadStream, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import type { ByteStream } from '../../actors/byte-stream.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import { EngineClient } from '../../engine/engine-client.ts';
+import { listenForImages } from '../../storage/images/image-listener.ts';
+import { LocalVolumes } from '../../storage/volumes/local-volumes.ts';
+import { outputOf } from '../../storage/volumes/programs.ts';
+import {
+  copyVolume,
+  prepareMove,
+  runJob,
+  type StorageNode,
+  volumeStorageContract,
+} from '../contract/volume-storage.ts';
+import { shellIn } from '../support/volumes.ts';
+import { identity } from '../unit/storage/images/members.ts';
+import { type Engine, startEngine, until } from '../support/engine.ts';
+
+interface RealNode extends StorageNode {
+  readonly storage: LocalVolumes;
+  readonly engine: Engine;
+  shell(volume: string, script: string): Promise<string>;
+}
+
+let source: RealNode;
+let target: RealNode;
+const ends: (() => unknown)[] = [];
+
+async function startNode(id: string): Promise<RealNode> {
+  const engine = await startEngine({ name: id });
+  const [client, peers] = [new EngineClient(engine.socket), identity(id)];
+  const storage = new LocalVolumes(client, peers);
+  const nothing = (): undefined => undefined;
+  const listener = await listenForImages({
+    ...peers,
+    host: '127.0.0.1',
+    port: 0,
+    volumes: storage.sender,
+    find: nothing,
+    report: nothing,
+    bytesPerS: 0,
+  });
+  storage.port = listener.port;
+  ends.push(
+    () => listener.close(),
+    () => client.close(),
+    () => engine.stop(),
+  );
+  const shell = async (Name: string, script: string): Promise<string> =>
+    shellIn(((await client.post('/volumes/create', { Name })) as EngineVolume).Mountpoint, script);
+  // neither size nor time shows a change
+  const write = (volume: string, text: string): Promise<string> =>
+    shell(volume, `echo ${text} >file; touch -d @9 file`);
+  return { id, engine, storage, shell, write, read: (volume) => shell(volume, 'cat file') };
+}
+
+beforeAll(async () => {
+  [source, target] = await Promise.all([startNode('source'), startNode('target')]);
+  await source.shell(
+    'rich',
+    `mkdir dir; echo a >dir/a; ln dir/a hard; ln -s /etc/shadow link; mkfifo pipe; truncate -s 64M sparse; echo b >'-$(x) ü'
+    chown -h 999:70 . link dir/a; chmod 4750 dir/a; chmod 700 .; python3 -c 'import os; os.setxattr("hard", "user.k", b"v")'`,
+  );
+});
+afterAll(async () => {
+  for (const end of ends) await end();
+});
+
+volumeStorageContract(() => [source, target]);
+
+const listing = `find . ! -type d -printf '%p %y %U:%G %m %n %s %l %T@\\n' | sort; stat -c '%u %a' .; du -m sparse | tr 1 0
+  python3 -c 'import os; print(os.getxattr("hard", "user.k"))'`;
+
+async function importInto(volume: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
+  await runJob(target, volume, { ...prepareMove, isMove: false, mayOverwrite: true });
+  const send = async (): Promise<void> => {
+    let stream!: ByteStream;
+    await until(
+      () =>
+        target.storage.open({ volume, use: 'import' }).then(
+          (one) => Boolean((stream = one)),
+          () => false,
+        ),
+      5_000,
+      'the import',
+    );
+    for await (const data of archive) await stream.write(data);
+    await stream.end();
+  };
+  await Promise.all([runJob(target, volume, { do: 'import' }), send()]);
+  for (const _ of [1, 2]) await runJob(target, volume, { do: 'activate' });
+}
+
+test('a move and an archive keep owners, modes, links, xattrs and holes', async () => {
+  await runJob(target, 'rich', prepareMove);
+  await copyVolume(source, target, 'rich', { isFinal: true });
+  await importInto(
+    'imported',
+    (await source.storage.open({ volume: 'rich', use: 'export' })).incoming,
+  );
+  for (const name of ['rich', 'imported'])
+    expect(await target.shell(name, listing)).toBe(await source.shell('rich', listing));
+});
+
+test('a hostile archive writes nothing outside of the volume', async () => {
+  const outside = await source.shell('outside', 'pwd');
+  const dir = await source.shell(
+    'hostile',
+    `ln -s ${outside} link; touch x; tar -cPf a.tar link x --transform 's,^x,link/planted,'
+    tar -rPf a.tar x --transform 's,^x,../../../../../../../..${outside}/planted,'; pwd`,
+  );
+  await target.write('victim', 'kept');
+  await expect(importInto('victim', createReadStream(join(dir, 'a.tar')))).rejects.toThrow(
+    'tar failed',
+  );
+  expect([existsSync(join(outside, 'planted')), await target.read('victim')]).toEqual([
+    false,
+    'kept',
+  ]);
+});
+
+test('programs in the sandbox see no data of the node, and cannot change a source', async () => {
+  const options = {
+    cwd: await source.shell('rich', 'pwd'),
+    scope: new AbortController().signal,
+    sandbox: 'ro',
+  } as const;
+  await expect(outputOf(['cat', 'link'], options)).rejects.toThrow('No such file');
+  await expect(outputOf(['touch', 'new'], options)).rejects.toThrow('Read-only');
+});
+
+test('a target refuses a source with another identity, and a volume that does not fit', async () => {
+  await expect(copyVolume({ ...source, id: 'expected' }, target, 'rich')).rejects.toThrow(
+    'another node',
+  );
+  await expect(runJob(target, 'huge', { ...prepareMove, bytes: 1e15 })).rejects.toThrow(
+    'free space',
+  );
+  expect(await target.storage.measure('huge')).toBe('missing');
+});

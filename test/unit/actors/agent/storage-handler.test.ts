@@ -1,0 +1,70 @@
+import { expect, test } from '@jest/globals';
+import { StorageHandler } from '../../../../actors/agent/storage-handler.ts';
+import { inventoriesOf } from '../../../../actors/manager/remote/storage.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { aborted } from '../../../../lib/clock.ts';
+import { SimVolumes } from '../../../sim/world/volumes.ts';
+import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { clusterOf } from '../../domain/orchestrate/world.ts';
+
+function build() {
+  const clock = new VirtualClock();
+  const scopes: AbortSignal[] = [];
+  const storage = new SimVolumes(
+    'n1',
+    () => undefined,
+    (scope) => aborted(scopes[scopes.push(scope) - 1]!),
+  );
+  const terms = { load: () => ({ generation: 1, epoch: 2 }) };
+  const handler = new StorageHandler({
+    storage,
+    clock,
+    terms,
+    scope: new AbortController().signal,
+  });
+  const ask = async (fields: object): Promise<unknown> => {
+    let answer: unknown;
+    const body = {
+      ask: 'run',
+      term: terms.load(),
+      volume: 'data',
+      key: 'k',
+      job: { do: 'remove' },
+      ...fields,
+    };
+    const answered = handler.answer({ body, reply: (given) => (answer = given) });
+    await new Promise(setImmediate);
+    clock.advance(500);
+    await answered;
+    return answer;
+  };
+  return { clock, scopes, ask };
+}
+
+test.each([
+  { volume: '../../etc' },
+  { volume: '-rf' },
+  { job: { do: 'shell' } },
+  { term: { generation: 1, epoch: 1 } },
+])('%j begins nothing', async (fields) => {
+  const { ask, scopes } = build();
+  expect([await ask(fields), scopes]).toEqual([expect.objectContaining({ ok: false }), []]);
+});
+
+test('jobs begin once, a few at a time, and end when the leader stops asking', async () => {
+  const { ask, scopes, clock } = build();
+  for (const n of [0, 0, 1, 2, 3, 4, 5]) await ask({ volume: `v${n}` });
+  expect(scopes.map((scope) => scope.aborted)).toEqual(Array(limits.volumeJobsMax).fill(false));
+  clock.advance(30_000);
+  expect(scopes.every((scope) => scope.aborted)).toBe(true);
+});
+
+test.each([
+  null,
+  { volumes: [[{}, 1]] },
+  { volumes: Array(limits.volumeHomesMax + 1).fill(['a', false]) },
+])('malformed inventory %# counts as unknown', async (body) => {
+  expect([...(await inventoriesOf({ request: async () => body }, clusterOf(1).store))]).toEqual([
+    ['n1', undefined],
+  ]);
+});
