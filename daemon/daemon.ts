@@ -14,6 +14,7 @@ import { jointRestarts, trees } from '../supervisors/trees.ts';
 import type { Config } from './config.ts';
 import { NodeFiles } from './node/node-files.ts';
 import { nodePorts } from './node/wire-node.ts';
+import { isShuttingDown } from './systemd.ts';
 import { version } from './version.ts';
 import { awaitEngine } from './await-engine.ts';
 import { claimDirectory } from './directory.ts';
@@ -90,6 +91,7 @@ async function serve(
     parts.executor ??
     createDockerExecutor({
       Backup: BackupController,
+      isShuttingDown,
       socketPath: config.engineSocket,
       scope,
       isOffline: config.preferOfflineImage,

@@ -32,6 +32,7 @@ import {
 } from './docker-config.ts';
 import { EngineReply, hasStatus, isMissingImage } from './docker-errors.ts';
 import type { EngineEvents } from './docker-events.ts';
+import { exitedByItself } from './docker-exit.ts';
 import {
   containerRunOf,
   createdOf,
@@ -54,6 +55,8 @@ export interface Shared {
   readonly allowed: readonly string[];
   /** Bounds creates and starts: the engine's expensive calls. */
   readonly operations: Queue;
+  /** Whether the machine is shutting down, and so stops containers without the engine. */
+  readonly isShuttingDown?: (() => Promise<boolean>) | undefined;
   readonly host: (scope: AbortSignal) => Promise<ContainerHost & EngineTraits>;
 }
 
@@ -88,13 +91,9 @@ export class DockerController implements Controller {
 
   async find(scope: AbortSignal): Promise<FoundContainer> {
     const found = foundOf(await this.#look(scope));
-    if (found.kind !== 'exited') return found;
-    // a server that the engine or a reboot has stopped also exits with 0
-    const isUnclear = mayFinish(this.#task.serviceLabels) && found.exit.container.exitCode === 0;
-    const exit = isUnclear
-      ? { ...found.exit, reason: 'stopped while its node was unavailable' }
-      : found.exit;
-    return { ...found, exit: this.#explained(exit) };
+    return found.kind === 'exited'
+      ? { ...found, exit: await this.#judged(this.#explained(found.exit), scope) }
+      : found;
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
@@ -147,12 +146,13 @@ export class DockerController implements Controller {
     });
   }
 
-  wait(scope: AbortSignal): Promise<ContainerExit> {
-    return this.#watch(scope, (facts) => {
+  async wait(scope: AbortSignal): Promise<ContainerExit> {
+    const exit = await this.#watch(scope, (facts) => {
       if (facts !== undefined) return hasEnded(facts) ? this.#explained(exitOf(facts)) : undefined;
       const container = { id: this.#seen?.facts.id ?? '', pid: 0, exitCode: killedExitCode };
       return { container, reason: 'container destroyed' };
     });
+    return this.#judged(exit, scope);
   }
 
   async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
@@ -323,6 +323,15 @@ export class DockerController implements Controller {
     return this.#isSick && exit.reason === undefined
       ? { ...exit, reason: 'unhealthy container' }
       : exit;
+  }
+
+  /** A task that would count as done fails instead if something else has stopped it, so that it is restarted. */
+  async #judged(exit: ContainerExit, scope: AbortSignal): Promise<ContainerExit> {
+    if (!mayFinish(this.#task.serviceLabels) || exitError(exit) !== undefined) return exit;
+    const { docker, isShuttingDown } = this.#shared;
+    const isDone =
+      (await exitedByItself(docker, exit.container.id, scope)) && !(await isShuttingDown?.());
+    return isDone ? exit : { ...exit, reason: 'stopped from outside' };
   }
 
   /** An abort ends the caller's wait but not the call: an interrupted create could leave a container forever. */

@@ -53,7 +53,7 @@ const readyMinMs = 50;
 const readyMaxMs = 1_000;
 const pingMs = 2_000;
 
-export interface DockerExecutorOptions {
+export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly socketPath: string;
   /** Ends the event stream and all connections. */
   readonly scope: AbortSignal;
@@ -108,6 +108,7 @@ class DockerExecutor implements Executor {
         clock: systemClock,
       }),
       operations: new Queue(options.operationsMax ?? limits.engineOperationsMax, abortedError),
+      isShuttingDown: options.isShuttingDown,
       allowed: options.allowed ?? [],
       host: (scope) => this.#known(scope),
     };

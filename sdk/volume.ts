@@ -1,6 +1,5 @@
 import { hasTransferEnded, type LocalVolume } from '../domain/model/api-volume.ts';
 import { pause, systemClock } from '../lib/clock.ts';
-import type { AnySwarm, Shown } from './swarm.ts';
 
 export interface RestoreOptions {
   readonly node?: string;
@@ -21,14 +20,18 @@ export interface BackupOptions {
   readonly keep?: string;
 }
 
+interface Requester {
+  request(operation: string, body: object): Promise<unknown>;
+}
+
 const pollMs = 500;
 
 /** One local volume, by its name (docs/volumes.md). Nodes are given by ID or hostname. */
 export class Volume {
   readonly name: string;
-  readonly #swarm: Pick<AnySwarm, 'request'>;
+  readonly #swarm: Requester;
 
-  constructor(swarm: Pick<AnySwarm, 'request'>, name: string) {
+  constructor(swarm: Requester, name: string) {
     this.#swarm = swarm;
     this.name = name;
   }
@@ -72,8 +75,9 @@ export class Volume {
   }
 
   async #send(verb: string, fields: object): Promise<string> {
-    return ((await this.#swarm.request(`volume.${verb}`, { ...fields, id: this.name })) as Shown)
-      .ID;
+    return (
+      (await this.#swarm.request(`volume.${verb}`, { ...fields, id: this.name })) as { ID: string }
+    ).ID;
   }
 
   async #follow(transferId: string): Promise<void> {

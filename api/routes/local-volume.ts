@@ -23,8 +23,7 @@ import {
   type Routes,
   senderIn,
 } from '../call.ts';
-import { type AskedFields, requireFields } from '../clients/fields.ts';
-import type { Described } from '../clients/operations.ts';
+import { type AskedFields, requireFields, type Wanted } from '../clients/fields.ts';
 import { readJson } from '../http/body.ts';
 import { findNode, required } from '../resolve.ts';
 import { listedHomes, localVolumeView } from '../view/local-volume.ts';
@@ -48,7 +47,7 @@ export const volumeVerbs = {
     summary: 'create or change the backup job of a volume; without `schedule`, run it now',
     takes: ['secret', 'schedule', 'method', 'command', 'service', 'keep'],
   },
-} as const satisfies Readonly<Record<string, Omit<Described, 'needs'>>>;
+} as const satisfies Readonly<Record<string, Pick<Wanted, 'takes'> & { summary: string }>>;
 
 export type VolumeVerb = keyof typeof volumeVerbs;
 

@@ -1,27 +1,8 @@
 import { type Command, Option } from 'commander';
 import { hostFlag } from '../client/host.ts';
 import { reporting } from '../reporting.ts';
+import type { VolumeOptions } from './options.ts';
 import type { VolumeCommand } from './run.ts';
-
-export interface VolumeOptions {
-  readonly host?: string;
-  readonly format?: string;
-  readonly to?: string;
-  readonly from?: string;
-  readonly node?: string;
-  readonly force?: boolean;
-  readonly overwrite?: boolean;
-  readonly live?: boolean;
-  readonly secret?: string;
-  readonly source?: string;
-  readonly snapshot?: string;
-  readonly schedule?: string;
-  readonly keep?: string;
-  readonly service?: string;
-  readonly stop?: boolean;
-  readonly dump?: string;
-  readonly dumpTar?: string;
-}
 
 const overwrite = ['--overwrite', 'replace existing data'] as const;
 const force = ['-f, --force', 'do not ask for confirmation'] as const;
@@ -36,12 +17,7 @@ export function addVolumeCommands(program: Command): void {
   const volume = program
     .command('volume')
     .description('list, move, back up and restore local volumes');
-  const add = (
-    verb: VolumeCommand,
-    argument: string,
-    description: string,
-    example: string,
-  ): Command =>
+  const add: Add = (verb, argument, description, example) =>
     volume
       .command(`${verb} ${argument}`)
       .description(description)
@@ -59,6 +35,13 @@ export function addVolumeCommands(program: Command): void {
     .option('--to <NODE>', 'the target node (default with --from: any node that fits)')
     .option('--from <NODE>', 'the source node; without VOLUME, move all of its volumes')
     .option(...overwrite);
+  addBackups(add);
+  addRepairs(add);
+}
+
+type Add = (verb: VolumeCommand, argument: string, description: string, example: string) => Command;
+
+function addBackups(add: Add): void {
   add(
     'backup',
     '<VOLUME>',
@@ -107,6 +90,9 @@ export function addVolumeCommands(program: Command): void {
   )
     .option(...target)
     .option(...overwrite);
+}
+
+function addRepairs(add: Add): void {
   add('cancel', '<VOLUME>', 'cancel a move, restore or import', 'shop_data');
   add(
     'adopt',

@@ -5,7 +5,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../commands/image.ts';
 import { liveCopies, type VolumeClient, volumePath } from './client.ts';
-import type { VolumeOptions } from './command.ts';
+import type { VolumeOptions } from './options.ts';
 
 export async function moveVolumes(
   client: VolumeClient,

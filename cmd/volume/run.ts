@@ -11,8 +11,8 @@ import { findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
 import { liveCopies, VolumeClient, volumePath } from './client.ts';
-import type { VolumeOptions } from './command.ts';
 import { moveVolumes } from './move.ts';
+import type { VolumeOptions } from './options.ts';
 
 type Run = (
   client: VolumeClient,

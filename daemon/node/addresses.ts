@@ -10,7 +10,7 @@ export type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[]
 
 const invalid = (text: string): Fault => daemonFault('InvalidArgument', text);
 
-function splitHostPort(text: string): Endpoint | undefined {
+export function splitHostPort(text: string): Endpoint | undefined {
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]*)$/.exec(text);
   return match === null ? undefined : { host: match[1] ?? match[2] ?? '', port: match[3] ?? '' };
 }

@@ -13,6 +13,7 @@ import {
   resolveAdvertise,
   resolveDataPath,
   resolveListen,
+  splitHostPort,
 } from './addresses.ts';
 
 /** The addresses in `swarm init` or `swarm join`. Without options, clients send `cliListenAddr` and ''. */

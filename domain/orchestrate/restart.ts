@@ -1,4 +1,5 @@
 import { isGivenUp } from '../assign/node-state.ts';
+import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { compact } from '../spec/compact.ts';
@@ -108,7 +109,7 @@ function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
     builder.note({ kind: 'restart-delay' });
     return;
   }
-  if (mayRestart(task, slot)) respawn(builder, slot, task);
+  if (mayRestart(builder, task, slot)) respawn(builder, slot, task);
   else builder.note({ kind: 'restart-policy' });
   builder.shutdown(slot, task);
 }
@@ -121,7 +122,8 @@ function revive(builder: ServicePlanBuilder, slot: Slot): void {
     builder.service.updateStatus?.state === 'rollback_started' &&
     last.specVersion !== builder.service.specVersion;
   // The rolling update restarts outdated tasks that ended for good, in its own order.
-  if (mayRestart(last, slot) || (rerun && !builder.isDirty(last))) respawn(builder, slot, last);
+  if (mayRestart(builder, last, slot) || (rerun && !builder.isDirty(last)))
+    respawn(builder, slot, last);
   else builder.note({ kind: 'restart-policy' });
 }
 
@@ -132,16 +134,19 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
   if (
     last.specVersion === builder.service.specVersion &&
     endedItself(last) &&
-    mayRestart(last, slot)
+    mayRestart(builder, last, slot)
   )
     respawn(builder, slot, last);
 }
 
 /** Whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
-function mayRestart(task: Task, slot: Slot): boolean {
+function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
   if ((task.displaced || task.owner) && !endedItself(task)) return true;
-  if (Condition === 'none' || hasFinished(task)) return false;
+  if (Condition === 'none') return false;
+  const node = builder.nodeOf(task);
+  // older nodes report a server that a reboot has stopped as complete
+  if (hasFinished(task) && (!node || levelOf(node.description) >= homesLevel)) return false;
   if (Condition === 'on-failure' && task.status.state === 'complete') return false;
   if (MaxAttempts === 0 || !endedItself(task)) return true;
   if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;

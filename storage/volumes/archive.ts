@@ -1,6 +1,5 @@
 import { Readable } from 'node:stream';
-import type { JobRun } from '../../actors/agent/ports/storage.ts';
-import type { ByteStream } from '../../actors/byte-stream.ts';
+import type { ByteStream, JobRun } from '../../actors/agent/ports/storage.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { launch, type Launched } from './programs.ts';
 

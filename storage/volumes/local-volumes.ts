@@ -1,8 +1,12 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { JobResult, JobRun, VolumeStorage } from '../../actors/agent/ports/storage.ts';
-import type { ByteStream } from '../../actors/byte-stream.ts';
+import type {
+  ByteStream,
+  JobResult,
+  JobRun,
+  VolumeStorage,
+} from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';

@@ -4,9 +4,9 @@ import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { findCompose } from '../../cmd/compose/compose.ts';
-import { type CommandResult, run, SLEEP } from '../support/engine.ts';
+import { type CommandResult, run, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { copiesOf, homeHost, shellIn } from '../support/volumes.ts';
 
 const project = (version: number): string => `
@@ -148,6 +148,19 @@ test('a dry run shows where the stateful services run', async () => {
   expect(stdout).toContain('Nothing would change.');
   expect(stdout).toMatch(new RegExp(`app_writer.1 +${name} +existing volume app_data`));
   expect(stdout).toMatch(/app_binds.1 +h1/);
+});
+
+test('a server without `restart` comes back after the engine has stopped it; a finished command stays done', async () => {
+  const before = await containerOf(manager, 'app_binds');
+  const runs = await manager.mustDocker('service', 'ps', '--quiet', 'app_once');
+  await manager.engine.terminate();
+  await manager.engine.start();
+  await until(
+    async () => (await containerOf(manager, 'app_binds').catch(() => before)) !== before,
+    20_000,
+    'a new task',
+  );
+  expect(await manager.mustDocker('service', 'ps', '--quiet', 'app_once')).toBe(runs);
 });
 
 test('a name that is too long, and a field that is unsafe to ignore, deploy nothing', async () => {

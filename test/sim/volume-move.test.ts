@@ -79,7 +79,7 @@ class Move {
     const { audit, clock } = this.cluster;
     const [writer, second] = this.writers;
     for (const name of names) {
-      const [{ nodeId = '' } = {}, other] = copiesIn(audit.store.get('home', name), 'live');
+      const [{ nodeId } = { nodeId: '' }, other] = copiesIn(audit.store.get('home', name), 'live');
       const data = this.#disks.get(nodeId)?.data;
       if (
         other ||

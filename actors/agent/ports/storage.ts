@@ -2,6 +2,8 @@ import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
 import type { Measurement } from '../../../domain/volumes/sizes.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';
 
+export type { ByteStream } from '../../byte-stream.ts';
+
 export type JobResult = Pick<StepReport, 'facts' | 'isEmpty'>;
 
 export interface JobRun {
