@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
+import type { Socket } from 'node:net';
+import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
 import { boundCommand } from '../../lib/bound-command.ts';
@@ -20,7 +21,7 @@ export interface Launched {
   readonly stdin: Writable;
   readonly stdout: Readable;
   /** Its file descriptor 3. */
-  readonly channel: Duplex;
+  readonly channel: Socket;
   /** Settles when the program has ended. Rejects with the start of its error output. */
   readonly done: Promise<void>;
 }
@@ -56,7 +57,7 @@ export function launch(
     env: { PATH: process.env['PATH'], ...env },
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
   });
-  const channel = child.stdio[3] as Duplex;
+  const channel = child.stdio[3] as Socket;
   const kill = (): void => {
     child.kill('SIGKILL');
     child.stdout.destroy();

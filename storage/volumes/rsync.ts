@@ -1,15 +1,18 @@
 import { once } from 'node:events';
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { request } from 'node:https';
-import { Socket } from 'node:net';
+import { get, type IncomingMessage, type ServerResponse } from 'node:http';
+import { type OnReadOpts, Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
-import type { TLSSocket } from 'node:tls';
+import { connect, type TLSSocket } from 'node:tls';
 import type { JobRun } from '../../actors/agent/ports/storage.ts';
+import { reread } from '../../api/proxy/pump.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import type { VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
+import { errorText } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
 import type { MemberOf } from '../images/member.ts';
-import { flushDisk, launch, withPrograms } from './programs.ts';
+import { flushDisk, launch, type LaunchOptions, withPrograms } from './programs.ts';
+import { Relay } from './relay.ts';
 
 /*
  * rsync between nodes, on the image port. `GET /volumes/NAME/rsync` upgrades to rsync's daemon protocol. `GET /volumes/NAME/changes`
@@ -26,10 +29,24 @@ type Peer = Extract<VolumeJob, { do: 'pull' }>['peer'];
 /** How long an offer is valid without a renewal, and how long a connection may be silent, ms. */
 const offerMs = 30_000;
 const silenceMs = 120_000;
+const flushEveryMs = 500;
 const connectMs = 5_000;
 const connectionsPerOfferMax = 4;
 /** rsync's exit code for files that were deleted while it ran. */
 const vanished = 24;
+const upgrade = 'Connection: Upgrade\r\nUpgrade: rsync\r\n\r\n';
+const refused = 'the source refuses the transfer';
+/** Its "remote shell" is file descriptor 3. */
+const rsyncClient = [
+  'rsync',
+  '-aHAXS',
+  '--numeric-ids',
+  '--delete',
+  '--modify-window=-1',
+  `--timeout=${silenceMs / 1_000}`,
+  '--blocking-io',
+  "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'",
+];
 
 interface Offered extends VolumeOffer {
   readonly dir: string;
@@ -84,73 +101,64 @@ export class VolumeSender {
     offer.connections += 1;
     await withPrograms(offer.end.signal, async (scope) => {
       const options = { cwd: offer.dir, scope, sandbox: 'ro' } as const;
-      const { stdin, stdout, done } = launch(
-        what === 'rsync'
-          ? ['rsync', '--server', '--daemon', '--config=/rsyncd.conf', '.']
-          : [
-              'find',
-              '.',
-              '-type',
-              'f',
-              '-newerct',
-              `@${Math.floor(offer.since / 1_000) - 1}`,
-              '-print0',
-            ],
-        options,
-      );
-      if (res instanceof Socket) {
-        res.write(
-          'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: rsync\r\n\r\n',
-        );
-        res.pipe(stdin);
-      }
-      stdout.pipe(res, { end: false });
-      await Promise.race([Promise.all([once(stdout, 'end'), done]), once(res, 'close')]);
+      const sent =
+        res instanceof Socket ? sendFiles(res, options) : sendChanges(res, offer.since, options);
+      await Promise.race([sent, once(res, 'close')]);
       res.end();
     }).finally(() => (offer.connections -= 1));
   }
 }
 
-function openPeer(
+async function sendFiles(socket: Socket, options: LaunchOptions): Promise<void> {
+  const { channel, done } = launch(
+    ['sh', '-c', 'exec rsync --server --daemon --config=/rsyncd.conf . <&3 >&3'],
+    options,
+  );
+  const relay = new Relay(() => rsync, socket);
+  const rsync: Socket = reread(channel, relay).on('error', () => undefined);
+  options.scope.addEventListener('abort', () => rsync.destroy());
+  socket.write(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}`);
+  socket.pipe(rsync.resume());
+  await Promise.all([once(rsync, 'end'), done]);
+  relay.flush();
+}
+
+async function sendChanges(
+  res: ServerResponse,
+  since: number,
+  options: LaunchOptions,
+): Promise<void> {
+  const { stdout, done } = launch(
+    ['find', '.', '-type', 'f', '-newerct', `@${Math.floor(since / 1_000) - 1}`, '-print0'],
+    options,
+  );
+  await Promise.all([pipeline(stdout, res, { end: false }), done]);
+}
+
+/** The connection ends with the scope. */
+async function connectPeer(
   { tls, memberOf }: PeerPorts,
   { addr, port, nodeId }: Peer,
-  path: string,
   scope: AbortSignal,
-): Promise<IncomingMessage> {
-  const headers = path.endsWith('/rsync') ? { connection: 'Upgrade', upgrade: 'rsync' } : {};
-  return new Promise((resolve, reject) => {
-    const fail = (why: string): void =>
-      reject(new Error(`the source at ${addr}, port ${port}/tcp: ${why}`));
-    const accept = (res: IncomingMessage, _socket?: unknown, head?: Buffer): void => {
-      res.socket.on('error', () => undefined).unshift(head ?? Buffer.alloc(0));
-      if (res.statusCode === 101 || res.statusCode === 200) resolve(res);
-      else fail(`status ${res.statusCode}`);
-    };
-    // the node's ID is compared in place of its address
-    const req = request(
-      {
-        ...tls(),
-        host: addr,
-        port,
-        path,
-        headers,
-        agent: false,
-        timeout: connectMs,
-        checkServerIdentity: () => undefined,
-      },
-      accept,
-    );
-    req.on('upgrade', accept).on('error', (error) => fail(error.message));
-    req.on('socket', (socket) => {
-      scope.addEventListener('abort', () => socket.destroy());
-      socket.on('timeout', () => socket.destroy(new Error('no response')));
-      socket.on('secureConnect', () => {
-        if (memberOf(socket as TLSSocket) === nodeId) socket.setTimeout(silenceMs);
-        else socket.destroy(new Error('another node responds there'));
-      });
-    });
-    req.end();
+  onread?: OnReadOpts,
+): Promise<TLSSocket> {
+  // the node's ID is compared in place of its address
+  const options = {
+    ...tls(),
+    host: addr,
+    port,
+    onread,
+    timeout: connectMs,
+    checkServerIdentity: () => undefined,
+  };
+  const socket = connect(options).on('error', () => undefined);
+  socket.on('timeout', () => socket.destroy(new Error('no response')));
+  scope.addEventListener('abort', () => socket.destroy());
+  await once(socket, 'secureConnect', { signal: scope }).catch((error: unknown) => {
+    throw new Error(`cannot reach the source at ${addr}, port ${port}/tcp: ${errorText(error)}`);
   });
+  if (memberOf(socket) !== nodeId) throw new Error(`another node responds at ${addr}`);
+  return socket.setTimeout(silenceMs);
 }
 
 export interface Pull extends JobRun {
@@ -163,47 +171,76 @@ export interface Pull extends JobRun {
   readonly isSuspect: boolean;
 }
 
-export function pullVolume(ports: PeerPorts, pull: Pull): Promise<void> {
-  const { volume, dir, peer, isFinal, isSuspect, onProgress } = pull;
-  return withPrograms(pull.scope, async (scope) => {
-    const options = { cwd: dir, scope, sandbox: 'rw' } as const;
-    if (isFinal) {
-      // a directory of the source may still be a file here, which touch reports with 123
-      const outdate = launch(['xargs', '-0r', 'touch', '-ch', '--date=@1.000000001', '--'], {
-        ...options,
-        tolerated: 123,
-      });
-      await pipeline(
-        await openPeer(ports, peer, `/volumes/${volume}/changes`, scope),
-        outdate.stdin,
-      );
-      await outdate.done;
-    }
-    const { socket } = await openPeer(ports, peer, `/volumes/${volume}/rsync`, scope);
-    const flags = [
-      '-aHAXS',
-      '--numeric-ids',
-      '--delete',
-      '--blocking-io',
-      '--modify-window=-1',
-      `--timeout=${silenceMs / 1_000}`,
-      ...(isSuspect ? ['--checksum'] : []),
-    ];
-    const command = [
-      'rsync',
-      ...flags,
-      "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'",
-      'source::volume/',
-      '/volume/',
-    ];
-    const { channel, stdout, done } = launch(command, {
-      ...options,
-      tolerated: isFinal ? 0 : vanished,
-    });
-    stdout.resume();
-    socket.on('data', () => onProgress(socket.bytesRead)).on('close', () => channel.end());
-    socket.pipe(channel).pipe(socket);
-    await done;
-    await flushDisk(dir, scope);
+export const pullVolume = (ports: PeerPorts, pull: Pull): Promise<void> =>
+  withPrograms(pull.scope, async (scope) => {
+    if (pull.isFinal) await outdateChanged(ports, { ...pull, scope });
+    await receiveFiles(ports, { ...pull, scope });
+    await flushDisk(pull.dir, scope);
   });
+
+/** Makes rsync compare the contents of the files that have changed. */
+async function outdateChanged(ports: PeerPorts, { volume, dir, peer, scope }: Pull): Promise<void> {
+  const socket = await connectPeer(ports, peer, scope);
+  const [names] = (await once(
+    get({ path: `/volumes/${volume}/changes`, createConnection: () => socket }).on(
+      'error',
+      () => undefined,
+    ),
+    'response',
+  )) as [IncomingMessage];
+  if (names.statusCode !== 200) throw new Error(refused);
+  // a directory of the source may still be a file here, which xargs reports with 123
+  const touch = launch(['xargs', '-0r', 'touch', '-ch', '--date=@1.000000001', '--'], {
+    cwd: dir,
+    scope,
+    sandbox: 'rw',
+    tolerated: 123,
+  });
+  await Promise.all([pipeline(names, touch.stdin), touch.done]);
+}
+
+async function receiveFiles(ports: PeerPorts, pull: Pull): Promise<void> {
+  const { volume, dir, peer, isFinal, isSuspect, scope, onProgress } = pull;
+  const command = [
+    ...rsyncClient,
+    ...(isSuspect ? ['--checksum'] : []),
+    'source::volume/',
+    '/volume/',
+  ];
+  const { channel, stdout, done } = launch(command, {
+    cwd: dir,
+    scope,
+    sandbox: 'rw',
+    tolerated: isFinal ? 0 : vanished,
+  });
+  stdout.resume();
+  const relay = new Relay(() => socket, channel);
+  let head = '';
+  const callback = (size: number, data: Uint8Array): boolean => {
+    if (head !== '') return relay.callback(size, data);
+    // the source sends the head as one TLS record
+    head = relay.buffer.toString('latin1', 0, size);
+    channel.pipe(socket);
+    return true;
+  };
+  const socket: TLSSocket = await connectPeer(ports, peer, scope, {
+    buffer: relay.buffer,
+    callback,
+  });
+  socket.resume().write(`GET /volumes/${volume}/rsync HTTP/1.1\r\nHost: source\r\n${upgrade}`);
+  socket.on('close', () => {
+    relay.flush();
+    channel.end();
+  });
+  const ended = done.then(
+    () => true,
+    (error: unknown) => {
+      throw head.startsWith('HTTP/1.1 403') ? new Error(refused) : error;
+    },
+  );
+  // the disk writes while the network is busy
+  while (!(await Promise.race([ended, pause(systemClock, flushEveryMs, scope)]))) {
+    onProgress(socket.bytesRead);
+    await flushDisk(dir, scope);
+  }
 }

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Programs } from '../support/bus-clients.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
@@ -108,6 +109,31 @@ test('export and import; a cut or foreign archive changes nothing', async () => 
     'unchanged',
   );
   expect(await cli('volume export clone | tar -xO ./origin')).toBe('h3');
+});
+
+test('bus clients list volumes, and move them only with the permission', async () => {
+  await hosts.connectMachine(`nsv${process.pid}`);
+  const programs = new Programs(h1);
+  try {
+    const [reader, admin] = [
+      await programs.letIn('reader', 'read'),
+      await programs.letIn('admin', 'admin'),
+    ];
+    await expect(reader.volume('clone').move('h1')).rejects.toMatchObject({
+      code: 'PermissionDenied',
+    });
+    await expect(admin.request('volume.move', { id: 'clone', node: {} })).rejects.toMatchObject({
+      code: 'InvalidArgument',
+    });
+    await admin.volume('clone').move('h1');
+    const Copies = [
+      { Hostname: 'h3', State: 'moved' },
+      { Hostname: 'h1', State: 'live' },
+    ];
+    expect((await reader.list('volume', { name: ['clone'] })).items).toMatchObject([{ Copies }]);
+  } finally {
+    await programs.close();
+  }
 });
 
 test('a backup stops the service meanwhile; a failed one raises an alert and is never restored', async () => {

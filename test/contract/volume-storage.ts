@@ -78,6 +78,6 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     for (const name of ['private', 'public']) await source.write(name, name);
     await runJob(target, 'private', prepareMove);
     for (const offered of [{ volume: 'public' }, { peer: 'another' }])
-      await expect(copyVolume(source, target, 'private', offered)).rejects.toThrow(/403|refuses/);
+      await expect(copyVolume(source, target, 'private', offered)).rejects.toThrow('refuses');
   });
 }

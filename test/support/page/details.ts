@@ -12,6 +12,7 @@ import type {
   Why,
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
+import type { LocalVolume } from '../../../domain/model/api-volume.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];
@@ -255,3 +256,16 @@ const countsOf = (counts: Partial<Preview['counts']>): Preview['counts'] => ({
   waiting: 0,
   ...counts,
 });
+
+const copy = { Available: true, Size: 3.2e9 };
+export const volumes: readonly LocalVolume[] = [
+  {
+    ID: 'shop_data',
+    Orphaned: false,
+    Warnings: [],
+    Copies: [
+      { ...copy, NodeID: 'a', Hostname: 'node-2', State: 'live', Users: ['shop_db'] },
+      { ...copy, NodeID: 'b', Hostname: 'node-1', State: 'moved', Users: [] },
+    ],
+  },
+];
