@@ -7,39 +7,36 @@ import { SwarmError } from './errors.ts';
 import { KeptState } from './kept-state.ts';
 import type { ClientLink } from './link.ts';
 
-/** An event for an actor, in xstate's form. It is sent over the bus as JSON. */
+/** An xstate event, sent over the bus as JSON. */
 export interface ActorEvent {
   readonly type: string;
   readonly [field: string]: unknown;
 }
 
-/** An actor from the point of view of other programs. */
+/** An actor's state as other bus clients see it. */
 export interface ActorView {
   /** xstate's status: `active`, `done`, `error`, `stopped`. */
   readonly status: string;
-  /** The current state of a machine. */
+  /** The state machine's current state value. */
   readonly value?: unknown;
-  /** What its program publishes of it. */
+  /** The result of the actor's `show` option. */
   readonly shown?: unknown;
 }
 
 export interface RunOptions<T extends AnyActorLogic> {
   /**
-   * Creates the input of each incarnation.
-   * @param kept the last value of `keep`, also from an earlier run of the program
+   * Creates the actor's input on every start and restart.
+   * @param kept the last state persisted by `keep`, possibly by an earlier process
    */
   readonly input?: (kept?: object) => InputFrom<T>;
   /**
-   * The state that the actor needs after a failure or a restart of the program. The cluster stores it, at most 64 KiB of JSON. It is sent
-   * at most once a second, and when the actor is stopped: a crash of the program may lose the last second.
+   * Selects the state to persist in the cluster across failures and restarts (up to 64 KiB of JSON). It is saved at most once per second
+   * and when the actor stops, so a process crash can lose the last second of changes.
    */
   readonly keep?: (snapshot: SnapshotFrom<T>) => object;
-  /** What others see of the actor beside its state; it is sent over the bus as JSON. */
+  /** Selects JSON data to publish to other clients along with the actor's state. */
   readonly show?: (snapshot: SnapshotFrom<T>) => unknown;
-  /**
-   * Receives the error of a failed incarnation; the next one starts after a pause that grows with each failure, up to 8 s. Also receives
-   * errors in storing or publishing the state.
-   */
+  /** Called when the actor fails, or when its state cannot be persisted or published. A failed actor is restarted with a backoff of up to 8 s. */
   readonly onFailure?: (error: unknown) => void;
 }
 
@@ -70,10 +67,7 @@ class ToldRegistry extends Registry {
   }
 }
 
-/**
- * Actors of this program that others reach over the bus: they send events and follow its states. A failed actor is restarted, like
- * natswarm's own.
- */
+/** Supervises this client's actors and exposes them on the bus, where other clients can send them events and watch their state. */
 export class OwnActors {
   readonly #link: ClientLink;
   readonly #program: string;
@@ -108,7 +102,7 @@ export class OwnActors {
     });
   }
 
-  /** Rejects if an actor of that name runs. */
+  /** Starts an actor. Rejects if one with this name is already running. */
   async run<T extends AnyActorLogic>(
     name: string,
     logic: T,
@@ -189,7 +183,7 @@ export class OwnActors {
   }
 }
 
-/** An actor that another program runs. */
+/** A handle to an actor that runs in another bus client. */
 export class RemoteActor {
   readonly #link: ClientLink;
   readonly #subject: (verb: string) => string;
@@ -201,7 +195,7 @@ export class RemoteActor {
     this.#subject = (verb) => subjectOf(program, name, verb);
   }
 
-  /** Resolves when the actor has received it. Rejects with `NotFound` if it does not run. */
+  /** Sends an event and resolves on delivery. Rejects with `NotFound` if the actor is not running. */
   async send(event: ActorEvent): Promise<void> {
     await this.#link.request(this.#subject('send'), event);
   }
@@ -220,7 +214,7 @@ export class RemoteActor {
     }
   }
 
-  /** The current view, and then the newest after each change, until the signal aborts. Waits for a program that does not run yet. */
+  /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
   async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
     let next: ActorView | undefined;
     /** Messages may have been lost meanwhile. */

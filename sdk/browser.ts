@@ -1,4 +1,4 @@
-/** `natswarm/sdk/browser`: the same for pages, which have no files and no TLS certificates, over WebSocket. */
+/** `natswarm/sdk/browser`: the SDK for browsers. It connects over WebSocket and needs neither files nor TLS client authentication. */
 import { wsconnect } from '@nats-io/nats-core';
 import { p256 } from '@noble/curves/nist.js';
 import { secretIn } from './key.ts';
@@ -8,18 +8,18 @@ import { AnySwarm } from './swarm.ts';
 export * from './common.ts';
 
 /**
- * The content of the files of `natswarm client create`. It is all that is needed to act as this client: a page gets it from its own
- * server, for its own user.
+ * The credentials written by `natswarm client create`. Anyone who has them can act as this client, so serve them only to the user they
+ * belong to.
  */
 export interface BrowserIdentity {
-  /** `id` of client.json. */
+  /** The `id` field in client.json. */
   readonly id: string;
-  /** cert.pem and key.pem. */
+  /** The contents of cert.pem; `key` holds those of key.pem. */
   readonly certificate: string;
   readonly key: string;
-  /** `wss://HOST:PORT` of managers with `--ws-port`, or of a proxy in front of them. */
+  /** URLs (`wss://HOST:PORT`) of managers that run with `--ws-port`, or of a proxy in front of them. */
   readonly servers: readonly string[];
-  /** Receives a new certificate for the key, to be stored for the next time: once a day, and when the cluster's root has changed. */
+  /** Called with the renewed certificate, daily and after a root CA rotation. Store it for the next connection. */
   readonly onRenewed?: (certificate: string) => void;
 }
 

@@ -1,4 +1,4 @@
-/** The part of the SDK for all platforms. */
+/** Exports shared by the Node.js and browser SDKs. */
 export type { ActorEvent, ActorView, RemoteActor, RunOptions } from './actors.ts';
 export { SwarmError } from './errors.ts';
 export type { ChangeEvent, EventOptions } from './events.ts';

@@ -1,9 +1,9 @@
-/** The error of a refused request. */
+/** Thrown when a request fails. */
 export class SwarmError extends Error {
   override readonly name = 'SwarmError';
-  /** gRPC's name of the code: `NotFound`, `PermissionDenied`, `InvalidArgument`, `Unavailable` and so on. */
+  /** The gRPC status name, such as `NotFound`, `PermissionDenied`, `InvalidArgument` or `Unavailable`. */
   readonly code: string;
-  /** More specific than the code, if present: `too-fast` means that nothing was done, and that a later attempt will succeed. */
+  /** A more specific cause, if known. `too-fast` means that the request was rate-limited, had no effect and can be retried. */
   readonly reason: string | undefined;
   constructor(code: string, message: string, reason?: string) {
     super(message);

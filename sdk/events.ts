@@ -1,13 +1,13 @@
 import type { Msg } from '@nats-io/nats-core';
 import type { ClientLink } from './link.ts';
 
-/** A change of the cluster's state. */
+/** A cluster state change. */
 export interface ChangeEvent {
-  /** `generation.index.part`: the same from every manager, and growing. */
+  /** `generation.index.part`. IDs increase monotonically and are identical on all managers. */
   readonly id: string;
-  /** Record of the cluster's log; the option `after` of `events` accepts it. */
+  /** The state log index. Pass it to `events` as `after` to resume. */
   readonly index: number;
-  /** `natswarm.task.running`, `natswarm.service.updated`, …; `natswarm.gap`: changes are lost, read the objects again. */
+  /** For example `natswarm.task.running` or `natswarm.service.updated`. `natswarm.gap` means that events were lost: list the objects again. */
   readonly type: string;
   readonly time: string;
   readonly data: Readonly<Record<string, unknown>>;
@@ -15,13 +15,13 @@ export interface ChangeEvent {
 
 export interface EventOptions {
   /**
-   * Begins behind this record: the `index` of a list, or of the last received event. Default: new events only or, without following,
-   * everything that the managers remember.
+   * Start after this log index, taken from a list or from the last event received. By default the stream has only new events or, if
+   * `isFollowing` is false, the whole retained history.
    */
   readonly after?: number;
-  /** Begins at this time, instead of `after`. */
+  /** Start at this time. An alternative to `after`. */
   readonly since?: Date;
-  /** Whether to continue with new events; the default is true. */
+  /** Keep streaming new events. Default: true. */
   readonly isFollowing?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -39,7 +39,7 @@ interface Missed {
   readonly events: readonly Omit<ChangeEvent, 'index'>[];
 }
 
-/** Type of an event: changes are lost. */
+/** The event type that signals lost events. */
 export const gap = 'natswarm.gap';
 
 /** Sent by a new leader: the previous one may have sent nothing of its last changes. */
@@ -48,8 +48,8 @@ const leaderSubject = 'natswarm.v1.leader';
 const waitingMax = 10_000;
 
 /**
- * Changes of the cluster in their order, each once, across lost connections and leaders. Missed events are requested; if no manager has
- * them any longer, there is an event `natswarm.gap`.
+ * Streams cluster events in order and without duplicates, across reconnects and leader changes. Missed events are replayed; if no manager
+ * retains them, the stream yields `natswarm.gap`.
  */
 export async function* followEvents(
   link: ClientLink,

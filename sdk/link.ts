@@ -12,9 +12,9 @@ interface Reply {
 
 export interface BusAnswer {
   readonly result: unknown;
-  /** The state was at least this new. */
+  /** The response reflects at least this log index. */
   readonly index: number;
-  /** With a `limit`: where the list continues. */
+  /** The cursor for the next page, if the request set a `limit`. */
   readonly next?: string;
 }
 
@@ -51,7 +51,7 @@ export const connectionOptions = (id: string) =>
     ignoreClusterUpdates: true,
   }) as const;
 
-/** The connection of one client to the bus; it reconnects by itself. */
+/** A client's bus connection. Reconnects automatically. */
 export class ClientLink {
   readonly #id: string;
   readonly #connection: NatsConnection;
@@ -95,7 +95,7 @@ export class ClientLink {
       if (subject.replace(actors, asked) === error.subject) fail(error);
   }
 
-  /** Calls the listener when the connection has ended for good. Returns how to unsubscribe. */
+  /** Calls the listener when the connection closes permanently. Returns an unsubscribe function. */
   onClose(listener: () => void): () => void {
     if (this.#connection.isClosed()) listener();
     this.#onClose.add(listener);
@@ -103,8 +103,8 @@ export class ClientLink {
   }
 
   /**
-   * Sends a request to managers once; rejects with a `SwarmError`. `Unavailable` means that there was no reply: a change may have been
-   * made or not.
+   * Sends a request to the managers without retrying. Rejects with a `SwarmError`; `Unavailable` means that no response arrived and the
+   * outcome is unknown.
    */
   async ask(operation: string, body: object): Promise<BusAnswer> {
     if (this.#inFlight >= inFlightMax)
@@ -145,8 +145,8 @@ export class ClientLink {
   }
 
   /**
-   * Repeats a request until there is a reply: for requests that change nothing, or have an idempotency key. Rejects with the signal's
-   * reason, and when the connection was closed, or there was no reply within `patienceMs`.
+   * Retries until a response arrives. Use it only for reads and requests with an idempotency key. Rejects if the signal aborts, the
+   * connection closes or `patienceMs` elapses.
    */
   askAgain(
     operation: string,
@@ -156,7 +156,7 @@ export class ClientLink {
   ): Promise<BusAnswer> {
     return this.again(() => this.ask(operation, body), signal, patienceMs);
   }
-  /** The same for any request. */
+  /** Retries an arbitrary request, like `askAgain`. */
   async again(
     request: () => Promise<BusAnswer>,
     signal?: AbortSignal,
@@ -215,7 +215,7 @@ export class ClientLink {
     this.#connection.publish(subject, JSON.stringify(body));
   }
 
-  /** Calls the listener after each reconnect. Returns how to unsubscribe. */
+  /** Calls the listener after each reconnect. Returns an unsubscribe function. */
   onReturn(listener: () => void): () => void {
     this.#onReturn.add(listener);
     return () => this.#onReturn.delete(listener);

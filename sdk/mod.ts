@@ -1,4 +1,4 @@
-/** `natswarm/sdk`: a swarm from other programs. */
+/** `natswarm/sdk`: the Node.js client for a swarm's bus. */
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,14 +12,14 @@ export * from './common.ts';
 /** The file that `natswarm client create` writes beside the certificate. */
 interface Identity {
   readonly id: string;
-  /** `host:port` of the managers' buses. */
+  /** The managers' bus addresses, as `host:port`. */
   readonly servers: readonly string[];
 }
 
 export class Swarm extends AnySwarm {
   /**
-   * Renews the certificate in the folder in time, and when the cluster's root changes.
-   * @param dir created by `natswarm client create`; default: the folder in NATSWARM_CLIENT
+   * Connects to the swarm. The certificate on disk is renewed automatically before it expires and after a root CA rotation.
+   * @param dir the credentials directory from `natswarm client create`; defaults to NATSWARM_CLIENT
    */
   static async connect(dir = process.env['NATSWARM_CLIENT']): Promise<Swarm> {
     if (dir === undefined)

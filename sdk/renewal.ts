@@ -2,19 +2,19 @@ import { pause, systemClock } from '../lib/clock.ts';
 import { requestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
 
-/** What a client connects with, beside its key. */
+/** The certificates and addresses that a client needs to connect. */
 export interface Grant {
   readonly Certificate: string;
-  /** Roots of the managers' certificates: two during a rotation. */
+  /** The trusted root CA certificates. There are two during a rotation. */
   readonly Roots: string;
-  /** `host:port` of the managers' buses. */
+  /** The managers' bus addresses, as `host:port`. */
   readonly Servers: readonly string[];
 }
 
-/** Where a program stores its certificate. */
+/** Storage for a client's certificate. */
 export interface ClientCertificate {
   readonly key: () => string;
-  /** Whether it needs a new certificate, given the swarm's roots. */
+  /** Whether the certificate is due for renewal, given the swarm's current root CAs. */
   readonly isDue: (roots: string) => boolean;
   readonly take: (grant: Grant) => void;
 }

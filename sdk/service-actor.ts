@@ -6,7 +6,7 @@ import type { AnySwarm } from './swarm.ts';
 
 export type ServiceEvent =
   | { readonly type: 'scale'; readonly replicas: number }
-  /** A JSON merge patch of Docker's spec. */
+  /** Applies a JSON merge patch to the Docker service spec. */
   | { readonly type: 'patch'; readonly patch: object }
   | { readonly type: 'rollback' }
   | { readonly type: 'remove' };
@@ -17,7 +17,7 @@ interface Input {
 }
 interface Context extends Input {
   readonly view: ServiceView | undefined;
-  /** Why the last command was refused. */
+  /** The error from the last rejected command. */
   readonly error: SwarmError | undefined;
 }
 
@@ -89,9 +89,9 @@ const asSwarmError = (error: unknown): SwarmError =>
   error instanceof SwarmError ? error : new SwarmError('Unknown', String(error));
 
 /**
- * A service as an actor, for the program's own machines: `invoke: { src: serviceActor, input: { swarm, name: 'web' } }`. Its state is
- * `unknown` at first, then `converging`, `converged` or `stopped` (a paused update), and done when the service is `gone`. Its context has
- * the last view, and the error of the last refused command.
+ * An xstate actor that tracks a service: `invoke: { src: serviceActor, input: { swarm, name: 'web' } }`. It starts in `unknown`, moves
+ * between `converging`, `converged` and `stopped` (update paused), and reaches the final state `gone` when the service is removed. Its
+ * context holds the latest service status and the error from the last rejected command.
  */
 export const serviceActor = setup({
   types: {

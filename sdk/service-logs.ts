@@ -1,22 +1,22 @@
 import type { SwarmReader } from './service-view.ts';
 
-/** A line of a task's output. */
+/** One line of a task's log. */
 export interface LogLine {
   readonly time: string;
   readonly stream: 'stdout' | 'stderr';
-  /** A piece of a line if that has more than 16 KiB. */
+  /** Lines longer than 16 KiB are split into several entries. */
   readonly text: string;
-  /** IDs. */
+  /** The task ID. */
   readonly task: string;
   readonly node: string;
 }
 
 export interface LogOptions {
-  /** Begins at this time. */
+  /** Start at this time. */
   readonly since?: Date;
-  /** Or with this many lines of each task; the default is 100. */
+  /** Start with each task's last N lines. An alternative to `since`. Default: 100. */
   readonly tail?: number;
-  /** Whether to continue with new lines; the default is true. */
+  /** Keep streaming new lines. Default: true. */
   readonly isFollowing?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -29,7 +29,7 @@ interface Page {
 
 const lookEveryMs = 1_000;
 
-/** The lines of a service's tasks, each task's in their order and once. Ends with the signal. */
+/** Streams a service's logs, ordered per task and without duplicates, until the signal aborts. */
 export async function* readServiceLogs(
   swarm: Pick<SwarmReader, 'askUntil'>,
   id: string,

@@ -4,14 +4,14 @@ import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, gap } from './events.ts';
 import type { BusAnswer } from './link.ts';
 
-/** The state of a service. */
+/** A service's status. */
 export interface ServiceView {
-  /** For a job: the completed tasks. */
+  /** The number of running tasks or, for a job, completed tasks. */
   readonly running: number;
   readonly desired: number;
-  /** State of an update: `updating`, `paused`, `rollback_started` and so on; absent for none. */
+  /** The update state, such as `updating`, `paused` or `rollback_started`. Absent if there is no update. */
   readonly update?: string;
-  /** Why the service differs from its spec, including changes that no manager has begun yet. */
+  /** Why the service has not converged, including changes that the leader has not started yet. */
   readonly reasons: readonly string[];
 }
 
@@ -65,15 +65,15 @@ const viewOf = (service: ApiService): ServiceView => ({
   reasons: service.Reasons ?? [],
 });
 
-/** The service matches its spec, and nothing more will change by itself. */
+/** Whether the service has converged: it matches its spec and no changes are pending. */
 export const isSettled = ({ running, desired, update, reasons }: ServiceView): boolean =>
   ['converged', 'rolled back'].includes(
     convergenceOf(update, running === desired && reasons.length === 0),
   );
-/** Whether the update waits for a decision. */
+/** Whether the update is paused. */
 export const isStopped = ({ update }: ServiceView): boolean => isUpdatePaused(update);
 
-/** The state of the service, and again after each change; ends when it is removed, and with the signal. */
+/** Yields the service's status now and after each change, until the service is removed or the signal aborts. */
 export async function* followService(
   swarm: SwarmReader,
   id: string,

@@ -9,10 +9,10 @@ import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.t
 import { followService, type ServiceView } from './service-view.ts';
 import { Volume } from './volume.ts';
 
-/** An object as Docker's API shows it. */
+/** An object in Docker Engine API format. */
 export type Shown = Readonly<Record<string, unknown>> & { readonly ID: string };
 
-/** The state of the list: `events({ after: index })` continues there and misses nothing. */
+/** A list result. Call `events({ after: index })` to receive every later change. */
 export interface Listed {
   readonly items: readonly Shown[];
   readonly index: number;
@@ -22,38 +22,38 @@ const patienceMs = 60_000;
 /** Objects of a list in one request: an answer has at most 4 MiB. */
 const pageSize = 500;
 
-/** A swarm for one of its clients. Refused requests reject with a `SwarmError`, aborted ones with the signal's reason. */
+/** A swarm client. Failed requests reject with a `SwarmError`, and aborted requests with the signal's reason. */
 export class AnySwarm {
   readonly #link: ClientLink;
   #own: Promise<OwnActors> | undefined;
 
-  /** @param holder has the client's certificate, which is then renewed in time */
+  /** @param holder certificate storage; enables automatic renewal */
   constructor(link: ClientLink, holder?: ClientCertificate) {
     this.#link = link;
     if (holder !== undefined) background(keepRenewed(link, holder), untold, 'not_renewed');
   }
 
   /**
-   * Any operation of the bus, such as `service.create` with `{ spec }` (docs/bus.md). It is repeated for a minute until a manager
-   * answers, and carried out once. `Unavailable` means that there was no response: it may have been carried out.
+   * Calls a bus operation, such as `service.create` with `{ spec }` (see docs/bus.md). The request is retried for up to a minute and applied
+   * at most once. `Unavailable` means that no manager responded and the outcome is unknown.
    */
   async request(operation: string, body: object = {}): Promise<unknown> {
     return (await this.ask(operation, body)).result;
   }
-  /** The same, with the `index` at which `events` can continue. */
+  /** Like `request`, but also returns the log `index` from which `events` can resume. */
   ask(operation: string, body: object = {}): Promise<BusAnswer> {
     const once = { idempotencyKey: crypto.randomUUID(), ...body };
     return this.#link.askAgain(operation, once, undefined, patienceMs);
   }
-  /** For followers: repeats the request until a manager answers, the signal aborts, or the connection is closed. */
+  /** For watchers: retries until a manager responds, the signal aborts or the connection closes. */
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
     return this.#link.askAgain(operation, body, signal);
   }
 
   /**
-   * All objects of a kind, sorted by ID, in several requests.
-   * @param filters in the form of Docker's API: `{ name: ['web'] }`
-   * @param fields of each object, beside its ID: `['Status']`
+   * Lists all objects of a kind, sorted by ID. Handles pagination.
+   * @param filters Docker API filters, such as `{ name: ['web'] }`
+   * @param fields the fields to return in addition to the ID, such as `['Status']`
    */
   async list(
     kind: 'service' | 'task' | 'node' | 'secret' | 'config' | 'volume',
@@ -88,14 +88,14 @@ export class AnySwarm {
     return new Volume(this, name);
   }
 
-  /** Changes in their order, each once; it ends with the signal. */
+  /** Streams cluster events in order and without duplicates, until the signal aborts. */
   events(options: EventOptions = {}): AsyncGenerator<ChangeEvent, void> {
     return followEvents(this.#link, options);
   }
 
   /**
-   * Runs an actor of this program that others reach as `PROGRAM/NAME`, where PROGRAM is the client's name: they send it events and follow
-   * its states, and `natswarm tree --cluster` shows it. A failed actor is restarted. Rejects if an actor of that name runs.
+   * Runs a supervised actor at the address `PROGRAM/NAME`, where PROGRAM is this client's name. Other clients can send it events and watch
+   * its state, and `natswarm tree --cluster` lists it. It is restarted if it fails. Rejects if an actor with this name is already running.
    */
   async run<T extends AnyActorLogic>(
     name: string,
@@ -109,11 +109,11 @@ export class AnySwarm {
     });
     await own.run(name, logic, options);
   }
-  /** Resolves when the actor has ended; at once if there is none. */
+  /** Stops an actor and waits for it to exit. Does nothing if it is not running. */
   async stop(name: string): Promise<void> {
     await (await this.#own)?.stop(name);
   }
-  /** An actor that another program runs; the client needs the right `actors`. */
+  /** Returns a handle to another client's actor. Requires the `actors` permission. */
   actor(address: string): RemoteActor {
     return new RemoteActor(this.#link, address);
   }
@@ -128,7 +128,7 @@ export class AnySwarm {
     return own;
   }
 
-  /** Also ends the actors that it runs. */
+  /** Stops this client's actors and closes the connection. */
   async close(): Promise<void> {
     try {
       await (await this.#own)?.stopAll();
@@ -138,7 +138,7 @@ export class AnySwarm {
   }
 }
 
-/** One service, by its name. */
+/** A handle to a service, identified by name. */
 export class Service {
   readonly name: string;
   readonly #swarm: AnySwarm;
@@ -148,14 +148,11 @@ export class Service {
     this.name = name;
   }
 
-  /**
-   * The number of its running tasks and the progress of an update: now, and again after each change. Ends when the service is removed,
-   * and with the signal.
-   */
+  /** Yields the replica count and update progress now and after each change, until the service is removed or the signal aborts. */
   follow(signal?: AbortSignal): AsyncGenerator<ServiceView, void> {
     return followService(this.#swarm, this.name, signal);
   }
-  /** The output of its tasks on all nodes; ends with the signal. The client needs the right `logs`, or one to the service. */
+  /** Streams the logs of all tasks until the signal aborts. Requires the `logs` permission, or a permission for this service. */
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
     return readServiceLogs(this.#swarm, this.name, options);
   }
@@ -165,11 +162,14 @@ export class Service {
   async scale(replicas: number): Promise<void> {
     await this.#swarm.request('service.scale', { id: this.name, replicas });
   }
-  /** Sends the figure by which the service scales, such as the length of its queue. It counts for a minute. */
+  /** Pushes a custom autoscaling metric, such as a queue length. The value expires after one minute. */
   async sendLoad(load: number): Promise<void> {
     await this.#swarm.request('service.load', { id: this.name, load });
   }
-  /** @param patch changes of Docker's spec, as a JSON merge patch: `{ Labels: { a: 'b' } }` */
+  /**
+   * Updates the service.
+   * @param patch a JSON merge patch for the Docker service spec, such as `{ Labels: { a: 'b' } }`
+   */
   async patch(patch: object): Promise<void> {
     await this.#swarm.request('service.patch', { id: this.name, patch });
   }

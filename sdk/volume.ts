@@ -4,7 +4,7 @@ import type { AnySwarm, Shown } from './swarm.ts';
 
 export interface RestoreOptions {
   readonly node?: string;
-  /** The volume whose backup to restore; by default this one. */
+  /** The volume whose backup is restored. Default: this volume. */
   readonly source?: string;
   readonly secret?: string;
   readonly snapshot?: string;
@@ -13,7 +13,7 @@ export interface RestoreOptions {
 
 export interface BackupOptions {
   readonly secret?: string;
-  /** A crontab pattern. Without it, the backup also runs now. */
+  /** A cron expression. If omitted, a backup also runs immediately. */
   readonly schedule?: string;
   readonly method?: 'stop' | 'dump' | 'dump-tar';
   readonly command?: string;
@@ -23,7 +23,7 @@ export interface BackupOptions {
 
 const pollMs = 500;
 
-/** One local volume, by its name (docs/volumes.md). Nodes are given by ID or hostname. */
+/** A handle to a local volume, identified by name (see docs/volumes.md). Specify nodes by ID or hostname. */
 export class Volume {
   readonly name: string;
   readonly #swarm: Pick<AnySwarm, 'request'>;
@@ -37,7 +37,7 @@ export class Volume {
     return (await this.#swarm.request('volume.get', { id: this.name })) as LocalVolume;
   }
 
-  /** Resolves when the node is its home. Rejects if the move fails. */
+  /** Moves the volume to a node and waits for completion. Rejects if the move fails. */
   async move(
     node: string,
     options: { readonly from?: string; readonly overwrite?: boolean } = {},
@@ -45,12 +45,12 @@ export class Volume {
     await this.#follow(await this.#send('move', { ...options, node }));
   }
 
-  /** Resolves when the restored data is in place. */
+  /** Restores a backup and waits until the data is in place. */
   async restore(options: RestoreOptions = {}): Promise<void> {
     await this.#follow(await this.#send('restore', options));
   }
 
-  /** Creates or changes the backup job, and resolves with its ID. */
+  /** Creates or updates the backup job and returns its ID. */
   backup(options: BackupOptions = {}): Promise<string> {
     return this.#send('backup', options);
   }

@@ -7,6 +7,7 @@ import { canaryLabels } from './canary-labels.ts';
 import { clusterLabels } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
 import { invalid } from './faults.ts';
+import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { publishLabels } from './publish-labels.ts';
 import { releaseLabels } from './release-labels.ts';
@@ -15,7 +16,8 @@ import { scheduleLabels } from './schedule-labels.ts';
 import { volumeLabels } from './volume-labels.ts';
 import { windowLabels } from './window-labels.ts';
 
-const known = {
+/** The labels that each kind of object accepts. A label without a description does not compile. */
+export const knownLabels = {
   service: [
     ...scheduleLabels,
     ...windowLabels,
@@ -39,10 +41,10 @@ const known = {
   cluster: [...clusterLabels, volumeLabels.policy],
   node: [zoneLabel],
   network: [],
-} as const satisfies Readonly<Record<string, readonly string[]>>;
-type Holder = keyof typeof known;
-const holders = Object.keys(known) as readonly Holder[];
-const all: readonly string[] = Object.values(known).flat();
+} as const satisfies Readonly<Record<string, readonly (keyof typeof labelDescriptions)[]>>;
+type Holder = keyof typeof knownLabels;
+const holders = Object.keys(knownLabels) as readonly Holder[];
+const all: readonly string[] = Object.keys(labelDescriptions);
 
 const hints: Readonly<Record<Holder, string>> = {
   service: ': --label, in a stack file "labels" below "deploy"',
@@ -61,10 +63,10 @@ const isOurs = (name: string): boolean =>
  * @param before the object's present labels, which may stay
  */
 export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
-  const own: readonly string[] = known[holder];
+  const own: readonly string[] = knownLabels[holder];
   for (const name of Object.keys(labels)) {
     if (own.includes(name) || Object.hasOwn(before, name) || !isOurs(name)) continue;
-    const right = holders.find((one) => (known[one] as readonly string[]).includes(name));
+    const right = holders.find((one) => (knownLabels[one] as readonly string[]).includes(name));
     if (right !== undefined) throw invalid(`label ${name} is the ${right}'s${hints[right]}`);
     const hint =
       own.length > 0 ? meant(name, own) : `: a ${holder} has none that begin with natswarm`;

@@ -1,0 +1,192 @@
+/** The text of docs/labels.md, in Markdown. To regenerate the page: `UPDATE_DOCS=1 npx jest test/unit/docs-labels`. */
+export const labelDescriptions = {
+  'natswarm.schedule': {
+    value: 'cron expression, `@daily`, `@hourly` or `never`',
+    description: 'Runs a job on a [cron schedule](scheduled-jobs.md). Jobs only.',
+  },
+  'natswarm.schedule.timezone': {
+    value: 'time zone, such as `Europe/Berlin`; default `UTC`',
+    description: "Time zone of the job's schedule.",
+  },
+  'natswarm.schedule.overlap': {
+    value: '`wait` (default), `skip` or `replace`',
+    description:
+      'Concurrency policy for a scheduled run that is due while the previous one is still running.',
+  },
+  'natswarm.update-window': {
+    value: 'cron expression',
+    description:
+      'Restricts [rollouts](rollouts.md) to maintenance windows that open at these times.',
+  },
+  'natswarm.update-window.duration': {
+    value: 'duration, such as `90m`; default `1h`',
+    description: 'How long each maintenance window stays open.',
+  },
+  'natswarm.update-window.timezone': {
+    value: 'time zone, such as `Europe/Berlin`; default `UTC`',
+    description: 'Time zone of the maintenance windows.',
+  },
+  'natswarm.update.canary': {
+    value: 'count or percentage, such as `2` or `10%`',
+    description: 'Number of [canary](rollouts.md) tasks to update first.',
+  },
+  'natswarm.update.canary.wait': {
+    value: 'duration up to `24h`; default: `--update-monitor`',
+    description: 'How long the canaries must run before the rollout continues.',
+  },
+  'natswarm.update.before': {
+    value: 'job name',
+    description: '[Pre-update job](rollouts.md) that must complete before any task is replaced.',
+  },
+  'natswarm.update.check': {
+    value: 'URL, such as `http://:8080/healthz`',
+    description:
+      '[HTTP check](rollouts.md) that must return a 2xx status before the rollout continues.',
+  },
+  'natswarm.update.check.timeout': {
+    value: 'duration up to `24h`; default `1m`',
+    description: 'How long to wait for the HTTP check to pass.',
+  },
+  'natswarm.publish.snat': {
+    value: '`true`',
+    description:
+      "Applies source NAT to [published ports](network.md): tasks see the node's IP address instead of the client's.",
+  },
+  'natswarm.publish.prefer-local': {
+    value: '`true`',
+    description:
+      'Routes connections to a task on the node that receives them, if one is running there.',
+  },
+  'natswarm.publish.bind': {
+    value: 'IP address or interface',
+    description: 'Publishes all ports on this address or interface only.',
+  },
+  'natswarm.publish.bind-ports': {
+    value: 'list, such as `8181=127.0.0.1,53/udp=eth1`',
+    description: 'Publishes individual ports on one address or interface each.',
+  },
+  'natswarm.scale.min': {
+    value: '0 to 100,000; default 1',
+    description: 'Minimum number of replicas. 0 enables [scale to zero](autoscaling.md).',
+  },
+  'natswarm.scale.max': {
+    value: '1 to 100,000',
+    description: 'Maximum number of replicas for [autoscaling](autoscaling.md).',
+  },
+  'natswarm.scale.cpu': {
+    value: 'percentage, such as `70%`',
+    description:
+      'Target average CPU utilization, relative to the reservation (or the limit, if there is no reservation).',
+  },
+  'natswarm.scale.memory': {
+    value: 'percentage, such as `80%`',
+    description:
+      'Target average memory utilization, relative to the reservation (or the limit, if there is no reservation).',
+  },
+  'natswarm.scale.url': {
+    value: 'URL, such as `http://:9100/load`',
+    description: 'Endpoint that serves a [custom metric](autoscaling.md).',
+  },
+  'natswarm.scale.target': {
+    value: 'number',
+    description:
+      'Target value of the custom metric per replica. Without `natswarm.scale.url`, a bus client pushes the metric.',
+  },
+  'natswarm.scale.metric': {
+    value: 'metric name, such as `requests_in_flight`',
+    description: 'Prometheus metric to read from `natswarm.scale.url`.',
+  },
+  'natswarm.scale.connections': {
+    value: 'number',
+    description: 'Target number of open connections per replica.',
+  },
+  'natswarm.scale.idle': {
+    value: 'duration; default `5m`',
+    description: 'How long the service must have no connections before it scales to zero.',
+  },
+  'natswarm.placement': {
+    value: '`spread` (default), `pack` or `use`',
+    description:
+      '[Placement strategy](scheduling.md). `pack` fills one node before using the next (bin packing); `use` prefers the least loaded nodes.',
+  },
+  'natswarm.priority': {
+    value: '-999 to 999; default 0',
+    description:
+      '[Scheduling priority](scheduling.md). Higher-priority tasks are placed first and can preempt lower-priority ones.',
+  },
+  'natswarm.start-after': {
+    value: 'comma-separated service names',
+    description: '[Start order](scheduling.md): tasks wait until these services are running.',
+  },
+  'natswarm.restart': {
+    value: '`unless-done`',
+    description: 'A task that exits by itself with code 0 counts as complete and is not restarted.',
+  },
+  'natswarm.volumes': {
+    value: '`pinned`, `prefer` or `any`',
+    description:
+      '[Placement policy](volumes.md#placement-policies) for local volumes. The swarm label sets the default for all services.',
+  },
+  'natswarm.volumes.with': {
+    value: 'up to 64 comma-separated service names',
+    description: "Initial placement also considers these services' volumes and constraints.",
+  },
+  'natswarm.volumes.anonymous': {
+    value: '`keep` or `discard` (default)',
+    description: 'Whether anonymous volumes survive updates.',
+  },
+  'natswarm.devices': {
+    value: 'list, such as `/dev/dri,/dev/ttyUSB0`',
+    description: 'Host devices to add to the container. The node must permit them with `--allow`.',
+  },
+  'natswarm.privileged': {
+    value: '`true`',
+    description:
+      'Runs the container in privileged mode. The node must permit it with `--allow privileged`.',
+  },
+  'natswarm.sidecar-of': {
+    value: 'full service name',
+    description:
+      "Runs as a sidecar: shares that service's node and network namespace, and is replaced together with its tasks.",
+  },
+  'natswarm.groups': {
+    value: 'comma-separated groups',
+    description: 'Sets supplementary groups, for which stack files have no field.',
+  },
+  'natswarm.no-new-privileges': {
+    value: '`true` or `false`',
+    description: 'Sets `NoNewPrivileges`, for which stack files have no field.',
+  },
+  'natswarm.backup': {
+    value: '`stop`, `dump` or `dump-tar`',
+    description:
+      'Makes a job a [volume backup](volumes.md#back-up-and-restore) that uses this method.',
+  },
+  'natswarm.backup.keep': {
+    value: 'default `last=3,daily=7,weekly=4,monthly=6`',
+    description: 'Backup retention policy.',
+  },
+  'natswarm.backup.service': {
+    value: 'full service name',
+    description: "Service whose container runs the backup's dump command.",
+  },
+  'natswarm.nodes.max': {
+    value: '1 to 1,000,000; default: unlimited',
+    description:
+      'Maximum number of nodes, including those that are down. Further joins are rejected.',
+  },
+  'natswarm.joins.rate': {
+    value: '1 to 100,000; default 25',
+    description:
+      'Node joins per second that each manager accepts. Bursts can be ten times as large.',
+  },
+  'natswarm.stops.grace': {
+    value: '0 to 86,400; default 60',
+    description:
+      'Seconds to wait before rescheduling the tasks of a node whose daemon was stopped.',
+  },
+  'natswarm.zone': {
+    value: 'any text',
+    description: 'The [dashboard](dashboard.md) groups nodes by this value.',
+  },
+} as const;
