@@ -69,7 +69,7 @@ export function deliver(
 ): void {
   const address = subjects.actorOf(subject) ?? '';
   if (registry.send(address, { ...event, reply })) return;
-  const fault = new Fault('Unavailable', `${address} does not run at this moment; try again`);
+  const fault = new Fault('Unavailable', `${address} is not running at the moment; try again`);
   reply?.({ ok: false, error: wireFault(fault) });
 }
 

@@ -55,9 +55,9 @@ const series: Series = {
 
 /** What a supervisor's decision means for the reader of the log. */
 const exitTodo: Readonly<Record<string, string>> = {
-  restart: 'nothing: it is started again. If this repeats, its error says why',
-  escalate: 'nothing: the part that it belongs to is started again',
-  forget: 'nothing: the actor that started it handles this',
+  restart: 'no action needed: it restarts automatically. If this repeats, check the error',
+  escalate: 'no action needed: its parent component restarts automatically',
+  forget: 'no action needed: its parent actor handles this',
 };
 
 const monotonicNow = (): number => performance.now();

@@ -51,7 +51,7 @@ async function answerOn(
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       get({ createConnection: () => socket, path, headers, signal }, resolve).on('error', reject);
     });
-    const tooLarge = new Error(`the answer has more than ${limits.probeBytesMax} bytes`);
+    const tooLarge = new Error(`the response exceeds ${limits.probeBytesMax} bytes`);
     const body = await readAtMost(answer, limits.probeBytesMax, tooLarge);
     return { status: answer.statusCode ?? 0, text: body.toString() };
   } finally {

@@ -21,7 +21,7 @@ export function taskFileStore(runDir: string): FileStore {
     write: async (taskId, name, data, { UID, GID, Mode }, root) => {
       if (!isInMemory(runDir))
         throw new EngineError(
-          `the run directory ${runDir} is on a disk, where no secret may lie: start the daemon with --run-dir on a tmpfs`,
+          `the run directory ${runDir} is on a disk, and secrets must stay in memory: start the daemon with --run-dir on a tmpfs`,
           false,
         );
       const [uid, gid] = [numberOf('UID', UID), numberOf('GID', GID)];

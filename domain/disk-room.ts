@@ -48,7 +48,7 @@ const growing: ReadonlySet<string> = new Set([
 ]);
 
 const fullText =
-  'the disks with the state of most managers are almost full, so nothing is added to it: free some space there ' +
+  'the state disks of most managers are almost full, so nothing can be added: free some space there ' +
   '(the daemons log how much as disk_room), or remove services and nodes that are not needed';
 
 /** Returns the fault for a command that is refused now; undefined if it is allowed. */
@@ -59,5 +59,5 @@ export const refusedFor = (command: string, room: Room): Fault | undefined =>
 export const reportsWait = (): Fault =>
   new Fault(
     'ResourceExhausted',
-    'the disks with the state of most managers have little free space, so reports of nodes wait until there is more',
+    'the state disks of most managers are low on space, so node status reports are delayed',
   );

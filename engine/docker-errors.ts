@@ -30,7 +30,7 @@ export function engineError(cause: unknown, scope?: AbortSignal): EngineError {
   if (cause instanceof EngineError) return cause;
   if (scope?.aborted === true) return abortedError();
   const { code, message } = cause as NodeJS.ErrnoException;
-  if (unreachable.has(code)) return new EngineError(`the engine is away: ${message}`, true);
+  if (unreachable.has(code)) return new EngineError(`the engine is unavailable: ${message}`, true);
   return new EngineError(cause instanceof Error ? message : String(cause), false);
 }
 

@@ -177,7 +177,7 @@ export class Images {
     } catch (error) {
       if (silence.signal.aborted && !left.aborted)
         return {
-          failure: new EngineError('the registry did not answer in time', false),
+          failure: new EngineError('the registry did not respond in time', false),
           isSilent: true,
         };
       const failure = engineError(error, left);

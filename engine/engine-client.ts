@@ -159,7 +159,7 @@ export class EngineClient {
 
   /** The whole body of a response, at most `limits.engineAnswerBytesMax`. */
   async read(answer: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
-    const tooLarge = new EngineError("the engine's answer is too large", false);
+    const tooLarge = new EngineError("the engine's response is too large", false);
     try {
       return await readAtMost(answer, limits.engineAnswerBytesMax, tooLarge);
     } catch (error) {
@@ -172,7 +172,7 @@ export class EngineClient {
   }
 
   away(): EngineError {
-    return new EngineError(this.#awayText ?? 'the engine is away', true);
+    return new EngineError(this.#awayText ?? 'the engine is unavailable', true);
   }
 
   #failure(cause: unknown, signal?: AbortSignal): EngineError {

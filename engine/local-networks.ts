@@ -66,7 +66,7 @@ export class DockerLocalNetworks implements LocalNetworks {
     };
     await this.#docker.createNetwork(asBody(body)).catch((error: unknown) => {
       const { message, retryable } = engineError(error);
-      throw new EngineError(`this node cannot make network ${Name}: ${message}`, retryable);
+      throw new EngineError(`this node cannot create network ${Name}: ${message}`, retryable);
     });
     return Name;
   }
@@ -77,7 +77,7 @@ export class DockerLocalNetworks implements LocalNetworks {
     } catch (error) {
       if (!hasStatus(error, 404)) throw error;
       throw new EngineError(
-        `configuration network "${name}" not found on this node: make it with \`docker network create --config-only\``,
+        `configuration network "${name}" not found on this node: create it with \`docker network create --config-only\``,
         false,
       );
     }

@@ -30,11 +30,11 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/nft: [^]*Error: (syntax|datatype|can not use)/, 'install nftables 1.0.2 or a newer one'],
   [
     /EADDRINUSE.*:53/,
-    'end the program that serves port 53 on all addresses, or configure it for its own address',
+    'stop the program that listens on port 53 on all addresses, or bind it to a specific address',
   ],
   [
     /No chain\/target\/match/,
-    'another program has removed the engine’s firewall rules: restart the engine (with live-restore, containers run on)',
+    'another program has removed the engine’s firewall rules: restart the engine (with live-restore, containers keep running)',
   ],
   [
     /[Pp]ool overlaps/,

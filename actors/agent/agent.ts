@@ -236,7 +236,7 @@ export class Agent {
   async attach(ask: AttachAsk): Promise<ContainerPlace> {
     const { netplane } = this.#options;
     if (netplane === undefined)
-      throw daemonFault('FailedPrecondition', 'this node has no networks of the cluster');
+      throw daemonFault('FailedPrecondition', 'swarm networking is not available on this node');
     const makeLocal = async (task: Task, scope: AbortSignal): Promise<readonly string[]> =>
       (await this.#localNetworks?.make(task, scope)) ?? [];
     return requestAttachment(this.#options, netplane, makeLocal, ask);

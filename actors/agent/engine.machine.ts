@@ -17,7 +17,7 @@ const answerLimitMs = 2_000;
 /** The engine is away after this time without a response, ms: longer than most restarts of an engine take. */
 const awayMs = 5_000;
 
-const hangs = `the engine is away: no answer to a ping in ${answerLimitMs / 1_000} s`;
+const hangs = `the engine is unavailable: no response to a ping in ${answerLimitMs / 1_000} s`;
 
 const pinging = {
   initial: 'waiting',

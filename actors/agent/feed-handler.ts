@@ -46,7 +46,7 @@ export class FeedHandler<Open extends Opening> {
   }
 
   answer(body: unknown, reply: (answer: FeedAnswer) => void): void {
-    if (this.#ports.scope.aborted) return reply(refusal('Unavailable', 'the agent has ended'));
+    if (this.#ports.scope.aborted) return reply(refusal('Unavailable', 'the agent has stopped'));
     const ask = this.#kind.askFrom(body);
     if (ask === undefined) return reply(refusal('InvalidArgument', 'not a request for a stream'));
     if (ask.ask === 'open') return this.#open(ask, reply);
@@ -63,7 +63,7 @@ export class FeedHandler<Open extends Opening> {
       reply({ ok: true, at: this.#ports.wallNow(), frames: new Uint8Array(), end: false });
     if (this.#feeds.get(ask.stream) !== undefined) return opened();
     if (this.#feeds.size >= max) {
-      const text = `the node reads as many streams of this kind (${name}) as it may, ${max}; end some readers first`;
+      const text = `the node has reached its limit of ${max} streams of this kind (${name}); close some first`;
       return reply(refusal('ResourceExhausted', text));
     }
     let ports: Opened | undefined;

@@ -90,14 +90,17 @@ export class ImageHandler {
     if (this.#pushes.size < limits.imagePushesMax) return;
     const ended = [...this.#pushes].find(([, { state }]) => state.state !== 'fetching');
     if (ended === undefined)
-      throw new Fault('ResourceExhausted', 'the node fetches as many images as it may');
+      throw new Fault(
+        'ResourceExhausted',
+        'the node has reached its limit of concurrent image transfers',
+      );
     this.#pushes.delete(ended[0]);
   }
 
   /** The manager repeats its request until the image is here. */
   async #push(image: string, sources: readonly ImageSource[]): Promise<PushState> {
     const [source] = sources;
-    if (source === undefined) throw new Fault('NotFound', `no node can give ${image}`);
+    if (source === undefined) throw new Fault('NotFound', `no node can serve ${image}`);
     const running = this.#pushes.get(image);
     if (running?.state.state !== 'fetching') this.#pushes.delete(image);
     // an image that has arrived may have been removed since

@@ -30,7 +30,10 @@ export class ProbeHandler {
       if (ask === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
       if (this.#running >= limits.probesMax)
-        throw new Fault('ResourceExhausted', 'the node checks as many addresses as it may');
+        throw new Fault(
+          'ResourceExhausted',
+          'the node has reached its limit of concurrent URL checks',
+        );
       this.#running += 1;
       try {
         const { status } = await this.#probe(ask.taskId, url);

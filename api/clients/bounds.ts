@@ -9,7 +9,7 @@ const refusals = { burst: limits.clientRefusalsBurst, perS: limits.clientRefusal
 const refusal: WireFault = {
   code: 'ResourceExhausted',
   message:
-    `this client sends more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB a second: ` +
+    `this client sends more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB per second: ` +
     'send less and wait for responses, or it is disconnected for a while',
   origin: 'manager',
   reason: 'too-fast',

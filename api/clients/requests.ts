@@ -121,7 +121,7 @@ export class ClientRequests {
     if (!this.#sender(client).kept.take(text.length, now()))
       throw new Fault(
         'ResourceExhausted',
-        `at most ${kept.perS} bytes of states are stored a second: try again`,
+        `actor state writes are limited to ${kept.perS} bytes per second: try again`,
       );
     await manager.command('actor.keep', { client, name, state: text });
     return { result: {}, index: manager.view().index };
@@ -241,7 +241,7 @@ function pageOf(
     if (left < 0)
       throw new Fault(
         'ResourceExhausted',
-        `the answer has more than ${limits.serverPayloadBytesMax} bytes: request less, with "limit" or "filters"`,
+        `the response exceeds ${limits.serverPayloadBytesMax} bytes: request less, with "limit" or "filters"`,
       );
     objects.push(item as Readonly<Record<string, unknown>>);
   }

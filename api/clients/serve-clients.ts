@@ -18,7 +18,7 @@ const queue = 'natswarm-clients';
 const lookRate = { burst: 200, perS: 50 } as const;
 const lookBytesMax = 4_096;
 
-const floodText = `it sent more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB a second, or did not wait for responses, and continued after it was refused`;
+const floodText = `it sent more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB per second, or did not wait for responses, and continued after it was refused`;
 const floodTodo = `fix this program; it cannot reach the bus for ${limits.clientBarredMs / 1_000} s`;
 
 /** Serves programs on the bus. Every manager answers requests and remembers changes; only the leader sends events. */

@@ -42,19 +42,19 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     of: ({ local }) => one(local.manager),
   },
   natswarm_node_active: {
-    help: 'Whether this node takes part in a swarm and works',
+    help: 'Whether this node is an active swarm member',
     of: ({ local }) => one(local.state === 'active'),
   },
   natswarm_certificate_end_seconds: {
-    help: "When this node's certificate ends, as Unix time; it is renewed long before",
+    help: "Expiry of this node's certificate, as Unix time; it is renewed automatically",
     of: ({ figures }) => seconds(figures.certificates?.endsAt),
   },
   natswarm_certificate_renew_by_seconds: {
-    help: "Until when this node's certificate should be renewed, as Unix time; later it needs help",
+    help: "Renewal deadline of this node's certificate, as Unix time; if it has passed, renewal is failing",
     of: ({ figures }) => seconds(figures.certificates?.renewBy),
   },
   natswarm_root_certificate_end_seconds: {
-    help: "When the swarm's root certificate ends, as Unix time; docker swarm ca --rotate makes a new one",
+    help: "Expiry of the swarm's root CA certificate, as Unix time; rotate it with docker swarm ca --rotate",
     of: ({ figures }) => seconds(figures.certificates?.rootEndsAt),
   },
   natswarm_disk_free_bytes: {
@@ -70,11 +70,11 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     of: ({ manager }) => one(manager?.isLeader),
   },
   natswarm_leader_known: {
-    help: 'Whether this manager knows a leader; without one no command is taken',
+    help: 'Whether this manager has a leader; commands are rejected without one',
     of: ({ manager }) => one(manager?.hasLeader),
   },
   natswarm_leader_changes: {
-    help: 'How often the leader has changed since the swarm was created',
+    help: 'Number of leader changes since the swarm was created',
     of: ({ figures, manager }) => one(manager && figures.leaderChanges),
   },
   natswarm_bus_connections: {
@@ -82,11 +82,11 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     of: ({ figures, manager }) => one(manager && figures.busConnections),
   },
   natswarm_queue_length: {
-    help: 'Length of each queue: commands and plans on the leader, task statuses that it has not confirmed',
+    help: 'Queue length: commands and plans on the leader, and unacknowledged task status updates',
     of: ({ figures }) => by('queue', figures.queues),
   },
   natswarm_state_index: {
-    help: 'The last record of the state log that this manager has',
+    help: 'Index of the latest state log record on this manager',
     of: ({ state }) => one(state?.index),
   },
   swarm_manager_nodes: {
@@ -106,23 +106,23 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     of: ({ state }) => one(state?.services),
   },
   natswarm_services_short: {
-    help: 'Services with fewer running tasks than they should have',
+    help: 'Services with fewer running tasks than desired',
     of: ({ state }) => one(state?.shortServices),
   },
   natswarm_tasks_missing: {
-    help: 'Running tasks that services lack',
+    help: 'Desired tasks that are not running',
     of: ({ state }) => one(state?.missingTasks),
   },
   natswarm_service_updates: {
-    help: 'Services whose last update has not ended, by its state',
+    help: 'Services with an unfinished update, by update state',
     of: ({ state }) => by('state', state?.updates),
   },
   natswarm_troubles: {
-    help: 'Services and nodes in trouble, this manager among them, by kind',
+    help: 'Services and nodes with problems, including this manager, by kind',
     of: ({ state }) => by('kind', state?.troubles),
   },
   natswarm_volume_bytes: {
-    help: 'Size of each copy of a local volume; the state of a home is live',
+    help: 'Size of each copy of a local volume; the active copy has the state live',
     of: ({ state }) =>
       (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
         Copies.flatMap(

@@ -8,19 +8,19 @@ const buckets = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 
 export const timers = [
   {
     name: 'swarm_raft_transaction_latency_seconds',
-    help: 'Time to write a record to the state log',
+    help: 'State log write latency',
     of: 'append',
     labelNames: [],
   },
   {
     name: 'natswarm_command_seconds',
-    help: 'Time of a command that this manager was sent',
+    help: 'Latency of commands received by this manager',
     of: 'command',
     labelNames: [],
   },
   {
     name: 'natswarm_plan_seconds',
-    help: "Time of a reconciler's plan and its commit",
+    help: "Time to compute and commit a reconciler's plan",
     of: 'plan',
     labelNames: ['reconciler'],
   },

@@ -41,7 +41,7 @@ export async function forwardToTask(
   const word = forwardPath.exec(path)?.[1] ?? '';
   const port = Number(new URLSearchParams(query).get('port'));
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
-    throw new HttpError(400, 'which port? Say ?port=NUMBER');
+    throw new HttpError(400, 'a port is required: add ?port=NUMBER');
   const task = runningTask(await swarm.read(), word);
   // nothing is written before the task has accepted the connection
   const tunnel = await swarm.tunnel(task.nodeId, { taskId: task.id, port });

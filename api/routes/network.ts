@@ -83,7 +83,7 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   async create(deps, caller, given) {
     const reply = await createInCluster(deps, caller, given);
     if (reply === undefined)
-      throw new HttpError(400, 'the plugin makes networks for one node: set the scope to swarm');
+      throw new HttpError(400, 'the plugin creates node-local networks: set the scope to swarm');
     return reply;
   },
 
@@ -240,7 +240,7 @@ async function createByPlugin(
   });
   throw new HttpError(
     404,
-    `plugin ${driver} makes networks for the whole swarm, and the leader does not have it: install it on every manager`,
+    `plugin ${driver} has global scope but is not installed on the leader: install it on every manager`,
   );
 }
 

@@ -51,7 +51,7 @@ function previewOf({ swarm, wallNow, closing }: Deps): Handler {
     const view = await swarm.read();
     // each has a copy of the state
     if (open >= limits.previewsMax)
-      throw new HttpError(429, `${limits.previewsMax} previews are being made already; try again`);
+      throw new HttpError(429, `${limits.previewsMax} previews are already in progress; try again`);
     open += 1;
     const scope = hangUp(res, closing);
     const rest = async (): Promise<void> => {

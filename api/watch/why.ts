@@ -62,5 +62,5 @@ function stateOf({ status, spec, restUntil }: Node): string {
   if (status.state !== 'ready') return status.state;
   if (spec.Availability === 'drain') return 'drained';
   if (spec.Availability === 'pause') return 'paused';
-  return restUntil === undefined ? 'not available' : 'paused after it went down repeatedly';
+  return restUntil === undefined ? 'not available' : 'excluded because it is flapping';
 }

@@ -25,7 +25,7 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
     const known = JSON.parse(file('client.json')) as Pick<Files, 'id' | 'servers'>;
     files = { ...known, cert: file('cert.pem'), key: file('key.pem'), ca: file('ca.pem') };
   } catch (error) {
-    const todo = 'name the folder that natswarm client create has written';
+    const todo = 'specify the directory written by natswarm client create';
     return [{ of: 'files', verdict: 'bad', said: errorText(error), todo }];
   }
   const ways = await Promise.all(files.servers.map((server) => managerFindings(server, files)));
@@ -83,7 +83,7 @@ async function managerFindings(server: string, files: Files): Promise<readonly F
     const said = errorText(error);
     const todo = said.includes('uthorization')
       ? 'on a manager: natswarm client ls shows the accepted clients'
-      : 'if the cluster’s root was rotated since then (docker swarm ca --rotate), on a manager: natswarm client renew DIR; otherwise check that ca.pem is of this cluster, and that no proxy changes the connection';
+      : 'if the root CA has been rotated (docker swarm ca --rotate), run on a manager: natswarm client renew DIR; otherwise check that ca.pem belongs to this cluster and that no proxy intercepts the connection';
     return [way, { of, verdict: 'bad', said, todo }];
   }
 }

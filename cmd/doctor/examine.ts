@@ -69,7 +69,7 @@ const away = (said: string): Finding => ({
   said,
   todo: said.includes('permission denied')
     ? 'run this as root, or as a member of the group docker'
-    : 'start natswarm daemon, or name its socket with --host',
+    : 'start natswarm daemon, or specify its socket with --host',
 });
 
 function daemonFindings({
@@ -81,15 +81,15 @@ function daemonFindings({
   const engine = `Docker Engine ${ServerVersion}`;
   return [
     complaint === ''
-      ? { of: 'daemon', verdict: 'ok', said: `answers; swarm: ${state}` }
+      ? { of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
       : { of: 'daemon', verdict: 'bad', said: complaint },
     LiveRestoreEnabled === true
       ? { of: 'engine', verdict: 'ok', said: engine }
       : {
           of: 'engine',
           verdict: 'warning',
-          said: `${engine}; its containers end when it is restarted`,
-          todo: 'put "live-restore": true into /etc/docker/daemon.json, which natswarm allows',
+          said: `${engine}; restarting it stops its containers`,
+          todo: 'set "live-restore": true in /etc/docker/daemon.json; natswarm supports it',
         },
   ];
 }

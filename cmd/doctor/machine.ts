@@ -28,7 +28,7 @@ export function certificate(stateDir: string, now: number): readonly Finding[] {
   if (now < renewBy) return [{ ...finding, verdict: 'ok' }];
   const todo =
     endsAt > now
-      ? 'its renewal fails: see below whether this node reaches a manager'
+      ? 'renewal is failing: check below whether this node can reach a manager'
       : 'run docker swarm join on this node, with a token of docker swarm join-token: it keeps its identity';
   return [{ ...finding, verdict: endsAt > now ? 'warning' : 'bad', todo }];
 }
@@ -37,9 +37,9 @@ async function disk(stateDir: string): Promise<Finding> {
   const of = 'disk';
   const space = await spaceOf(stateDir).catch(ifMissing(undefined));
   if (space === undefined) return { of, verdict: 'unknown', said: `${stateDir} does not exist` };
-  const said = `${Math.round(space.free / 2 ** 20)} MiB are free for ${stateDir}`;
+  const said = `${Math.round(space.free / 2 ** 20)} MiB available for ${stateDir}`;
   const room = roomOf(space, 'enough');
   if (room === 'enough') return { of, verdict: 'ok', said };
-  const todo = 'free some space: with less, a manager accepts no reports, and then no commands';
+  const todo = 'free up disk space: as it runs out, a manager rejects status reports and commands';
   return { of, verdict: room === 'none' ? 'bad' : 'warning', said, todo };
 }

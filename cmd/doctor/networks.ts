@@ -27,20 +27,20 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
       await run([...apart, 'ip', '-batch', '-'], vxlan);
       return `the kernel supports VXLAN, with ${await versionOf('ip', '-Version')}`;
     }),
-    tried('virtual addresses and ports', async () => {
+    tried('virtual IPs and ports', async () => {
       await run([...apart, 'nft', '-f', '-'], exampleRules(false));
       return `${await versionOf('nft', '--version')} and the kernel accept natswarm’s rules`;
     }),
     tried(
-      'networks with IPv6',
+      'IPv6 networks',
       async () => {
         await run([...apart, 'nft', '-f', '-'], exampleRules(true));
         return 'the kernel accepts natswarm’s rules for them';
       },
       'warning',
     ),
-    tried('addresses of clients', keepsClients, 'warning'),
-    tried('rules on bridges', async () => {
+    tried('client source IPs', keepsClients, 'warning'),
+    tried('bridge filtering', async () => {
       const file = '/proc/sys/net/bridge/bridge-nf-call-iptables';
       await readFile(file).catch(() => run(['modprobe', 'br_netfilter']));
       return 'the kernel has br_netfilter';
@@ -49,11 +49,11 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
       return `${await versionOf('conntrack', '--version')} closes them`;
     }),
     forwarding(),
-    engineRules().catch(unchecked('rules of the engine')),
+    engineRules().catch(unchecked('Docker firewall rules')),
     firewalls().catch(unchecked('other firewalls')),
     encryption(),
     nameServers(),
-    ownAddress(stateDir).catch(unchecked('address of this node')),
+    ownAddress(stateDir).catch(unchecked('node address')),
   ]);
 
 async function tried(
@@ -106,7 +106,7 @@ function exampleRules(hasIpv6: boolean): string {
 async function keepsClients(): Promise<string> {
   try {
     await run([...apart, 'nft', 'add', 'table', 'bridge', 'probe']);
-    return 'tasks see them: the kernel has nftables for bridges';
+    return 'preserved: the kernel supports nftables on bridges';
   } catch (error) {
     throw new Error(`tasks see a node’s address instead of the client’s: ${errorText(error)}`, {
       cause: error,
@@ -126,7 +126,7 @@ async function forwarding(): Promise<Finding> {
 
 /** An engine with iptables creates them at its start, and does not notice when they are removed. */
 async function engineRules(): Promise<Finding> {
-  const of = 'rules of the engine';
+  const of = 'Docker firewall rules';
   const lists = [
     ['iptables', '--wait', '-S', 'FORWARD'],
     ['iptables', '--wait', '-t', 'nat', '-S', 'PREROUTING'],
@@ -153,7 +153,7 @@ async function firewalls(): Promise<Finding> {
   const firewall = new HostFirewall(run);
   const blocking = names.tunnel in networkInterfaces() ? await firewall.blocking(names) : [];
   if (blocking.length > 0) {
-    const said = `${blocking.join(', ')}: drops the packets of encrypted networks`;
+    const said = `${blocking.join(', ')}: drops encrypted network traffic`;
     return {
       of,
       verdict: 'bad',
@@ -162,8 +162,8 @@ async function firewalls(): Promise<Finding> {
     };
   }
   const closed = await firewall.closedTo(names);
-  if (closed.length === 0) return { of, verdict: 'ok', said: 'they accept traffic of containers' };
-  const said = `${closed.join(', ')}: drops traffic of containers to other networks and the Internet`;
+  if (closed.length === 0) return { of, verdict: 'ok', said: 'container traffic is allowed' };
+  const said = `${closed.join(', ')}: drops container traffic to other networks and the Internet`;
   const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
   return { of, verdict: 'warning', said, todo };
 }
@@ -183,19 +183,19 @@ async function encryption(): Promise<Finding> {
 }
 
 async function nameServers(): Promise<Finding> {
-  const of = 'names outside of the cluster';
+  const of = 'external DNS';
   const servers = nameserversIn(await readFile('/etc/resolv.conf', 'utf8').catch(() => ''));
   if (servers.length > 0) return { of, verdict: 'ok', said: `forwarded to ${servers.join(', ')}` };
-  const said = 'forwarded to this machine itself: /etc/resolv.conf has no IP address of a server';
+  const said = 'forwarded to localhost: /etc/resolv.conf lists no nameserver IP address';
   const todo =
     'put a line such as "nameserver 192.0.2.53" there, unless this machine is a name server';
   return { of, verdict: 'warning', said, todo };
 }
 
 async function ownAddress(stateDir: string): Promise<Finding> {
-  const of = 'address of this node';
+  const of = 'node address';
   const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(ifMissing(undefined));
-  if (text === undefined) return { of, verdict: 'ok', said: 'none yet: it is in no swarm' };
+  if (text === undefined) return { of, verdict: 'ok', said: 'none yet: not in a swarm' };
   const { advertiseHost: host, advertisesOwn } = JSON.parse(text) as NodeIdentity;
   if (isLocal(host, networkInterfaces())) return { of, verdict: 'ok', said: host };
   if (advertisesOwn !== true)

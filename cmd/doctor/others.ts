@@ -58,19 +58,19 @@ function knock(
   named: string,
   number: number,
   localAddress?: string,
-): Promise<'open' | 'refused' | 'no answer'> {
+): Promise<'open' | 'refused' | 'no response'> {
   return new Promise((resolve) => {
     const from = localAddress === undefined ? {} : { localAddress };
     const host = named.replace(/^\[(.*)\]$/, '$1');
     const socket = connect({ host, port: number, ...from });
-    const end = (outcome: 'open' | 'refused' | 'no answer'): void => {
+    const end = (outcome: 'open' | 'refused' | 'no response'): void => {
       socket.destroy();
       resolve(outcome);
     };
-    socket.setTimeout(patienceMs, () => end('no answer'));
+    socket.setTimeout(patienceMs, () => end('no response'));
     socket.on('connect', () => end('open'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      end(code === 'ECONNREFUSED' ? 'refused' : 'no answer'),
+      end(code === 'ECONNREFUSED' ? 'refused' : 'no response'),
     );
   });
 }
@@ -141,14 +141,14 @@ async function images(addr: string, port: number): Promise<Finding> {
   const outcome = await knock(addr, port);
   if (outcome === 'open') return { of, verdict: 'ok', said: 'answers' };
   if (outcome === 'refused')
-    return { of, verdict: 'unknown', said: 'this node gives no images to others' };
-  const todo = 'let it pass in the firewalls between here and there';
-  const said = 'no answer: images that no registry has do not come from there';
+    return { of, verdict: 'unknown', said: 'this node does not serve images to other nodes' };
+  const todo = 'allow it in the firewalls between the two machines';
+  const said = 'no response: locally built images cannot be transferred from that node';
   return { of, verdict: 'warning', said, todo };
 }
 
 const apart = (addr: string, own: string): Finding => ({
-  of: `way to ${addr}`,
+  of: `route to ${addr}`,
   verdict: 'bad',
   said: `this node is at ${own}: networks cannot connect IPv4 and IPv6 nodes`,
   todo: 'give all nodes addresses of the same family: --advertise-addr, or --data-path-addr for the networks only',
@@ -163,29 +163,29 @@ async function udpPath(
   own?: string,
 ): Promise<Finding> {
   const of = `${addr}:${port}/udp`;
-  if ((await knock(inner, probePort, own)) !== 'no answer')
-    return { of, verdict: 'ok', said: `packets of ${what} pass in both directions` };
+  if ((await knock(inner, probePort, own)) !== 'no response')
+    return { of, verdict: 'ok', said: `traffic for ${what} passes in both directions` };
   return {
     of,
     verdict: 'bad',
-    said: `no packet of ${what} returns`,
+    said: `no response to probes for ${what}`,
     todo: `allow UDP port ${port} in both directions`,
   };
 }
 
 async function size(addr: string): Promise<Finding> {
-  const of = `packets to ${addr}`;
+  const of = `path MTU to ${addr}`;
   if (isIP(addr) === 0 || !(await comesBack(addr, 1)))
     return {
       of,
       verdict: 'unknown',
-      said: 'the largest packet size could not be checked: its firewall drops the probes',
+      said: 'the MTU could not be checked: its firewall drops the probes',
     };
   if (await comesBack(addr, fullBytesTo(addr)))
-    return { of, verdict: 'ok', said: 'packets of 1500 bytes pass' };
+    return { of, verdict: 'ok', said: '1500-byte packets pass' };
   const todo =
-    'give the networks a smaller --opt com.docker.network.driver.mtu: 50 bytes less than what passes (70 over IPv6), 130 where they are encrypted';
-  return { of, verdict: 'warning', said: 'packets of 1500 bytes do not pass', todo };
+    'lower --opt com.docker.network.driver.mtu on the networks: path MTU minus 50 bytes (70 over IPv6, 130 if encrypted)';
+  return { of, verdict: 'warning', said: '1500-byte packets are dropped', todo };
 }
 
 /** Whether the other machine refuses the datagram. */

@@ -26,7 +26,7 @@ function findingOf(name: string, subnet: string, routes: readonly Route[]): read
   });
   if (route === undefined) return [];
   const of = `addresses of ${name}`;
-  const said = `${subnet} is also behind ${route.device} (${route.to}): containers of ${name} cannot reach that network`;
+  const said = `${subnet} overlaps a route on ${route.device} (${route.to}): containers on ${name} cannot reach that network`;
   const todo = 'if they need to, give the network another --subnet; everything else is reachable';
   return [{ of, verdict: 'warning', said, todo }];
 }

@@ -25,7 +25,7 @@ export async function replaceIngress(ask: Ask, wanted: object, failed: string[])
   await attempt('the ingress network', failed, async () => {
     if (present !== undefined) await ask('DELETE', `/networks/${present.Id}`);
     await waitFor(
-      'the default ingress network to go',
+      'the default ingress network to be removed',
       async () => ((await find()) ? undefined : true),
       30,
     );

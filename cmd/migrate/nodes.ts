@@ -27,7 +27,7 @@ export async function labelNodes(
     const Spec = { ...before, Labels, Availability, ...(one.Name && { Name: one.Name }) };
     if (sameData(Spec, before)) continue;
     await ask('POST', `/nodes/${node.ID}/update?version=${node.Version.Index}`, Spec);
-    progress(`node ${one.Hostname}: labels and availability as before`);
+    progress(`node ${one.Hostname}: labels and availability restored`);
   }
   return missing;
 }
@@ -69,7 +69,9 @@ async function showNext(
 ): Promise<void> {
   const { Swarm } = await ask<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
-  progress('Next, one node at a time; wait until services run again on the one before:');
+  progress(
+    'Next, switch one node at a time; wait until services are running on each before you continue:',
+  );
   for (const { Hostname, Role } of missing.toSorted((a, b) => rank(a) - rank(b)))
     progress(
       `  ${Hostname}: natswarm migrate switch --join ${Swarm.NodeAddr}:2377\n` +

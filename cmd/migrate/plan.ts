@@ -73,5 +73,5 @@ function standstill(service: ApiService, found: FoundSwarm, holds: readonly Serv
   const [first] = orderOf(found.nodes).map(hostnameOf);
   // the first node of the new swarm runs services that others still run in the old one
   const isAlone = places.length === 1 || (on.length === 1 && on[0] === first);
-  return isAlone ? `while ${on.join(', ')} is switched` : 'no, other nodes answer';
+  return isAlone ? `while ${on.join(', ')} is switched` : 'no, served by other nodes';
 }

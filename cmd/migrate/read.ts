@@ -22,11 +22,13 @@ export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
   if (ControlAvailable) return info;
   const why =
     state === 'inactive'
-      ? 'is in no swarm'
+      ? 'is not in a swarm'
       : state === 'active'
         ? 'is a worker, and only managers know the services'
-        : `is in a swarm that does not work (${state}${complaint && `: ${complaint}`})`;
-  throw new Error(`${info.Name} (${host.url}) ${why}: run this on a manager, or name its socket`);
+        : `is in an unhealthy swarm (${state}${complaint && `: ${complaint}`})`;
+  throw new Error(
+    `${info.Name} (${host.url}) ${why}: run this on a manager, or specify its socket`,
+  );
 }
 
 export async function readSwarm(ask: Ask): Promise<FoundSwarm> {

@@ -54,11 +54,13 @@ export function remarksOn(found: FoundSwarm): string[] {
         ]
       : []),
     ...(withSocket.length > 0
-      ? [`${withSocket.join(', ')}: see no swarm at docker.sock; mount natswarm’s socket instead`]
+      ? [
+          `${withSocket.join(', ')}: cannot reach the swarm API through docker.sock; mount natswarm’s socket instead`,
+        ]
       : []),
     ...(foreign.length > 0
       ? [
-          `${foreign.join(', ')}: the login of a private registry cannot be copied; repeat it with docker service update --with-registry-auth SERVICE`,
+          `${foreign.join(', ')}: private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE`,
         ]
       : []),
     ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true

@@ -112,7 +112,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   } = options;
   if ((dir === undefined) === (join === undefined))
     throw new Error(
-      'give either the folder of the export (first node) or --join ADDRESS:PORT (other nodes)',
+      'specify either the export directory (first node) or --join ADDRESS:PORT (other nodes)',
     );
   const old = oldHost(from);
   const natswarm = newHost(host);

@@ -97,9 +97,7 @@ async function helperTask(ask: Ask): Promise<string | undefined> {
   const [task] = await ask<Task[]>('GET', filtered('/tasks', { service: [helperName] }));
   const { State = '', Err, ContainerStatus } = task?.Status ?? {};
   if (['failed', 'rejected', 'complete', 'shutdown'].includes(State))
-    throw new Error(
-      `secrets cannot be read, for the task that has them has ended: ${Err ?? State}`,
-    );
+    throw new Error(`cannot read secrets: the task that mounts them has exited: ${Err ?? State}`);
   return State === 'running' ? ContainerStatus?.ContainerID : undefined;
 }
 
@@ -120,7 +118,7 @@ async function contentOf(host: DaemonHost, container: string, secretId: string):
     'GET',
     `/exec/${made.Id}/json`,
   );
-  if (ExitCode !== 0) throw new Error(`a secret cannot be read: cat ended with ${ExitCode}`);
+  if (ExitCode !== 0) throw new Error(`cannot read a secret: cat exited with code ${ExitCode}`);
   return Buffer.concat(parts);
 }
 

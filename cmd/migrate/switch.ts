@@ -33,7 +33,7 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
   const { Name, Swarm } = await asker(old)<ApiInfo>('GET', '/info');
   const state = Swarm.LocalNodeState;
   if (state !== 'inactive' && state !== 'active')
-    throw new Error(`${Name} is in a swarm that does not work (${state}): ${Swarm.Error}`);
+    throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
   const AdvertiseAddr = rest.advertiseAddr || Swarm.NodeAddr;
   const DataPathAddr =
     rest.dataPathAddr || (state === 'active' ? await dataPathOf(asker(old)) : '');
@@ -89,7 +89,7 @@ async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {
 function requireExport({ Cluster }: ApiInfo['Swarm'], aim: Aim): void {
   if (!('begin' in aim) || Cluster === undefined || Cluster.ID === '') return;
   if (Cluster.ID !== aim.begin.Cluster.ID)
-    throw new Error('the export is of another swarm than the one that this node is in');
+    throw new Error('the export is from a different swarm than this node’s');
 }
 
 /** Checks address and token before the node leaves: a node that cannot join would run nothing. */
@@ -105,7 +105,7 @@ async function requireManager(manager: string, text: string): Promise<void> {
     limitMs: 10_000,
   })) as { readonly root?: string };
   if (!rootMatchesToken(answer.root ?? '', parsed.token))
-    throw new Error(`${manager} is a manager of another swarm than the token`);
+    throw new Error(`the join token is not for the swarm managed by ${manager}`);
 }
 
 async function leave(
@@ -193,7 +193,7 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
       Role: 'worker',
     });
   await waitFor(
-    'the other managers to go on without this one',
+    'the remaining managers to take over',
     async () => {
       const { Swarm } = await ask<ApiInfo>('GET', '/info');
       return Swarm.ControlAvailable ? undefined : true;

@@ -118,7 +118,7 @@ function table(
 const isNumber = (title = ''): boolean => ['CPU', 'MEMORY', 'DISK', 'TASKS'].includes(title);
 
 function keysOf({ sort, search, isTyping }: Look): Line {
-  if (isTyping) return { text: `/${search}_   Enter keep   Esc show all` };
+  if (isTyping) return { text: `/${search}_   Enter apply   Esc show all` };
   const narrow = search === '' ? '/ search' : `/ search: ${search}   Esc show all`;
   return { text: `q quit   s sort: ${sort}   ${narrow}`, colour: 'dim' };
 }

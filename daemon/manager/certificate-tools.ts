@@ -70,7 +70,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
       try {
         return await signExternally(connect, signing, request, now, onCaFailure);
       } catch (error) {
-        throw new Fault('Unavailable', `no external CA signs: ${errorText(error)}`);
+        throw new Fault('Unavailable', `no external CA signed the request: ${errorText(error)}`);
       }
     },
   };

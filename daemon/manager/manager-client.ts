@@ -29,7 +29,7 @@ export function managerClient(own: () => BusTls): ManagerClient {
       const how = { body: JSON.stringify(told), signal, limitMs: patienceMs.offer };
       const answer = startAnswerFrom(await ask(addr, '/v1/manager/start', how));
       if (answer === undefined)
-        throw daemonFault('Unknown', `manager ${addr} sent a malformed answer`);
+        throw daemonFault('Unknown', `manager ${addr} sent a malformed response`);
       return answer;
     },
     checkpoint: async (addr, generation, signal) => {

@@ -10,7 +10,7 @@ export function asInitFault(error: unknown): unknown {
   if (reason !== undefined)
     return daemonFault(
       'Unknown',
-      `cannot run nats-server: ${reason}; name the program with --nats-server`,
+      `cannot run nats-server: ${reason}; specify its path with --nats-server`,
     );
   return code === 'port-taken' || code === 'too-old'
     ? daemonFault('Unknown', message ?? '')

@@ -158,7 +158,7 @@ function grantFrom(answer: unknown): Issued {
   const { nodeId, role } = verified;
   const isNode = role !== 'client' && role === told['role'] && nodeId === told['nodeId'];
   if (!isNode || !isManagerList(managers))
-    throw daemonFault('Unknown', 'the manager sent a malformed answer');
+    throw daemonFault('Unknown', 'the manager sent a malformed response');
   return { nodeId, clusterId, role, certificate, roots, managers };
 }
 
@@ -182,7 +182,7 @@ export async function exchange(addr: string, options: Exchange): Promise<unknown
   try {
     return JSON.parse(bytes.toString('utf8'));
   } catch {
-    throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable answer`);
+    throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable response`);
   }
 }
 

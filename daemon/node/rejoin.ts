@@ -30,7 +30,7 @@ export async function rejoin(
     files.writeManagers(grant.managers);
   } catch (error) {
     if (!(error instanceof Fault)) throw error;
-    const reason = `${dockerTexts.inSwarm} Its cluster refuses its return: ${error.message}`;
+    const reason = `${dockerTexts.inSwarm} The cluster rejected its request to rejoin: ${error.message}`;
     throw new Fault(error.code, reason, error.origin);
   }
 }

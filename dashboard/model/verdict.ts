@@ -39,16 +39,14 @@ export function verdictOf({ state, connection, count, past }: Seen): Verdict {
   if (!state) return { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
   if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
   const more = countsOf(state);
-  const title =
-    count > 1 ? `${count} things are wrong` : count === 1 ? '1 thing is wrong' : calmTitle(state);
+  const title = count > 1 ? `${count} problems` : count === 1 ? '1 problem' : calmTitle(state);
   const sign = count > 0 ? 'failed' : 'well';
   if (past === undefined) return { tone: count > 0 ? 'wrong' : 'calm', sign, title, more };
-  const then = title.replace(' is ', ' was ').replace(' are ', ' were ');
-  return { tone: 'past', sign, title: `${clock(past)}: ${then}`, more };
+  return { tone: 'past', sign, title: `${clock(past)}: ${title}`, more };
 }
 
 const calmTitle = ({ services }: State): string =>
-  services.some((service) => service !== null) ? 'All is well' : 'Ready for your first service';
+  services.some((service) => service !== null) ? 'No problems' : 'Ready for your first service';
 
 function countsOf(state: State): string {
   const { nodes, ready, wanted, running, services } = totalsOf(state);
@@ -92,13 +90,11 @@ function ofConnection(connection: Connection, state: State | undefined): Verdict
       return undefined;
     case 'offline': {
       const old =
-        connection.since === undefined
-          ? ''
-          : `The page shows the state of ${clock(connection.since, true)}. `;
-      return wrong('Not connected', `${old}The page tries again every ${connection.again} s.`);
+        connection.since === undefined ? '' : `Last updated at ${clock(connection.since, true)}. `;
+      return wrong('Not connected', `${old}Retrying every ${connection.again} s.`);
     }
     case 'refused':
-      return wrong('Not allowed', connection.message);
+      return wrong('Access denied', connection.message);
     case 'status':
       return ofStatus(connection.status);
   }
@@ -112,7 +108,7 @@ function ofStatus({ state, message }: Status): Verdict {
     more,
   });
   return {
-    away: wrong('The daemon does not respond', message),
+    away: wrong('The daemon is not responding', message),
     leaderless: wrong('No leader', message),
     locked: waits('This manager is locked', 'Its state is encrypted.'),
     worker: waits('This node is a worker'),

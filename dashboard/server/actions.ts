@@ -91,7 +91,7 @@ function serviceChange(
   switch (verb) {
     case 'scale':
       if (Mode.Replicated === undefined)
-        throw new HttpError(400, `${Name} has one task on each node: it cannot be scaled`);
+        throw new HttpError(400, `${Name} is a global service: it cannot be scaled`);
       return {
         body: { ...spec, Mode: { Replicated: { Replicas: replicas } } },
         words: `docker service scale ${Name}=${replicas}`,

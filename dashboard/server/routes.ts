@@ -103,7 +103,7 @@ export function writeRoutes(
       if (!mayWrite)
         throw new HttpError(
           403,
-          'this page is read-only: start it with natswarm dashboard --write',
+          'the dashboard is read-only: start it with natswarm dashboard --write',
         );
       const action = actionFrom(body);
       if (action.do === 'rebalance') {
@@ -112,7 +112,7 @@ export function writeRoutes(
       }
       const step = await stepOf(action);
       if (action.version !== step.version)
-        throw new HttpError(409, 'it has been changed meanwhile: see the new preview');
+        throw new HttpError(409, 'The target changed after this preview. Review it and try again.');
       await daemon.ask({ method: 'POST', path: step.path, body: step.body });
       return {};
     },

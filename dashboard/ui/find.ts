@@ -38,7 +38,7 @@ export function find(
 ): readonly Found[] {
   const at = momentIn(words, now);
   if (at !== undefined)
-    return [{ kind: 'time', label: words.trim(), more: 'the swarm as it was then', at }];
+    return [{ kind: 'time', label: words.trim(), more: 'view the swarm at that time', at }];
   const wanted = words.trim().toLowerCase();
   const rated = candidates(state, files, wanted)
     .map((found) => ({ found, rank: rankOf(found, wanted) }))

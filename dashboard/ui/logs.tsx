@@ -105,7 +105,7 @@ export function Logs({ id }: { readonly id: string }) {
       <a class="back" href={hrefOf({ kind: 'service', id: service.id })}>
         ‹ {shortName(service)}
       </a>
-      <Title name={`${shortName(service)}, logs`}>All tasks, the newest lines last</Title>
+      <Title name={`${shortName(service)}, logs`}>All tasks, oldest lines first</Title>
       {access.value.hasLogs ? (
         <AllLines id={service.id} />
       ) : (
@@ -145,8 +145,8 @@ function AllLines({ id }: { readonly id: string }) {
       <input
         type="search"
         class="filter"
-        placeholder="Only lines with …"
-        aria-label="Only lines with"
+        placeholder="Filter lines …"
+        aria-label="Filter lines"
         value={wanted.value}
         onInput={(event) => (wanted.value = event.currentTarget.value)}
       />

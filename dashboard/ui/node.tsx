@@ -67,7 +67,7 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
   const rows = own.toSorted((a, b) => isBad(b) - isBad(a));
   return (
     <section>
-      <h3 id="own">{node.state === 'ready' ? many(own.length, 'task') : 'Former tasks'}</h3>
+      <h3 id="own">{node.state === 'ready' ? many(own.length, 'task') : 'Previous tasks'}</h3>
       <table class="slots" aria-labelledby="own">
         <tbody>
           {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((cell) => {
@@ -150,7 +150,7 @@ function Machine(props: {
 
 const Failing = ({ failing }: { readonly failing: NonNullable<NodeDetails['failing']> }) => (
   <section>
-    <h3>Failing parts of natswarm</h3>
+    <h3>Failing natswarm components</h3>
     <Facts facts={failing.map(({ address, error }) => [address, error] as const)} />
   </section>
 );

@@ -20,7 +20,7 @@ export function Overview() {
   return (
     <>
       {troubles.value.length > 0 && (
-        <ol class="list" aria-label="What is wrong">
+        <ol class="list" aria-label="Problems">
           {troubles.value.map((trouble) => (
             <Trouble key={trouble.key} trouble={trouble} state={state} />
           ))}

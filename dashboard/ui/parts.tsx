@@ -112,9 +112,7 @@ export const Gone = ({ what }: { readonly what: string }) => (
   <>
     <Back />
     <p class="first">
-      {isPast.value
-        ? `This ${what} did not exist then.`
-        : `This ${what} does not exist (any longer).`}
+      {isPast.value ? `This ${what} did not exist at that time.` : `This ${what} was not found.`}
     </p>
   </>
 );

@@ -7,7 +7,7 @@ import { go, now, present } from './model.ts';
 
 const keys = [
   ['/', 'find'],
-  ['m', 'other rows'],
+  ['m', 'change grouping'],
   ['← ↑ ↓ →', 'on the map'],
   ['Esc', 'back'],
 ] as const;
@@ -65,7 +65,7 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
           </li>
         ))}
       </ul>
-      {found.length === 0 && <p class="none">Nothing has this name.</p>}
+      {found.length === 0 && <p class="none">No matches.</p>}
       <p class="keys">
         {keys.map(([key, what]) => (
           <span key={key}>

@@ -68,7 +68,7 @@ function subtitle(service: PageService, { cells }: State, number: number): strin
   const kind = isJob(service)
     ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
     : service.mode === 'global'
-      ? `one task on each node, ${figure(service.wanted)} in total`
+      ? `global (one task per node), ${figure(service.wanted)} in total`
       : many(service.wanted, 'task');
   const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
   return `${stack}${kind}. Changed ${moment(service.changedAt, shownAt.value)}`;

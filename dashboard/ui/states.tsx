@@ -8,13 +8,13 @@ const Locked = () => (
     <pre>docker swarm unlock</pre>
     <p>An unlocked manager shows the key:</p>
     <pre>docker swarm unlock-key</pre>
-    <p class="quiet">Containers keep running meanwhile, here too.</p>
+    <p class="quiet">Containers keep running on all nodes, including this one.</p>
   </>
 );
 
 const Worker = () => (
   <>
-    <p>Only managers know the state of the swarm. On one of them:</p>
+    <p>The dashboard requires a manager. On a manager node, run:</p>
     <pre>natswarm dashboard</pre>
   </>
 );

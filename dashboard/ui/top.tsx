@@ -25,12 +25,12 @@ export function Top({ onFind }: { readonly onFind: () => void }) {
         <b>{present.value?.swarm.hostname}</b>{' '}
         {isPast.value ? (
           <button type="button" onClick={goNow}>
-            Back to now
+            Back to live
           </button>
         ) : (
           connection.value.kind === 'live' && <Clock />
         )}
-        {access.value.mayWrite && <span> can write</span>}
+        {access.value.mayWrite && <span> read-write</span>}
       </p>
     </header>
   );

@@ -68,6 +68,6 @@ function notesOf({ filters, fits }: Why): ReadonlyMap<number, Note> {
       found.set(numberOf(nodes, node.id), { text: node.lacks, ...(isNearest && { isNearest }) });
     }
   }
-  for (const id of fits) found.set(numberOf(nodes, id), { text: 'has room', isNearest: true });
+  for (const id of fits) found.set(numberOf(nodes, id), { text: 'has capacity', isNearest: true });
   return found;
 }

@@ -53,7 +53,7 @@ function requireRoom(range: string, ipv4: string): void {
   if (own === undefined || other === undefined || blockSize(own) >= blockSize(other)) return;
   throw new Fault(
     'InvalidArgument',
-    `${range} has fewer addresses than ${ipv4}: choose a larger range of IPv6, such as a /64`,
+    `${range} has fewer addresses than ${ipv4}: choose a larger IPv6 range, such as a /64`,
   );
 }
 
@@ -113,6 +113,6 @@ function freeBlock(view: View, taken: readonly Taken[]): IpBlock {
   }
   throw new Fault(
     'FailedPrecondition',
-    'all address pools of IPv6 have been fully subnetted: choose a subnet with --subnet, or remove networks that are not needed',
+    'all IPv6 address pools have been fully subnetted: choose a subnet with --subnet, or remove networks that are not needed',
   );
 }

@@ -11,7 +11,7 @@ export function nodeFloods(view: View, nodeId: string, now: number): readonly Ch
   const node = view.node(nodeId);
   if (node === undefined || node.role === 'manager' || isBarred(node, now)) return [];
   const message =
-    `sends more than ${limits.nodeMessagesPerS} messages or ${mib(limits.nodeBytesPerS)} MiB a second: ` +
+    `sends more than ${limits.nodeMessagesPerS} messages or ${mib(limits.nodeBytesPerS)} MiB per second: ` +
     `blocked for ${limits.nodeBarredMs / 1_000} s`;
   return [
     patchNode(nodeId, {

@@ -61,7 +61,7 @@ function moved(node: Node, { addr }: NodeDescription): Node {
 /** The fields of a node that was down and is ready again. */
 export function backFields(node: Node, now: number) {
   const rest = restMs(node.outages ?? [], now);
-  const message = rest > 0 ? `was down too often: no new tasks for ${rest / 1_000} s` : '';
+  const message = rest > 0 ? `node is flapping: no new tasks for ${rest / 1_000} s` : '';
   const status: Node['status'] = { ...node.status, state: 'ready', message };
   const restUntil = rest > 0 ? now + rest : undefined;
   const over = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
@@ -146,7 +146,7 @@ const down = ({ status }: Node) => ({
   engineAwaySince: undefined,
 });
 
-const message = 'natswarm was stopped on this node, whose containers run on';
+const message = 'natswarm was stopped on this node; its containers keep running';
 
 /** Records that the node's daemon stops on purpose, usually for a restart. Nothing else changes yet. */
 export const nodeStops = (view: View, nodeId: string, now: number): readonly Change[] =>

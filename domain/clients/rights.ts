@@ -109,7 +109,7 @@ export function requireRight({ spec: { Name, Allow } }: Client, asked: Question)
   const lacks = readable.has(noun) ? needed : 'admin';
   throw new Fault(
     'PermissionDenied',
-    `client ${Name} may not do this: it needs the right "${lacks}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
+    `client ${Name} may not do this: it needs the permission "${lacks}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
   );
 }
 

@@ -20,7 +20,7 @@ export const actorKeep: Command = {
         'InvalidArgument',
         'actor.keep: "name" must be 1 to 63 of a-z, A-Z, 0-9, _ and -',
       );
-    requireFeature(view, actorsLevel, 'states of programs’ actors');
+    requireFeature(view, actorsLevel, 'persistent client actors');
     if (view.get('client', client) === undefined) throw objectNotFound('client', client);
     const id = keptActorId(client, name);
     const before = view.get('actor', id);
@@ -32,7 +32,7 @@ export const actorKeep: Command = {
     )
       throw new Fault(
         'ResourceExhausted',
-        `this client has states of ${limits.actorsKeptMax} actors, which is the maximum: there is no room for "${name}"`,
+        `this client has reached the limit of ${limits.actorsKeptMax} persistent actors: cannot store "${name}"`,
       );
     return { changes: [{ op: 'put', kind: 'actor', object: { id, client, state } }], result: {} };
   },

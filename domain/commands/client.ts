@@ -29,13 +29,13 @@ export const clientCreate: Command = {
         `invalid name ${quote(Name)}: use at most 64 of a-z, A-Z, 0-9, "-", "_" and "."`,
       );
     if (Allow.length > limits.clientRightsMax)
-      throw invalid(`a client can have at most ${limits.clientRightsMax} rights`);
+      throw invalid(`a client can have at most ${limits.clientRightsMax} permissions`);
     const unknown = Allow.find((word) => !isRight(word));
     if (unknown !== undefined)
       throw invalid(
         `unknown right ${quote(unknown)}; valid: ${rightsThereAre}${rightMeant(unknown)}`,
       );
-    requireFeature(view, clientsLevel, 'clients of the bus');
+    requireFeature(view, clientsLevel, 'bus clients');
     const [same] = view.where('client', 'name', Name.toLowerCase());
     if (same !== undefined) throw new Fault('AlreadyExists', `client ${Name} already exists`);
     const id = ctx.newId();
@@ -49,7 +49,7 @@ export const clientBar: Command = {
     const client = view.get('client', new Body('client.bar', input).id());
     // other managers may have sent the same command
     if (client === undefined || isBarred(client, now)) return { changes: [], result: {} };
-    requireFeature(view, asksLevel, 'clients that are kept out');
+    requireFeature(view, asksLevel, 'temporary client blocks');
     const barred = { ...client, barredUntil: now + limits.clientBarredMs };
     return { changes: [{ op: 'put', kind: 'client', object: barred }], result: {} };
   },

@@ -11,6 +11,6 @@ export function requireFeature(view: View, needed: number, what: string): void {
   if (level >= needed) return;
   throw new Fault(
     'FailedPrecondition',
-    `${what} need feature level ${needed}, and this cluster is at ${level}: upgrade the natswarm of all managers`,
+    `${what} need feature level ${needed}, and this cluster is at ${level}: upgrade natswarm on all managers`,
   );
 }

@@ -20,7 +20,7 @@ export function pinFrom(text: string): string {
 export function keyFrom(text: string): string | undefined {
   if (text === '') return undefined;
   if (text.length > limits.issuedKeyTextMax || !base64.test(text))
-    throw new Fault('InvalidArgument', '"key" must be a public key, base64 of its DER');
+    throw new Fault('InvalidArgument', '"key" must be a public key in base64-encoded DER');
   return text;
 }
 

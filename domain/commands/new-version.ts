@@ -29,7 +29,7 @@ export const renewOf = (kind: DependencyKind): Command => ({
     const { Name, Data } = dependencySpecFrom(kind, body.raw('spec'), '');
     const restore = body.text('restore');
     if (restore === '') checkData(kind, { Data });
-    requireFeature(view, versionsLevel, `new versions of ${kind}s under their names`);
+    requireFeature(view, versionsLevel, `versioned ${kind}s`);
     const [known] = view.where(kind, 'name', Name.toLowerCase());
     if (known === undefined) throw objectNotFound(kind, Name);
     const { Driver } = known.spec;

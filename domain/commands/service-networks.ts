@@ -12,7 +12,7 @@ import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
 export const requireNetworks = (view: View): void =>
-  requireFeature(view, networksLevel, 'networks of the cluster and the routing mesh');
+  requireFeature(view, networksLevel, 'swarm networks and the routing mesh');
 
 /** Resolves a network by exact ID, exact name or prefix of an ID, in this order (swarm-compat §2.1). */
 export function networkIdOf(view: View, word: string): string {

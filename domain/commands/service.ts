@@ -66,7 +66,7 @@ const forcing = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpd
 
 function checkFeatures(view: View, spec: ServiceSpec): void {
   if (checkReleaseLabels(spec))
-    requireFeature(view, releaseLevel, 'updates that wait for a job or an address');
+    requireFeature(view, releaseLevel, 'updates gated on a job or a URL check');
   const used = [
     checkVolumeLabels(spec.Labels),
     checkComposeLabels(spec),
@@ -81,11 +81,11 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
     );
   if (runsPlugin(spec.TaskTemplate))
     requireFeature(view, pluginsLevel, 'services of runtime "plugin"');
-  if (checkScaleLabels(spec)) requireFeature(view, scaleLevel, 'services that scale by their load');
+  if (checkScaleLabels(spec)) requireFeature(view, scaleLevel, 'autoscaled services');
   if (isCounted(spec))
-    requireFeature(view, connectionsLevel, 'services that scale by their connections');
+    requireFeature(view, connectionsLevel, 'services that autoscale on connections');
   if (takesSentLoad(spec.Labels))
-    requireFeature(view, sentLoadLevel, 'services that scale by a figure that a program sends');
+    requireFeature(view, sentLoadLevel, 'services that autoscale on a pushed metric');
 }
 
 function warningsOf(view: View, spec: ServiceSpec): readonly string[] | null {
@@ -285,7 +285,7 @@ export const serviceLoad: Command = {
     if (!takesSentLoad(spec.Labels))
       throw daemonFault(
         'FailedPrecondition',
-        `service ${spec.Name} does not scale by a figure that is sent: give it the labels natswarm.scale.target and natswarm.scale.max, and no natswarm.scale.url`,
+        `service ${spec.Name} does not autoscale on a pushed metric: set the labels natswarm.scale.target and natswarm.scale.max, without natswarm.scale.url`,
       );
     return { changes: [], result };
   },

@@ -60,7 +60,7 @@ export const volumeRemove: Command = {
       if (user !== undefined)
         throw new Fault(
           'FailedPrecondition',
-          `volume is still in use by service ${user.serviceName}: end its tasks first, with docker volume update --availability drain ${spec.Name}`,
+          `volume is still in use by service ${user.serviceName}: stop its tasks first, with docker volume update --availability drain ${spec.Name}`,
         );
       return { changes: [{ op: 'delete', kind: 'volume', id }], result: {} };
     }

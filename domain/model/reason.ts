@@ -3,28 +3,28 @@ import type { NodeName, Scaling } from './objects.ts';
 /** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
 const texts = {
   // services
-  'tasks-not-created': 'its tasks are about to be made',
+  'tasks-not-created': 'waiting for tasks to be created',
   'no-suitable-node': ({ error }: WithError) => `waiting for a node: ${error}`,
   'no-address': ({ error }: WithError) => `waiting for an address: ${error}`,
   'restart-delay': 'waiting for the restart delay',
   'restart-policy': 'not restarted by its restart policy',
   'old-task-stopping': 'waiting for the old task to stop',
-  'earlier-run-stopping': 'waiting for the tasks of the run before to stop',
+  'earlier-run-stopping': 'waiting for the previous run to stop',
   'schedule-finished': 'schedule finished',
   'scaled-by-load': ({ scaling }: { readonly scaling: Scaling }) => scalingText(scaling),
-  sleeping: ({ since }: Since) => `sleeps since ${date(since)}, wakes at the next connection`,
-  'load-unknown': ({ error }: WithError) =>
-    `does not scale, because its figure is unknown: ${error}`,
+  sleeping: ({ since }: Since) =>
+    `scaled to zero since ${date(since)}, wakes on the next connection`,
+  'load-unknown': ({ error }: WithError) => `cannot autoscale, the metric is unavailable: ${error}`,
   'update-paused': 'the update is paused',
-  'update-queued': 'waiting for the update to get there',
+  'update-queued': 'queued for update',
   'update-starting': 'waiting for the updated tasks to run',
-  'update-monitored': 'watching the updated tasks',
+  'update-monitored': 'monitoring the updated tasks',
   'update-canary': ({ canaries }: { readonly canaries: number }) =>
-    `waiting for the first ${canaries === 1 ? 'updated task' : `${canaries} updated tasks`} to run for a time`,
+    `monitoring ${canaries === 1 ? 'the canary task' : `${canaries} canary tasks`}`,
   'update-job': ({ job }: OfJob) => `waiting for job ${job} to complete`,
   'update-job-missing': ({ job }: OfJob) => `waiting for job ${job}, which does not exist`,
   'update-check': ({ url, error }: { readonly url: string; readonly error: string | undefined }) =>
-    `waiting for ${url} to answer${error === undefined ? '' : `: ${error}`}`,
+    `waiting for ${url} to respond${error === undefined ? '' : `: ${error}`}`,
   'update-window-closed': ({ opensAt }: { readonly opensAt: number }) =>
     `waiting for the update window, which opens at ${date(opensAt)}`,
   'update-window-unknown': 'waiting for the next update window',
@@ -34,13 +34,13 @@ const texts = {
   'node-paused': 'no new tasks: the node is paused',
   'node-not-ready': ({ state }: { readonly state: string }) => `no new tasks: the node is ${state}`,
   'engine-away': ({ since }: Since) =>
-    `no new tasks: its engine does not answer since ${date(since)}`,
-  'tasks-held': ({ until }: Until) => `its tasks stay until ${date(until)}, in case it comes back`,
-  'node-resting': ({ until }: Until) =>
-    `no new tasks until ${date(until)}: the node went down again and again`,
-  'node-blocked': ({ until }: Until) => `blocked until ${date(until)}: it sent too much`,
+    `no new tasks: Docker Engine has been unresponsive since ${date(since)}`,
+  'tasks-held': ({ until }: Until) =>
+    `rescheduling is delayed until ${date(until)}, in case the node reconnects`,
+  'node-resting': ({ until }: Until) => `no new tasks until ${date(until)}: the node is flapping`,
+  'node-blocked': ({ until }: Until) => `blocked until ${date(until)}: rate limit exceeded`,
   'name-taken': ({ name, value, holder }: TakenName) =>
-    `the ${name === 'addr' ? 'address' : name} "${value}" is that of node ${holder ?? 'another one'}, and constraints do not find this one by it: give it another one, or remove that node if it is gone for good`,
+    `the ${name === 'addr' ? 'address' : name} "${value}" is already used by node ${holder ?? '(unknown)'}, so constraints on it do not match this node: change it, or remove the other node if it no longer exists`,
   // records that are not of their form
   'node-unreadable': ({ error }: WithError) => `the node cannot be read: ${error}`,
   'slot-unreadable': ({ node }: OfNode) => `the record of node ${node} cannot be read`,
@@ -50,7 +50,7 @@ const texts = {
     `${object} cannot be read: ${error}`,
   // addresses and ports
   'ingress-missing': 'there is no ingress network',
-  'ingress-full': 'the ingress network has no place for another node',
+  'ingress-full': 'the ingress network has no capacity for another node',
   'network-missing': ({ network }: OfNetwork) => `the network ${network} no longer exists`,
   'network-not-made': ({ network, error }: OfNetwork & { readonly error: string | undefined }) =>
     `waiting for the plugin of network ${network}${error === undefined ? '' : `: ${error}`}`,
@@ -63,14 +63,14 @@ const texts = {
   'ports-taken': ({ protocol, first, last }: PortRange) =>
     `all ${protocol} ports from ${first} to ${last} are published already`,
   // the cluster
-  'clients-renewing': 'programs on the bus have some time to renew their certificates',
-  'nodes-renewing': 'nodes without a certificate of the wanted root',
+  'clients-renewing': 'waiting for bus clients to renew their certificates',
+  'nodes-renewing': 'nodes without a certificate from the new root CA',
   'managers-outdated': ({ level, nodes }: { readonly level: number; readonly nodes: Ids }) =>
     `the feature level stays ${level}: upgrade the manager ${nodes.join(', ')}`,
-  'log-servers-silent': 'the servers of the log do not answer',
+  'log-servers-silent': 'the state log servers are not responding',
   'log-server-stopping': ({ node }: OfNode) => `the server of node ${node} has not stopped yet`,
   'log-servers-short': ({ up, of, node }: OfNode & { readonly up: number; readonly of: number }) =>
-    `${up} of ${of} servers of the log would be left without ${node}`,
+    `only ${up} of ${of} state log servers would remain without ${node}`,
   'log-unsettled': ({ detail }: { readonly detail: string }) => detail,
 };
 

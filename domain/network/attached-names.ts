@@ -34,7 +34,7 @@ export function heldNames(
         const holder = row.kind === 'service' ? `service ${row.name}` : 'a task';
         throw daemonFault(
           'AlreadyExists',
-          `the name ${name} leads to ${holder} on network ${spec.Name}: give the container another one (--name, --network-alias)`,
+          `the name ${name} already resolves to ${holder} on network ${spec.Name}: choose another name for the container (--name, --network-alias)`,
         );
       }
       if (row.nodeId !== nodeId) held.add(name);

@@ -52,7 +52,10 @@ export const sentUsage = (
 ): TaskUsage =>
   sent !== undefined && sent.at > now - sentValidMs
     ? { load: sent.load, loadError: undefined }
-    : { load: undefined, loadError: 'no program has sent one in the last minute (service.load)' };
+    : {
+        load: undefined,
+        loadError: 'no client has pushed a value in the last minute (service.load)',
+      };
 
 /**
  * @param usages of all running tasks; undefined for those that have not reported

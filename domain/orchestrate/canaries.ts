@@ -126,7 +126,7 @@ function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
 export function stopUnchecked(builder: ServicePlanBuilder): void {
   const { service, now } = builder;
   const check = updateCheckOf(service.spec.Labels);
-  const { since, error = 'no answer' } = service.updateProgress?.check ?? {};
+  const { since, error = 'no response' } = service.updateProgress?.check ?? {};
   if (check === undefined || since === undefined || now < since + check.timeoutMs) return;
   if (isActive(service) && awaitsCheck(service))
     stopUpdate(builder, rolloutOf(service), `failure of the check ${check.url}: ${error}`);

@@ -159,11 +159,13 @@ function networks({ spec, addresses = [] }: Task, view: View): readonly Filter[]
     filters.push(
       onNode(
         ({ description, mesh }) => description?.wireguardKey !== undefined && mesh !== undefined,
-        'no encryption of networks on',
+        'network encryption not available on',
       ),
     );
   if (specs.some(({ Ingress }) => Ingress))
-    filters.push(onNode(({ mesh }) => mesh !== undefined, 'no place on the ingress network for'));
+    filters.push(
+      onNode(({ mesh }) => mesh !== undefined, 'no capacity on the ingress network for'),
+    );
   return filters;
 }
 

@@ -26,7 +26,7 @@ function publicationWait(
   const name = node?.description?.hostname ?? nodeId;
   const isMounted = state === 'published' || state === 'pending-node-unpublish';
   if (isMounted && node?.status.state === 'down')
-    return `stays on node ${name}, which is down, until that node is back; if it is off for good: docker node rm ${name}`;
+    return `stays on node ${name}, which is down, until that node is back; if it is permanently lost: docker node rm ${name}`;
   switch (state) {
     case 'published':
       return undefined;

@@ -75,7 +75,7 @@ export class Volumes {
     const { Scope, Sharing } = volume.spec.AccessMode;
     const mode = `it has scope ${Scope} and sharing ${Sharing}`;
     return user === undefined
-      ? `cannot be used so: ${mode}`
+      ? `does not allow this access: ${mode}`
       : `is used by ${taskName(user)}: ${mode}`;
   }
 

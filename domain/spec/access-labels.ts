@@ -55,7 +55,7 @@ export function checkAccessLabels({ Labels: ofService, TaskTemplate }: ServiceSp
   for (const name of Object.values(names))
     if (labelOf(ofService, name) !== undefined)
       throw invalid(
-        `label ${name} is the container's: --container-label, in a stack file "labels" of the service instead of "deploy"`,
+        `label ${name} must be a container label: use --container-label, or in a stack file the service's "labels" instead of "deploy.labels"`,
       );
   const { Labels: labels = {} } = TaskTemplate.ContainerSpec;
   const words = wordsIn(labels);

@@ -41,7 +41,7 @@ export function checkCanaryLabels(spec: ServiceSpec): void {
   const { Labels } = spec;
   const given = canaryLabels.find((name) => labelOf(Labels, name) !== undefined);
   if (given === undefined) return;
-  if (isJob({ spec })) throw invalid(`label ${given} is not for jobs`);
+  if (isJob({ spec })) throw invalid(`label ${given} is not supported for jobs`);
   if (labelOf(Labels, names.count) === undefined)
     throw invalid(`label ${given} needs the label ${names.count}`);
   if (canaryOf(Labels) === undefined)
@@ -49,5 +49,5 @@ export function checkCanaryLabels(spec: ServiceSpec): void {
       `label ${names.count} must be a number of tasks or a percentage, such as 1 or 10%`,
     );
   if (labelOf(Labels, names.wait) !== undefined && waitIn(Labels) === undefined)
-    throw invalid(`label ${names.wait} must be a time up to 24h, such as 5m`);
+    throw invalid(`label ${names.wait} must be a duration up to 24h, such as 5m`);
 }

@@ -22,7 +22,7 @@ const rules: readonly (readonly [
   [
     'Nameservers',
     isNameserver,
-    (value) => `bad nameserver address ${value}: a name server is given by its IP address`,
+    (value) => `bad nameserver address ${value}: must be an IP address`,
   ],
   ['Search', isPrintable, (value) => `bad DNS search domain ${value}: it has control characters`],
   ['Options', isPrintable, (value) => `bad DNS option ${value}: it has control characters`],

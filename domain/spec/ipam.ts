@@ -42,7 +42,7 @@ function subnetFlaw(text: string, subnet: IpBlock): string | undefined {
   if (blockText(subnet) !== text) return `it should be ${blockText(subnet)}`;
   if (text.includes(':') && !forHosts.some((range) => isWithin(range, subnet.first)))
     return 'it is not a range for hosts; choose one that begins with fd';
-  return blockSize(subnet) < subnetSizeMin ? 'it has no room for a gateway and a task' : undefined;
+  return blockSize(subnet) < subnetSizeMin ? 'it is too small for a gateway and a task' : undefined;
 }
 
 function rangeFlaws(text: string, subnet: IpBlock): readonly string[] {

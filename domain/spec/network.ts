@@ -148,7 +148,7 @@ function checkDriver(wire: Wire, hasPlugin: boolean): void {
   if (isOfPlugin(Driver) && !hasPlugin)
     throw daemonFault('NotFound', `plugin ${quote(Driver)} not found`);
   if ((ConfigFrom?.Network ?? '') === '') return;
-  if (isOverlay) throw badRequest('an overlay network takes no configuration from another one');
+  if (isOverlay) throw badRequest('an overlay network cannot use a configuration network');
   if (hasOwnConfiguration(wire))
     throw badRequest(
       'user specified configurations are not supported if the network depends on a configuration network',

@@ -37,7 +37,7 @@ export function checkReleaseLabels(spec: ServiceSpec): boolean {
   const { Labels, Name } = spec;
   const given = releaseLabels.find((name) => labelOf(Labels, name) !== undefined);
   if (given === undefined) return false;
-  if (isJob({ spec })) throw invalid(`label ${given} is not for jobs`);
+  if (isJob({ spec })) throw invalid(`label ${given} is not supported for jobs`);
   const job = jobBefore(Labels);
   if (job !== undefined && !/^[\w.-]{1,128}$/.test(job))
     throw invalid(`label ${names.before} must be the name of one job`);
@@ -45,11 +45,11 @@ export function checkReleaseLabels(spec: ServiceSpec): boolean {
   const check = labelOf(Labels, names.check);
   if (check !== undefined && updateCheckOf(Labels) === undefined)
     throw invalid(
-      `label ${names.check} must be an address such as http://:8080/healthz, which asks the new tasks, or http://example.com/`,
+      `label ${names.check} must be a URL such as http://:8080/healthz, which checks the new tasks, or http://example.com/`,
     );
   if (labelOf(Labels, names.timeout) === undefined) return true;
   if (check === undefined) throw invalid(`label ${names.timeout} needs the label ${names.check}`);
   if (timeoutIn(Labels) === undefined)
-    throw invalid(`label ${names.timeout} must be a time from 1s to 24h, such as 2m`);
+    throw invalid(`label ${names.timeout} must be a duration from 1s to 24h, such as 2m`);
   return true;
 }

@@ -153,7 +153,7 @@ function checkLoadLabels(labels: Labels): void {
   if (url === undefined && target === undefined) return;
   if (url !== undefined && loadSourceOf(labels) === undefined)
     throw invalid(
-      `label ${names.url} must be an address such as http://:9100/load, which asks each task, or http://queue/length`,
+      `label ${names.url} must be a URL such as http://:9100/load, which queries each task, or http://queue/length`,
     );
   if (target === undefined) throw invalid(`label ${names.url} needs the label ${names.target}`);
   if (loadTargetOf(labels) === undefined)
@@ -176,10 +176,10 @@ function checkConnectionLabels(spec: RuledSpec): void {
   const isSleeper = sleeps(spec.Labels);
   if (idle !== undefined && !isSleeper) throw invalid(`label ${names.idle} needs ${names.min}=0`);
   if (idle !== undefined && idleIn(idle) === undefined)
-    throw invalid(`label ${names.idle} must be a time from 30s to 30d, such as 10m`);
+    throw invalid(`label ${names.idle} must be a duration from 30s to 30d, such as 10m`);
   if ((connections !== undefined || isSleeper) && !hasEntrance(spec))
     throw invalid(
-      `label ${isSleeper ? `${names.min}=0` : names.connections} is for services with a published port or a virtual address: set --publish or --network`,
+      `label ${isSleeper ? `${names.min}=0` : names.connections} requires a published port or a virtual IP: set --publish or --network`,
     );
 }
 
@@ -219,7 +219,7 @@ export function checkScaleLabels(spec: RuledSpec): boolean {
       );
     if (reservedBy(TaskTemplate, measure) <= 0)
       throw invalid(
-        `label ${names[measure]} is a share of what a task reserves: set ${flags[measure]}`,
+        `label ${names[measure]} is a percentage of the task's reservation: set ${flags[measure]}`,
       );
   }
   const { min = 1, max = 1 } = scaleRuleOf(spec) ?? {};

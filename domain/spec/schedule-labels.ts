@@ -64,5 +64,5 @@ export function checkSchedule(spec: ServiceSpec, now: number, nextRun: NextRun |
     throw invalid(`label ${names.pattern}: ${(error as Error).message}`);
   }
   if (next === undefined && schedule.pattern !== never)
-    throw invalid(`label ${names.pattern}: no such time comes`);
+    throw invalid(`label ${names.pattern}: the cron expression has no future occurrence`);
 }

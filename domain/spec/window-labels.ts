@@ -62,7 +62,7 @@ export function checkUpdateWindows(
   if (given === undefined) return;
   const windows = updateWindowsOf(Labels);
   if (windows === undefined) throw invalid(`label ${given} needs the label ${names.pattern}`);
-  if (isJob({ spec })) throw invalid(`label ${given} is not for jobs`);
+  if (isJob({ spec })) throw invalid(`label ${given} is not supported for jobs`);
   if (durationOf(Labels) === undefined)
     throw invalid(`label ${names.duration} must be minutes or hours, such as 90m or 3h`);
   let window: TimeSpan | undefined;
@@ -71,5 +71,6 @@ export function checkUpdateWindows(
   } catch (error) {
     throw invalid(`label ${names.pattern}: ${(error as Error).message}`);
   }
-  if (window === undefined) throw invalid(`label ${names.pattern}: no such time comes`);
+  if (window === undefined)
+    throw invalid(`label ${names.pattern}: the cron expression has no future occurrence`);
 }

@@ -33,8 +33,8 @@ export function clusterTroubles(
       ...ofCluster,
       kind: 'disk-low',
       name: 'This manager',
-      what: 'has little disk space',
-      why: `${Math.round(disk.free / 2 ** 20)} MiB are free for the state. Make room, or the swarm refuses new services.`,
+      what: 'is low on disk space',
+      why: `${Math.round(disk.free / 2 ** 20)} MiB available for the state directory. Free up disk space, or the swarm will reject new services.`,
     });
   return certificates === undefined ? troubles : [...troubles, ...ending(certificates, now)];
 }
@@ -54,7 +54,7 @@ function ending(
       name: 'This manager',
       what: `has a certificate that ${endText(endsAt, now)}`,
       since: renewBy,
-      why: 'Its renewal fails. Run natswarm doctor here: the other managers must be reachable.',
+      why: 'Renewal is failing. Run natswarm doctor on this node: the other managers must be reachable.',
     });
   if (rootEndsAt - now < rootNoticeMs)
     troubles.push({
@@ -63,22 +63,22 @@ function ending(
       name: 'The swarm',
       what: `has a root certificate that ${endText(rootEndsAt, now)}`,
       since: rootEndsAt - rootNoticeMs,
-      why: 'Make a new one with docker swarm ca --rotate. Nodes take it by themselves, and containers keep running.',
+      why: 'Rotate it with docker swarm ca --rotate. Nodes renew their certificates automatically, and containers keep running.',
     });
   return troubles;
 }
 
-/** `ends in 3 days`. */
+/** `expires in 3 days`. */
 export function endText(endsAt: number, now: number): string {
   const hours = Math.floor((endsAt - now) / 3_600_000);
-  if (endsAt <= now) return 'has ended';
-  if (hours < 1) return 'ends within an hour';
-  return `ends in ${hours < 48 ? counted(hours, 'hour') : counted(Math.floor(hours / 24), 'day')}`;
+  if (endsAt <= now) return 'has expired';
+  if (hours < 1) return 'expires within an hour';
+  return `expires in ${hours < 48 ? counted(hours, 'hour') : counted(Math.floor(hours / 24), 'day')}`;
 }
 
 function neededManagers(view: View | undefined): string {
   const voters = view === undefined ? 0 : placedManagers(view).filter(isVoter).length;
   return voters <= 1
-    ? 'Its manager cannot write the state log; natswarm doctor says why.'
+    ? 'Its manager cannot write the state log. Run natswarm doctor for details.'
     : `${majorityOf(voters)} of ${voters} managers must be up and reach each other. Start those that are down.`;
 }

@@ -19,13 +19,13 @@ export function repeatedFailures(
 
 export const lastFailure = (tasks: readonly Task[]): Task | undefined => tasks.findLast(hasFailed);
 
-/** `api.6 ended with exit code 1`. */
+/** `api.6 exited with code 1`. */
 export function failureText(task: Task): string {
   const { container, err, message } = task.status;
   const code = container?.exitCode ?? 0;
   if (code === 0) return `${taskName(task)} failed: ${err ?? message}`;
   const limit = task.spec.Resources?.Limits?.MemoryBytes ?? 0;
   const isKilled = code === 137 && limit > 0;
-  const hint = isKilled ? ', as containers do that need more than their memory limit' : '';
-  return `${taskName(task)} ended with exit code ${code}${hint}`;
+  const hint = isKilled ? ', possibly because it exceeded its memory limit' : '';
+  return `${taskName(task)} exited with code ${code}${hint}`;
 }

@@ -20,7 +20,7 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
     troubles.push({
       ...about,
       kind: 'job-failed',
-      what: `gave up ${counted(failed.length, 'task')}`,
+      what: `has ${counted(failed.length, 'failed task')}`,
       since: last.status.at,
       why: `${failure ? failureText(last) : `${taskName(last)} has lost its node`}. Run it again with docker service update --force ${service.spec.Name}.`,
       missing: failed.length,
@@ -34,8 +34,8 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
       what: 'missed a run',
       since: dueAt,
       why: isAtWork
-        ? 'The run before has not finished. Label natswarm.schedule.overlap says what happens then.'
-        : 'No leader has started it. It starts as soon as there is one.',
+        ? 'The previous run has not finished. The label natswarm.schedule.overlap sets the overlap policy.'
+        : 'The run will start as soon as the swarm has a leader.',
       missing: 0,
     });
   }

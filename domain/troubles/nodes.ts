@@ -59,9 +59,9 @@ function troubleOf(view: View, group: readonly [Lost, ...Lost[]]): Trouble {
   const names = nodes.map((each) => nodeNameOf(each, 'hostname') || each.id).sort();
   const isOne = nodes.length === 1;
   const verbs: Readonly<Record<Kind, string>> = {
-    'manager-unreachable': isOne ? 'does not answer' : 'do not answer',
+    'manager-unreachable': isOne ? 'is unreachable' : 'are unreachable',
     'node-down': `${isOne ? 'is' : 'are'} ${node.status.state}`,
-    'node-resting': isOne ? 'gets no new tasks' : 'get no new tasks',
+    'node-resting': isOne ? 'is flapping' : 'are flapping',
   };
   const noun = kind === 'manager-unreachable' ? 'manager' : 'node';
   return {
@@ -80,14 +80,15 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
   if (kind === 'manager-unreachable') {
     const voters = placedManagers(view).filter(isVoter);
     const up = voters.filter(({ manager }) => manager.reachability !== 'unreachable').length;
-    return `${up} of ${voters.length} managers answer, and the swarm needs ${majorityOf(voters.length)}. Start the others, or demote them.`;
+    return `${up} of ${voters.length} managers are reachable; quorum requires ${majorityOf(voters.length)}. Start the others, or demote them.`;
   }
   if (kind === 'node-resting')
-    return `Lost ${first.outages?.length ?? 0} times within a few minutes. Check its network and power.`;
-  if (first.engineAwaySince !== undefined) return 'Docker Engine does not answer. Start it there.';
-  if (first.stoppedAt !== undefined) return 'natswarm was stopped. Start it there.';
+    return `Disconnected ${first.outages?.length ?? 0} times within a few minutes, and temporarily excluded from scheduling. Check its network and power.`;
+  if (first.engineAwaySince !== undefined)
+    return 'Docker Engine is not responding. Start it on that node.';
+  if (first.stoppedAt !== undefined) return 'natswarm was stopped. Start it on that node.';
   if (first.status.state !== 'down')
-    return `${first.status.message || 'No connection yet'}. Run natswarm doctor there.`;
+    return `${first.status.message || 'No connection yet'}. Run natswarm doctor on that node.`;
   const moved = nodes.reduce((sum, node) => sum + replacedOn(view, node), 0);
   const it = nodes.length === 1 ? 'it' : 'them';
   const tasks = moved === 0 ? '' : `${counted(moved, 'task')} moved to other nodes. `;

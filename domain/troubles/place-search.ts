@@ -51,7 +51,7 @@ function lackingRoom(needs: Needs, hosts: readonly LoadedNode[]): string | undef
     const free = most?.capacity.free()[amount] ?? 0;
     if (most === undefined || needs[amount] === 0 || free >= needs[amount]) continue;
     const wanted = `${textOf(needs[amount], amount)}${units[amount].of}`;
-    return `a node with ${wanted} free. The most is ${textOf(free, amount)}, on ${nodeNameOf(most.node, 'hostname')}`;
+    return `a node with ${wanted} free (largest available: ${textOf(free, amount)}, on ${nodeNameOf(most.node, 'hostname')})`;
   }
   return undefined;
 }

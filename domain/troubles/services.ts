@@ -66,7 +66,7 @@ function stoppedUpdate(
         : `${isRollback(service) ? 'rollback' : 'update'} ${progress}`,
       since: updateStatus?.completedAt ?? meta.updatedAt,
       why: isTakenBack
-        ? `${cause}The previous version runs. Correct the new one and update again.`
+        ? `${cause}The previous version is running. Fix the new version and update again.`
         : `${cause}Update again, or use docker service rollback ${spec.Name}.`,
       missing: slots.filter((slot) => isLacking(view, service, slot)).length,
     },
@@ -98,7 +98,7 @@ function failure(
   return {
     ...about(service),
     kind: 'tasks-failing',
-    what: `has ${counted(failing.length, 'task')} of ${slots.length} that ${failing.length === 1 ? 'fails' : 'fail'} again and again`,
+    what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
     since: failures[0]?.status.at ?? now,
     why: `${cause}${count} failures since the last update. Read docker service logs ${service.spec.Name}.`,
     missing: failing.filter((slot) => !isWorking(view, slot)).length,

@@ -25,7 +25,7 @@ interface Cause {
   readonly one: string;
   readonly many: string;
 }
-const waitsFor = (what: string): Cause => ({ one: `waits for ${what}`, many: `wait for ${what}` });
+const waitsFor = (what: string): Cause => isHow(`waiting for ${what}`);
 const isHow = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
 
 /** @param candidates those of `slots` whose failures are not shown otherwise */
@@ -49,7 +49,7 @@ export function shortageOf(
   const running = slots.filter((slot) => isWorking(view, slot)).length;
   const [cause, concerned] = mostFrequent([
     ...lacking.map((slot) => causeOf(slot, places)),
-    ...Array<Cause>(absent).fill(isHow('not created yet, which only a leader does')),
+    ...Array<Cause>(absent).fill(isHow('not created yet (requires a leader)')),
   ]);
   const missing = lacking.length + absent;
   return { service, running, wanted, missing, since, cause, concerned };
@@ -60,7 +60,7 @@ function causeOf(slot: Slot, places: PlaceSearch): Cause {
   if (task === undefined || isIdle(slot)) {
     const failed = lastFailure(slot.tasks);
     const last = failed === undefined ? '' : `: ${failureText(failed)}`;
-    return isHow(`not started again, by the restart policy${last}`);
+    return isHow(`not restarted because of the restart policy${last}`);
   }
   const { state, err } = task.status;
   if (state === 'pending' && err !== undefined) return waitsFor(places.missingFor(task));
@@ -89,9 +89,9 @@ function troubleOf(group: readonly Shortage[]): Trouble {
   return {
     kind: 'service-short',
     name: isOne ? listed(names) : counted(group.length, 'service'),
-    what: `${isOne ? 'has' : 'have'} ${sum('running')} of ${counted(sum('wanted'), 'task')}`,
+    what: `${isOne ? 'has' : 'have'} ${sum('running')}/${sum('wanted')} replicas running`,
     since: Math.min(...group.map(({ since }) => since)),
-    why: `${isOne ? '' : `${listed(names)}. `}${concerned} ${cause}.`,
+    why: `${isOne ? '' : `${listed(names)}. `}${counted(concerned, 'task')} ${cause}.`,
     ids: group.map(({ service }) => service.id),
     missing: sum('missing'),
   };

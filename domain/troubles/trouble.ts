@@ -26,7 +26,7 @@ export interface Trouble {
   readonly kind: TroubleKind;
   /** `search`, `node-17`, `6 nodes`. */
   readonly name: string;
-  /** What is wrong, as a verb for the name: `has 9 of 12 tasks`. */
+  /** What is wrong, as a verb for the name: `has 9/12 replicas running`. */
   readonly what: string;
   /** ms; absent if unknown. */
   readonly since?: number;

@@ -49,7 +49,7 @@ export class Sleepers {
       onFailure: ({ message }) => {
         this.#stop = undefined;
         this.#hasFailed = true;
-        const reason = `connections through this node do not wake sleeping services: ${message}`;
+        const reason = `connections through this node do not wake services that are scaled to zero: ${message}`;
         problems.report('sleepers', new Error(reason));
       },
     });

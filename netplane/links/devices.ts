@@ -310,7 +310,9 @@ export class Devices {
       presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
       presence.name = found.networks?.find((network) => network.id === id)?.name ?? presence.name;
-      presence.problem ??= isHere ? undefined : new EngineError('the engine does not answer', true);
+      presence.problem ??= isHere
+        ? undefined
+        : new EngineError('the engine is not responding', true);
       if (presence.problem !== undefined) problems.report(id, presence.problem);
       else problems.resolve(id);
       if (isHere) await this.#answerNames(presence, gateway);

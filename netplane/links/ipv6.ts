@@ -15,7 +15,7 @@ export function checkIpv6({ name, ipv6, bridge, mtu }: StandInNetwork, ways: rea
   if (ipv6 === undefined || own === undefined) return;
   if (mtu < mtuMin)
     throw new EngineError(
-      `network ${name} has IPv6, which needs packets of ${mtuMin} bytes, and ${mtu} fit through the network card of this node`,
+      `network ${name} has IPv6, which requires an MTU of ${mtuMin}, but this node's interface allows only ${mtu}`,
       false,
     );
   const other = ways.find(({ to, device }) => {
@@ -24,7 +24,7 @@ export function checkIpv6({ name, ipv6, bridge, mtu }: StandInNetwork, ways: rea
   });
   if (other === undefined) return;
   throw new EngineError(
-    `${ipv6.subnet} of network ${name} is also behind ${other.device} of this node (${other.to}): create the network with another --subnet`,
+    `${ipv6.subnet} of network ${name} overlaps a route on ${other.device} of this node (${other.to}): create the network with another --subnet`,
     false,
   );
 }

@@ -95,7 +95,10 @@ export class BlobStore {
     await this.sweep(0);
     if (await this.#tryReserve(blob)) return;
     const mb = Math.ceil(blob.size / 1e6);
-    throw new EngineError(`no room for ${mb} MB of an image in ${this.#dir}`, false);
+    throw new EngineError(
+      `insufficient disk space for ${mb} MB of image data in ${this.#dir}`,
+      false,
+    );
   }
 
   /** Removes blobs that were not used for this time. */

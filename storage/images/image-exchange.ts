@@ -171,7 +171,7 @@ export class EngineImages implements ImageExchange {
   async remove(image: string): Promise<void> {
     const { engine, fetched } = this.#options;
     if (!(await this.fetched()).some(({ name }) => name === image))
-      throw new EngineError(`${image} did not come from another node`, false);
+      throw new EngineError(`${image} could not be transferred from another node`, false);
     await engine.send({ method: 'DELETE', path: `/images/${encodeURIComponent(image)}` });
     fetched.write(fetched.read().filter((one) => one.name !== image));
   }

@@ -83,7 +83,7 @@ export class ImagePeer {
     requireStatus(res, 206);
     if (Number(res.headers['content-length']) !== end - start) {
       res.destroy();
-      throw new Error('it sends something else than was asked for');
+      throw new Error('its response does not match the request');
     }
     const file = await open(blob.file, 'r+');
     let at = start;
@@ -139,7 +139,7 @@ export class ImagePeer {
         (res) => {
           if (this.#memberOf(res.socket as TLSSocket) === nodeId) return resolve(res);
           res.destroy();
-          reject(new Error('another node answers at its address'));
+          reject(new Error('a different node responded at its address'));
         },
       );
       req.on('error', reject);
@@ -155,5 +155,5 @@ function requireStatus(res: IncomingMessage, wanted: number): void {
   if (statusCode === wanted) return;
   res.resume();
   if ([404, 416, 503].includes(statusCode)) throw new Busy('it is busy');
-  throw new NotGiven(`it does not give the image (${statusCode}); see its log`);
+  throw new NotGiven(`it does not serve the image (${statusCode}); see its log`);
 }

@@ -283,7 +283,7 @@ export class ImagePeers {
 
   #ban(nodeId: string): void {
     const { name } = this.#candidates.get(nodeId)?.peer.source ?? { name: nodeId };
-    this.#lastError = `${name} sent something else than the image`;
+    this.#lastError = `${name} sent data that does not match the image`;
     this.#options.report(
       'image_source_refused',
       { member: nodeId, error: this.#lastError },

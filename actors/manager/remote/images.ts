@@ -53,7 +53,7 @@ const listsOf = (
     if (typeof answer === 'string') return { ...none, error: answer };
     const list = imageListFrom(answer);
     return list === undefined
-      ? { ...none, error: 'the node sent something else' }
+      ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, images: list.images, left: list.left };
   });
 
@@ -78,7 +78,7 @@ export async function pruneImages(
       const removed = removedImagesFrom(answer);
       if (removed !== undefined)
         return { nodeId, ...rest, images: unused.filter(({ name }) => removed.includes(name)) };
-      const error = typeof answer === 'string' ? answer : 'the node sent something else';
+      const error = typeof answer === 'string' ? answer : 'the node sent an invalid response';
       return { nodeId, images: [], left: 0, error };
     }),
   );
@@ -107,7 +107,7 @@ export async function pushImage(
   if (found.length === 0)
     throw new Fault(
       'NotFound',
-      `no node can give ${image} to others: none has it, or a registry has it, from which nodes pull it themselves`,
+      `no locally built or loaded image "${image}" was found on any node; nodes pull registry images directly`,
     );
   return inTurn(nodeIds, async (nodeId): Promise<PushOfNode> => {
     const none = { nodeId, state: 'failed', percent: 0, from: [] } as const;
@@ -125,7 +125,7 @@ export async function pushImage(
     if (typeof answer === 'string') return { ...none, pin, error: answer, isTemporary: true };
     const state = pushStateFrom(answer);
     return state === undefined
-      ? { ...none, error: 'the node sent something else' }
+      ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, pin, ...state };
   });
 }
@@ -141,6 +141,6 @@ async function answerOf(
     const answer = await bus.request(subjects.node(nodeId, 'image'), ask, limitMs);
     return wireFaultFrom(plainFields(answer)?.['error'])?.message ?? answer;
   } catch (error) {
-    return `the node does not answer: ${errorText(error)}`;
+    return `the node is not responding: ${errorText(error)}`;
   }
 }

@@ -167,8 +167,7 @@ class Reader {
   *#lines(frames: Uint8Array): Generator<LogChunk> {
     if (frames.length === 0) return;
     const chunks = chunksIn(frames);
-    if (chunks === undefined)
-      throw new Fault('Internal', 'the node sent something that is not a log');
+    if (chunks === undefined) throw new Fault('Internal', 'the node sent invalid log data');
     const { clock } = this.#ports;
     const { scope } = this.#reading;
     let timer = 0;
@@ -197,7 +196,7 @@ class Reader {
   /** Throws `NoAnswer`, or the node's `Fault`. */
   async #ask(ask: LogAsk, timeoutMs: number): Promise<Lines> {
     const answer = feedAnswerFrom(await this.#answerTo(ask, timeoutMs));
-    if (answer === undefined) throw new Fault('Internal', 'the node sent no answer about a log');
+    if (answer === undefined) throw new Fault('Internal', 'the node sent an invalid log response');
     if (answer.ok) return answer;
     const { code, message } = answer.error;
     if (code !== 'NotFound' && code !== 'Unavailable') throw faultOf(answer.error);

@@ -66,7 +66,7 @@ async function treeOfNode(
     const body = await ask(reach, `agent/${nodeId}/tree`, 'tree', { rows }, answerLimitMs);
     const answer = treeAnswerFrom(body);
     if (answer === undefined)
-      return unknown(refusalFrom(body) ?? 'the node sent something that is not a tree');
+      return unknown(refusalFrom(body) ?? 'the node sent an invalid actor tree');
     const kept = answer.rows.slice(0, rows);
     return {
       nodeId,
@@ -75,6 +75,6 @@ async function treeOfNode(
       ...(answer.at !== undefined && { clockOffsetMs: answer.at - wallNow() }),
     };
   } catch (error) {
-    return unknown(`the node does not answer: ${errorText(error)}`);
+    return unknown(`the node is not responding: ${errorText(error)}`);
   }
 }

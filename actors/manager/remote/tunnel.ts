@@ -97,7 +97,7 @@ class Tunnel implements ByteStream {
     const { clock } = this.#ports;
     const answer = feedAnswerFrom(await this.#answerTo(ask, timeoutMs, clock.now() + patience));
     if (answer === undefined)
-      throw new Fault('Internal', `node ${this.#nodeId} sent something that is not an answer`);
+      throw new Fault('Internal', `node ${this.#nodeId} sent an invalid response`);
     if (!answer.ok) throw faultOf(answer.error);
     return answer;
   }
@@ -111,7 +111,10 @@ class Tunnel implements ByteStream {
       } catch (error) {
         if (!(error instanceof BusError)) throw error;
         if (signal.aborted || clock.now() > giveUpAt)
-          throw new Fault('Unavailable', `node ${this.#nodeId} does not answer: ${error.message}`);
+          throw new Fault(
+            'Unavailable',
+            `node ${this.#nodeId} is not responding: ${error.message}`,
+          );
         await pause(clock, retryMs, signal);
       }
     }

@@ -313,7 +313,7 @@ async function describe(
   scope: AbortSignal,
 ): Promise<NodeDescription> {
   const description = await executor.describe(scope).catch((error: unknown) => {
-    const engine = `this node's engine does not answer: ${String(error)}`;
+    const engine = `this node's engine is not responding: ${String(error)}`;
     emit({ type: 'part.status', status: { engine } });
     throw error;
   });

@@ -197,8 +197,8 @@ export async function keepMarks(
 const lookEveryMs = 1_000;
 const roomTodo: Readonly<Record<Room, string>> = {
   enough: 'nothing',
-  low: 'free some space on this disk: reports of nodes wait where that holds for most managers',
-  none: 'free some space on this disk: commands that add to the state are refused where that holds for most managers',
+  low: 'free some space on this disk: node status reports are delayed while most managers are low on space',
+  none: 'free some space on this disk: commands that add to the state are rejected while most managers are low on space',
 };
 
 export interface DiskWatchOptions {

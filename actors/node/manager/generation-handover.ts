@@ -28,7 +28,7 @@ export async function untilCopied(
   for (;;) {
     const why = await group.survey().then(
       (survey) => lacksCopy(survey, nodeId),
-      () => "the log's servers do not answer",
+      () => 'the state log servers are not responding',
     );
     scope.throwIfAborted();
     onWaiting(why);

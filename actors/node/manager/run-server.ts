@@ -10,7 +10,7 @@ const roomEveryMs = 2_000;
 const listeningMs = 2_000;
 /** A removed server usually belongs to a manager that is about to be removed: it ends within this time, ms. */
 const releaseMs = 5_000;
-const roomToDo = 'free some space on this disk; the log is opened again by itself';
+const roomToDo = 'free some space on this disk; the log is reopened automatically';
 
 interface ServerEnd {
   readonly why: string;
@@ -87,10 +87,10 @@ async function untilRoom(
     const fields = { dir, freeBytes: disk.free, neededBytes, todo: roomToDo };
     if (!isReported) {
       ports.reportOf('bus-server')('log_store_failed', fields, 'warn');
-      const error = new Error(`no room for the log in ${dir}: ${roomToDo}`);
+      const error = new Error(`insufficient disk space for the log in ${dir}: ${roomToDo}`);
       emit({ type: 'part.failed', part: 'bus-server', error });
     } else if (disk.free >= neededBytes)
-      return { why: 'nats-server had no room for its store; there is some again' };
+      return { why: 'nats-server ran out of disk space; space is available again' };
     await pause(ports.clock, roomEveryMs, scope);
   }
   return undefined;

@@ -72,7 +72,7 @@ function changeOf({ failures }: NodeStatus, event: PartEvent): Partial<NodeStatu
       const { generation, joining, founding } = event.identity;
       const isWorker = !isManager(event.identity);
       const hasPlace = generation > 0 && joining === undefined && founding === undefined;
-      const waitsFor = isWorker || hasPlace ? '' : 'it looks for its place in the log';
+      const waitsFor = isWorker || hasPlace ? '' : 'it is locating its position in the state log';
       return { isWorker, hasPlace, waitsFor, unsupported: '', isMoving: false };
     }
     case 'part.removed':

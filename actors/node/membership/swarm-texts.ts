@@ -16,7 +16,7 @@ export const dockerTexts = {
   notInSwarm: 'This node is not part of a swarm',
   noContradiction: 'the state of this manager and the log do not contradict each other',
   tooManyChanges:
-    'Too many changes of this node’s place in a swarm are waiting. Wait for one to end, and try again.',
+    'Too many swarm membership operations are pending on this node. Wait for one to finish, and try again.',
   locked:
     'Swarm is encrypted and needs to be unlocked before it can be used. Please use "docker swarm unlock" to unlock it.',
   lockedLeave:

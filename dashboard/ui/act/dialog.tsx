@@ -117,7 +117,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
       )}
       {!mayWrite && (
         <p class="quiet">
-          This page is read-only. Run the command, or start the page with{' '}
+          The dashboard is read-only. Run the command, or restart the dashboard with{' '}
           <code>natswarm dashboard --write</code>.
         </p>
       )}

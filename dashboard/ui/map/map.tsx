@@ -70,7 +70,7 @@ export function SwarmMap() {
   return (
     <section id="right" aria-label="Map">
       <div id="bar">
-        <div id="tabs" role="group" aria-label="Rows of the map" aria-keyshortcuts="m">
+        <div id="tabs" role="group" aria-label="Group by" aria-keyshortcuts="m">
           {tabs.map(([name, words]) => (
             <button
               type="button"

@@ -36,7 +36,7 @@ function paintHeads(pen: Pen, { layout, rows, notes, state }: Scene): void {
   const quiet = { ink: 'quiet' } as const;
   pen.text(names[rows.by], 0, 10, quiet);
   pen.text('Tasks', layout.names + layout.bars, 10, quiet);
-  if (layout.bars > 0 && notes) pen.text('Why not here', layout.names, 10, quiet);
+  if (layout.bars > 0 && notes) pen.text('Placement', layout.names, 10, quiet);
   else if (layout.bars > 0 && state.load.size > 0) {
     pen.text('CPU', layout.names, 10, quiet);
     pen.text('Memory', layout.names + 95, 10, quiet);

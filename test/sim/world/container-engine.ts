@@ -65,7 +65,7 @@ export const killed = 137;
 const stopGraceMsDefault = 10_000;
 const dynamicPortMin = 32_768;
 
-const away = (): EngineError => new EngineError('the engine is away', true);
+const away = (): EngineError => new EngineError('the engine is unavailable', true);
 
 /** A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent. */
 export class SimulatedEngine {

@@ -55,7 +55,7 @@ test('one of another process is asked over the bus, whichever incarnation runs',
   void first.stop();
   expect(await own.question(tree, 2)).toMatchObject({
     ok: false,
-    error: { code: 'Unavailable', message: `${tree} does not run at this moment; try again` },
+    error: { code: 'Unavailable', message: `${tree} is not running at the moment; try again` },
   });
   other.startActor(tree);
   expect(await own.question(tree, 3)).toEqual({ echo: 3 });

@@ -112,9 +112,9 @@ test('the end of a part says what there is to do', () => {
   for (const decision of ['restart', 'escalate', 'forget'])
     report('child_exit', { child: 'a', exit: { kind: 'done' }, decision });
   expect(lines.map(({ todo }) => todo)).toEqual([
-    'nothing: it is started again. If this repeats, its error says why',
-    'nothing: the part that it belongs to is started again',
-    'nothing: the actor that started it handles this',
+    'no action needed: it restarts automatically. If this repeats, check the error',
+    'no action needed: its parent component restarts automatically',
+    'no action needed: its parent actor handles this',
   ]);
 });
 

@@ -103,7 +103,7 @@ test('a silent registry holds up for a bounded time who has the image', async ()
   expect(h.client.seen[0]?.signal?.aborted).toBe(true);
   await refreshed;
   expect(h.reports).toMatchObject([
-    { error: 'the registry did not answer in time' },
+    { error: 'the registry did not respond in time' },
     { event: 'registry_silent', registry: 'docker.io', retryMs: registryRetryMs },
   ]);
   await h.images.refresh('web:1', undefined, scope());

@@ -47,7 +47,7 @@ export class DrivenSecrets {
 
   #begin(key: string, secret: DrivenSecret): Promise<string> {
     if (this.#calls.size >= limits.secretCallsPendingMax)
-      throw new Fault('Unavailable', 'too many requests to drivers of secrets are pending');
+      throw new Fault('Unavailable', 'too many secret driver requests are pending');
     const { clock } = this.#ports;
     const call = this.#queues.run(secret.driver, () => this.#fetch(secret));
     this.#calls.set(key, call);

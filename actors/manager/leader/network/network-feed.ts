@@ -176,7 +176,7 @@ async function createAttachment(
   }
   await until(replica, () => isHere(replica.store.task(id)), clock, patienceMs);
   const task = replica.store.task(id);
-  const why = task?.status.err ?? 'the container got no address in time';
+  const why = task?.status.err ?? 'timed out allocating an address for the container';
   if (isHere(task)) return task;
   await committer.propose(() => ({
     changes: [{ op: 'delete', kind: 'task', id }],

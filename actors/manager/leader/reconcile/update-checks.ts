@@ -66,7 +66,7 @@ export class UpdateChecks implements ClusterReconciler {
 
   /** Undefined if all tasks have got a good answer. */
   async #errorOf({ check, tasks }: DueCheck): Promise<string | undefined> {
-    if (tasks.length === 0) return 'no new task runs';
+    if (tasks.length === 0) return 'no updated task is running';
     const errors = await Promise.all(tasks.map((task) => this.#ask(task, check.url)));
     return errors.find((error) => error !== undefined);
   }
@@ -80,7 +80,7 @@ export class UpdateChecks implements ClusterReconciler {
     const reply = await bus
       .request(subjects.node(nodeId, 'probe'), ask, answerMs)
       .then(probeReplyFrom, () => undefined);
-    if (reply === undefined) return `node ${node} does not answer`;
+    if (reply === undefined) return `node ${node} is not responding`;
     if (!reply.ok) return reply.error.message;
     const { status } = reply;
     return status >= 200 && status < 300 ? undefined : `it answered ${status}`;

@@ -19,11 +19,12 @@ export function joinPace(clock: Clock, scope: AbortSignal): (perS: number) => Pr
     if (waitMs > limits.joinWaitMsMax)
       throw new Fault(
         'Unavailable',
-        `too many nodes join at once: this manager lets ${perS} in a second; try again in a moment`,
+        `too many nodes are joining at once: this manager accepts ${perS} per second; try again in a moment`,
       );
     until = end;
     // a signal for each node, because many wait at once
     if (waitMs > 0) await inScope([scope], (own) => pause(clock, waitMs, own));
-    if (scope.aborted) throw new Fault('Unavailable', 'the manager stops; ask another one');
+    if (scope.aborted)
+      throw new Fault('Unavailable', 'the manager is shutting down; try another manager');
   };
 }

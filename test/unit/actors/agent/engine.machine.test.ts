@@ -59,7 +59,7 @@ test('an engine that answers is asked every two seconds, and nothing is told', a
 
 test.each([
   ['dead', 'connect ECONNREFUSED'],
-  ['hung', 'the engine is away: no answer to a ping in 2 s'],
+  ['hung', 'the engine is unavailable: no response to a ping in 2 s'],
 ] as const)('one that is %s is told within 7 s, with its error, once', async (how, error) => {
   for (const offsetMs of [0, 500, 1_900]) {
     const h = harness();

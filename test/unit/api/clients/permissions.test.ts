@@ -216,7 +216,7 @@ describe('what a client may do', () => {
         if (isThere || /list|create/.test(operation)) expect(answer).toMatchObject({ ok: true });
         else expect(answer).toMatchObject({ ok: false, error: { code: 'NotFound' } });
       } else {
-        const message = expect.stringContaining('it needs the right');
+        const message = expect.stringContaining('it needs the permission');
         expect(answer).toMatchObject({ ok: false, error: { code: 'PermissionDenied', message } });
         expect(commands).toEqual([]);
       }

@@ -8,7 +8,12 @@ import { swarmFindings } from '../../../../cmd/doctor/swarm.ts';
 
 test('the troubles of the swarm are warnings, and the stream ends after its first line', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-doctor-'));
-  const trouble = { key: 'k', kind: 'service-short', title: 'web', what: 'has 1 of 2 tasks' };
+  const trouble = {
+    key: 'k',
+    kind: 'service-short',
+    title: 'web',
+    what: 'has 1/2 replicas running',
+  };
   const troubles = [{ ...trouble, why: 'Add a node.' }];
   const server = createServer((req, res) => {
     res.writeHead(req.url === '/natswarm/watch' ? 200 : 404);
@@ -20,7 +25,7 @@ test('the troubles of the swarm are warnings, and the stream ends after its firs
     await once(server.listen(path), 'listening');
     const closed = once(server, 'connection').then(([socket]) => once(socket, 'close'));
     expect(await swarmFindings({ url: `unix://${path}`, from: 'the test' })).toEqual([
-      { of: 'web', verdict: 'warning', said: 'has 1 of 2 tasks', todo: 'Add a node.' },
+      { of: 'web', verdict: 'warning', said: 'has 1/2 replicas running', todo: 'Add a node.' },
     ]);
     await closed;
   } finally {

@@ -40,7 +40,7 @@ test('shows the order of nodes, and what stands still when', () => {
     'db       h2          while h2 is switched',
     'idle     -           does not run',
     'one      h3          while h3 is switched',
-    'web      h1          no, other nodes answer',
+    'web      h1          no, served by other nodes',
     '',
     'Kept on the nodes that have their data, by constraints:',
     '  db: node.hostname==h2',

@@ -30,9 +30,9 @@ const trouble = (n: number): TroubleRow => ({
   kind: 'service-short',
   services: [0],
   title: `web${n}`,
-  what: 'has 1 of 2 tasks',
+  what: 'has 1/2 replicas running',
   since: noon - 3 * MINUTE,
-  why: '1 waits for a node with 4 GiB free.',
+  why: '1 task is waiting for a node with 4 GiB free.',
 });
 
 function shop(): Draft {
@@ -67,9 +67,9 @@ function shop(): Draft {
 
 test('a pipe gets one table: what is wrong, nodes with their load, services with their tasks', () => {
   expect(linesOf(shop(), pipe)).toEqual([
-    '✕ 1 thing is wrong. 2 of 3 nodes ready, 2 of 3 tasks running',
-    '✕ web1 has 1 of 2 tasks  3 min',
-    '  1 waits for a node with 4 GiB free.',
+    '✕ 1 problem. 2 of 3 nodes ready, 2 of 3 tasks running',
+    '✕ web1 has 1/2 replicas running  3 min',
+    '  1 task is waiting for a node with 4 GiB free.',
     '',
     'NODE   STATE          CPU  MEMORY  DISK  TASKS',
     'alpha  ready, leader  12%     50%   71%    1/1',
@@ -144,6 +144,6 @@ test('a lost connection is said on top, in the words of the page', () => {
   const status = { kind: 'status', at: noon, state: 'away', message: 'no answer' } as const;
   const lost = { ...seen(shop()), connection: { kind: 'status', status } as const };
   expect(draw(lost, terminal, { hasColours: false })[0]).toBe(
-    '✕ The daemon does not respond. no answer',
+    '✕ The daemon is not responding. no answer',
   );
 });

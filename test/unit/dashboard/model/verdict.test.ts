@@ -18,14 +18,14 @@ test('one sentence says whether all is well', () => {
   expect(verdict(fine())).toEqual({
     tone: 'calm',
     sign: 'well',
-    title: 'All is well',
+    title: 'No problems',
     more: '30 of 30 nodes ready, 403 of 403 tasks running',
   });
-  expect(verdict(medium(), 1)).toMatchObject({ tone: 'wrong', title: '1 thing is wrong' });
+  expect(verdict(medium(), 1)).toMatchObject({ tone: 'wrong', title: '1 problem' });
   expect(verdict(medium(), 3)).toMatchObject({
     tone: 'wrong',
     sign: 'failed',
-    title: '3 things are wrong',
+    title: '3 problems',
     more: '29 of 30 nodes ready, 396 of 400 tasks running',
   });
 });
@@ -33,13 +33,13 @@ test('one sentence says whether all is well', () => {
 test('an update that rolls is named, and is not wrong', () => {
   expect(verdict(small())).toMatchObject({
     tone: 'calm',
-    title: 'All is well',
+    title: 'No problems',
     more: '3 of 3 nodes ready, 19 of 20 tasks running. web is being updated',
   });
 });
 
 test('a muted trouble does not count', () => {
-  expect(verdict(medium(), 0)).toMatchObject({ tone: 'calm', title: 'All is well' });
+  expect(verdict(medium(), 0)).toMatchObject({ tone: 'calm', title: 'No problems' });
 });
 
 test('a new swarm is ready', () => {
@@ -70,7 +70,7 @@ test('what is old says since when', () => {
   expect(verdict(fine(), 0, connection)).toMatchObject({
     tone: 'wrong',
     title: 'Not connected',
-    more: 'The page shows the state of 14:29:40. The page tries again every 5 s.',
+    more: 'Last updated at 14:29:40. Retrying every 5 s.',
   });
 });
 
@@ -78,7 +78,7 @@ test.each([
   ['locked', 'This manager is locked', 'calm'],
   ['worker', 'This node is a worker', 'calm'],
   ['outside', 'Not in a swarm', 'calm'],
-  ['away', 'The daemon does not respond', 'wrong'],
+  ['away', 'The daemon is not responding', 'wrong'],
   ['leaderless', 'No leader', 'wrong'],
 ] as const)('%s: %s', (state, title, tone) => {
   const status = { kind: 'status', state, at: noon, message: 'why' } as const;
@@ -92,14 +92,14 @@ test('the past has its time, and the past tense', () => {
   const seen = { state, connection: live, past };
   expect(verdictOf({ ...seen, count: 1 })).toMatchObject({
     tone: 'past',
-    title: '03:04: 1 thing was wrong',
+    title: '03:04: 1 problem',
   });
-  expect(verdictOf({ ...seen, count: 0 }).title).toBe('03:04: All was well');
+  expect(verdictOf({ ...seen, count: 0 }).title).toBe('03:04: No problems');
 });
 
 test('a red tab is found among many', () => {
-  expect(tabTitle(verdict(medium(), 3), 'production')).toBe('✕ 3 things are wrong, production');
-  expect(tabTitle(verdict(fine()), 'production')).toBe('■ All is well, production');
+  expect(tabTitle(verdict(medium(), 3), 'production')).toBe('✕ 3 problems, production');
+  expect(tabTitle(verdict(fine()), 'production')).toBe('■ No problems, production');
 });
 
 test('each state of a cell has a sign', () => {

@@ -262,8 +262,8 @@ test('nothing has the counterpart of the IPv6 gateway, or of what the user has r
 });
 
 test.each([
-  ['fd00:7::/127', 'no room for a gateway and a task'],
-  ['fd00:7::/128', 'no room for a gateway and a task'],
+  ['fd00:7::/127', 'too small for a gateway and a task'],
+  ['fd00:7::/128', 'too small for a gateway and a task'],
   ['fd00:7::/126', 'fd00:7::/126 has fewer addresses than 10.0.1.0/24'],
   ['fe80::/64', 'not a range for hosts'],
   ['ff00::/64', 'not a range for hosts'],
@@ -286,7 +286,7 @@ test('networks get the free subnets of the IPv6 pools, around those that users h
     'fd00:1:0:3::/64',
     '2001:db8::/64',
   ]);
-  expect(faultOf(() => ipv6Of('d'))).toContain('pools of IPv6 have been fully subnetted');
+  expect(faultOf(() => ipv6Of('d'))).toContain('IPv6 address pools have been fully subnetted');
 });
 
 test.each([

@@ -48,7 +48,7 @@ describe('a node that floods', () => {
     const node = () => world.store.node('n1');
     const description = node()?.description as NodeDescription;
     world.apply(nodeFloods(world.store, 'n1', world.now));
-    const message = 'sends more than 1000 messages or 2 MiB a second: blocked for 60 s';
+    const message = 'sends more than 1000 messages or 2 MiB per second: blocked for 60 s';
     expect(node()?.status).toMatchObject({ state: 'down', message });
     expect(node()?.barredUntil).toBe(world.now + limits.nodeBarredMs);
     expect(nodeFloods(world.store, 'n1', world.now + 1_000)).toEqual([]);

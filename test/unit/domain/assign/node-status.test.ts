@@ -140,7 +140,7 @@ test('a node that goes down again and again rests before it is used, longer each
     rests.push(until === undefined ? undefined : (until - world.now) / 1_000);
   }
   expect(rests).toEqual([undefined, undefined, 15, 30, 60, 120, 240, 240, 240]);
-  expect(node('n1')?.status.message).toBe('was down too often: no new tasks for 240 s');
+  expect(node('n1')?.status.message).toBe('node is flapping: no new tasks for 240 s');
   expect(node('n1')?.outages?.length).toBeLessThanOrEqual(10);
   world.run(4 * minute);
   expect(node('n1')?.restUntil).toBeUndefined();

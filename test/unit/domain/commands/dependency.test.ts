@@ -86,7 +86,7 @@ test('managers of an earlier version are not given what they cannot read', () =>
   const world = new World({ op: 'put', kind: 'cluster', object });
   expect(() =>
     commands['secret.create']?.decide(world.store, world.ctx, { spec: spec('x') }),
-  ).toThrow('upgrade the natswarm of all managers');
+  ).toThrow('upgrade natswarm on all managers');
 });
 
 test('of a secret with a driver no content is stored, and its driver alone changes it', () => {

@@ -124,7 +124,7 @@ test.each([
   // Swarm takes these, and no task ever gets an address
   [
     ipam({ Subnet: '10.0.79.0/32' }),
-    'invalid subnet 10.0.79.0/32: it has no room for a gateway and a task',
+    'invalid subnet 10.0.79.0/32: it is too small for a gateway and a task',
   ],
   [
     inSubnet({ Gateway: '10.0.78.0' }),
@@ -189,7 +189,7 @@ test('names are unique, and there is one ingress network at most', () => {
 
 test('a cluster with an older manager has no networks, and says what to do', () => {
   const world = new World();
-  const text = /^FailedPrecondition: networks of the cluster .* need feature level 2, .* is at 0: /;
+  const text = /^FailedPrecondition: swarm networks .* need feature level 2, .* is at 0: /;
   expect(faultOf(() => create(world, 'web'))).toMatch(text);
   const meshed = body({}, {}, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } });
   expect(faultOf(() => world.create(meshed))).toMatch(text);

@@ -295,7 +295,7 @@ test('a service of before whose name server is no address is scaled and rolled b
   const withDns = (server: string, Replicas = 1) =>
     body({ DNSConfig: { Nameservers: [server] } }, {}, { Mode: { Replicated: { Replicas } } });
   const refused =
-    'InvalidArgument: ContainerSpec: bad nameserver address dns.example: a name server is given by its IP address';
+    'InvalidArgument: ContainerSpec: bad nameserver address dns.example: must be an IP address';
   const world = new World();
   expect(faultOf(() => world.create(withDns('dns.example')))).toBe(refused);
   const id = world.create(web);
@@ -323,7 +323,7 @@ test('a service that scales by its load keeps its tasks when an update names no 
   world.update(id, scaled({ Mode: { Replicated: { Replicas: 2 } } }));
   expect(replicas(id)).toBe(2);
   expect(faultOf(() => new World().create(scaled()))).toContain(
-    'services that scale by their load need feature level',
+    'autoscaled services need feature level',
   );
 });
 

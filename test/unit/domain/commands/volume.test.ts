@@ -62,7 +62,7 @@ test('a volume is not forgotten while a task writes to it', () => {
   const volumes = [{ id, source: 'disk', target: '/disk' }];
   world.apply([{ op: 'put', kind: 'task', object: taskDraft('t1', { volumes }) }]);
   const remove = () => world.run('volume.remove', { id, force: true });
-  expect(remove).toThrow('volume is still in use by service web: end its tasks first');
+  expect(remove).toThrow('volume is still in use by service web: stop its tasks first');
   const status = { state: 'down', message: '', addr: '' } as const;
   world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { status } }]);
   remove();

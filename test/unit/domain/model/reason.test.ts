@@ -11,7 +11,7 @@ import {
 const at = Date.UTC(2026, 0, 1);
 
 test.each<[Reason, string]>([
-  [{ kind: 'tasks-not-created' }, 'its tasks are about to be made'],
+  [{ kind: 'tasks-not-created' }, 'waiting for tasks to be created'],
   [{ kind: 'no-suitable-node', error: 'no', count: 2 }, 'waiting for a node: no (2)'],
   [{ kind: 'no-address', error: 'no' }, 'waiting for an address: no'],
   [{ kind: 'restart-delay', count: 3 }, 'waiting for the restart delay (3)'],
@@ -19,10 +19,13 @@ test.each<[Reason, string]>([
     { kind: 'update-window-closed', opensAt: at, count: 3 },
     'waiting for the update window, which opens at 2026-01-01T00:00:00.000Z (3)',
   ],
-  [{ kind: 'node-blocked', until: Number.NaN }, 'blocked until an unknown time: it sent too much'],
+  [
+    { kind: 'node-blocked', until: Number.NaN },
+    'blocked until an unknown time: rate limit exceeded',
+  ],
   [
     { kind: 'name-taken', name: 'addr', value: '10.0.0.1', holder: undefined },
-    'the address "10.0.0.1" is that of node another one, and constraints do not find this one by it: give it another one, or remove that node if it is gone for good',
+    'the address "10.0.0.1" is already used by node (unknown), so constraints on it do not match this node: change it, or remove the other node if it no longer exists',
   ],
   [
     { kind: 'object-unreadable', object: 'task a', error: 'no list' },
@@ -41,7 +44,7 @@ test.each<[Reason, string]>([
     { kind: 'ports-taken', protocol: 'tcp', first: 30_000, last: 32_767 },
     'all tcp ports from 30000 to 32767 are published already',
   ],
-  [{ kind: 'nodes-renewing', count: 2 }, 'nodes without a certificate of the wanted root (2)'],
+  [{ kind: 'nodes-renewing', count: 2 }, 'nodes without a certificate from the new root CA (2)'],
   [
     { kind: 'managers-outdated', level: 3, nodes: ['a', 'b'] },
     'the feature level stays 3: upgrade the manager a, b',
@@ -49,7 +52,7 @@ test.each<[Reason, string]>([
   [{ kind: 'log-server-stopping', node: 'a' }, 'the server of node a has not stopped yet'],
   [
     { kind: 'log-servers-short', up: 2, of: 4, node: 'c' },
-    '2 of 4 servers of the log would be left without c',
+    'only 2 of 4 state log servers would remain without c',
   ],
   [
     {

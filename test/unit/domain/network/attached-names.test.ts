@@ -34,7 +34,9 @@ test.each(['web', 'WEB', 'tasks.web', 'web.open', 'web.1.t1', 'c0ffeec0ffee'])(
   'a container that is to be called %s is refused: the name is a service’s or a task’s',
   (name) => {
     expect(() => held(['mine', name])).toThrow(
-      new RegExp(`^the name ${name} leads to (service web|a task) on network open: give`),
+      new RegExp(
+        `^the name ${name} already resolves to (service web|a task) on network open: choose`,
+      ),
     );
   },
 );

@@ -235,7 +235,7 @@ describe('the labels', () => {
     [{ 'natswarm.scale.cpu': '70 % or so' }, 'natswarm.scale.cpu must be a percentage'],
     [
       { 'natswarm.scale.memory': '80' },
-      'natswarm.scale.memory is a share of what a task reserves: set --reserve-memory',
+      "natswarm.scale.memory is a percentage of the task's reservation: set --reserve-memory",
     ],
   ])('%j is refused', (change, text) => {
     expect(() => checkScaleLabels(specOf({ ...labels, ...change }))).toThrow(text);
@@ -253,7 +253,7 @@ describe('the labels', () => {
   });
 
   test.each([
-    [{ url: 'ftp://a/' }, 'natswarm.scale.url must be an address such as'],
+    [{ url: 'ftp://a/' }, 'natswarm.scale.url must be a URL such as'],
     [{ url: 'http://:80/' }, 'natswarm.scale.url needs the label natswarm.scale.target'],
     [{ url: 'http://:80/', target: '0' }, 'natswarm.scale.target must be a number above 0'],
     [{ url: 'http://:80/', target: '5', metric: 'a b' }, 'must be the name of a metric'],
@@ -279,7 +279,7 @@ describe('the labels', () => {
     const alone = specOf(own({ min: '0' }), port);
     expect(checkScaleLabels(alone)).toBe(true);
     expect(scaleRuleOf(alone)).toEqual({ min: 0, max: 1, targets: [] });
-    const text = 'is for services with a published port or a virtual address';
+    const text = 'requires a published port or a virtual IP';
     expect(check({ min: '0' }, { ...on, EndpointSpec: { Mode: 'dnsrr' } })).toThrow(text);
     expect(check({ connections: '50' }, {})).toThrow(`label natswarm.scale.connections ${text}`);
     expect(check({ min: '0' }, {})).toThrow(`label natswarm.scale.min=0 ${text}`);
@@ -289,8 +289,11 @@ describe('the labels', () => {
     [{ connections: '0' }, 'natswarm.scale.connections must be a number from 1 to 100000'],
     [{ connections: '50%' }, 'natswarm.scale.connections must be a number'],
     [{ connections: '5', idle: '10m' }, 'natswarm.scale.idle needs natswarm.scale.min=0'],
-    [{ min: '0', idle: '5s' }, 'natswarm.scale.idle must be a time from 30s to 30d, such as 10m'],
-    [{ min: '0', idle: 'soon' }, 'natswarm.scale.idle must be a time'],
+    [
+      { min: '0', idle: '5s' },
+      'natswarm.scale.idle must be a duration from 30s to 30d, such as 10m',
+    ],
+    [{ min: '0', idle: 'soon' }, 'natswarm.scale.idle must be a duration'],
   ])('for connections %j are refused', (labels, text) => {
     expect(() => checkScaleLabels(specOf(own({ max: '9', ...labels }), port))).toThrow(text);
   });

@@ -176,7 +176,7 @@ describe('an address that is checked', () => {
     world.run(3 * minute);
     expect(status(world)).toMatchObject({
       state: 'paused',
-      message: `update paused due to failure of the check ${url}: no answer`,
+      message: `update paused due to failure of the check ${url}: no response`,
     });
     expect(images(world)).toEqual(['1 app:2', '2 app:2', '3 app:1', '4 app:1']);
   });

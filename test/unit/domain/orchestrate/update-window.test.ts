@@ -96,7 +96,9 @@ test('what means no time is refused', () => {
   expect(check({ 'natswarm.update-window.duration': '1h' })).toThrow('needs the label');
   expect(check({ ...labels, 'natswarm.update-window.duration': '1x' })).toThrow('such as 90m');
   expect(check({ 'natswarm.update-window': 'at night' })).toThrow('5 or 6 fields');
-  expect(check({ 'natswarm.update-window': '0 0 31 2 *' })).toThrow('no such time comes');
+  expect(check({ 'natswarm.update-window': '0 0 31 2 *' })).toThrow(
+    'the cron expression has no future occurrence',
+  );
   expect(check({ ...named, 'natswarm.update-window.timezone': 'Mars' })).toThrow('Mars');
-  expect(check(labels, { GlobalJob: {} })).toThrow('not for jobs');
+  expect(check(labels, { GlobalJob: {} })).toThrow('not supported for jobs');
 });

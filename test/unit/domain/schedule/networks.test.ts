@@ -22,9 +22,9 @@ const wide = {
 test.each([
   ['plain', undefined, 'natswarm is too old for networks on 1 node'],
   ['plain', able, undefined],
-  ['secret', able, 'no encryption of networks on 1 node'],
+  ['secret', able, 'network encryption not available on 1 node'],
   ['secret', keyed, undefined],
-  ['ingress', able, 'no place on the ingress network for 1 node'],
+  ['ingress', able, 'no capacity on the ingress network for 1 node'],
   ['wide', old, 'natswarm is too old for networks with several subnets or IPv6 on 1 node'],
   ['wide', able, undefined],
 ])('a task on the network %s, and a node that tells %j: %s', (name, description = {}, refusal) => {

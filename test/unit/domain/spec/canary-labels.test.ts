@@ -21,6 +21,8 @@ test.each(['0', '100%', '-1', 'some', '1.5', ''])('%j is refused', (text) => {
 
 test('the time needs canaries, and both need a service that is updated step by step', () => {
   expect(refusal({ [wait]: '5m' })).toContain(`label ${wait} needs the label ${count}`);
-  expect(refusal({ [count]: '1', [wait]: '25h' })).toContain('must be a time up to 24h');
-  expect(refusal({ [count]: '1' }, { Mode: { ReplicatedJob: {} } })).toContain('is not for jobs');
+  expect(refusal({ [count]: '1', [wait]: '25h' })).toContain('must be a duration up to 24h');
+  expect(refusal({ [count]: '1' }, { Mode: { ReplicatedJob: {} } })).toContain(
+    'is not supported for jobs',
+  );
 });

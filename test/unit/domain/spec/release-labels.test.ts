@@ -31,14 +31,18 @@ test.each([
   'http://example.com/a b',
   `http://example.com/${'a'.repeat(1_024)}`,
 ])('the address %j is refused', (url) => {
-  expect(refusal({ [check]: url })).toContain(`label ${check} must be an address such as`);
+  expect(refusal({ [check]: url })).toContain(`label ${check} must be a URL such as`);
 });
 
 test('what does not fit is refused with what to do', () => {
   expect(refusal({ [timeout]: '1m' })).toContain(`needs the label ${check}`);
-  expect(refusal({ [check]: 'http://:80/', [timeout]: '25h' })).toContain('must be a time from 1s');
+  expect(refusal({ [check]: 'http://:80/', [timeout]: '25h' })).toContain(
+    'must be a duration from 1s',
+  );
   expect(refusal({ [before]: 'a,b' })).toContain('must be the name of one job');
   expect(refusal({ [before]: 'web' })).toContain('service web is not a job');
-  expect(refusal({ [before]: 'a' }, { Mode: { ReplicatedJob: {} } })).toContain('is not for jobs');
+  expect(refusal({ [before]: 'a' }, { Mode: { ReplicatedJob: {} } })).toContain(
+    'is not supported for jobs',
+  );
   expect(refusal({ [before]: 'migrate', [check]: 'http://:80/' })).toBe('no fault');
 });

@@ -35,7 +35,7 @@ test.each<Scene>([
   [
     'no node has enough memory',
     [
-      'service-short: web has 3 of 4 tasks. 1 waits for a node with 10 GiB of memory free. The most is 4.9 GiB, on n1.',
+      'service-short: web has 3/4 replicas running. 1 task is waiting for a node with 10 GiB of memory free (largest available: 4.9 GiB, on n1).',
     ],
     (world) => {
       const Resources = { Reservations: { MemoryBytes: 10 * 2 ** 30 } };
@@ -45,7 +45,7 @@ test.each<Scene>([
   [
     'several services miss the same label',
     [
-      'service-short: 2 services have 0 of 3 tasks. a and b. 3 wait for a node with node.labels.disk == ssd.',
+      'service-short: 2 services have 0/3 replicas running. a and b. 3 tasks are waiting for a node with node.labels.disk == ssd.',
     ],
     (world) => {
       const task = { Placement: { Constraints: ['node.labels.disk == ssd'] } };
@@ -56,7 +56,7 @@ test.each<Scene>([
   [
     'tasks are not started again',
     [
-      'service-short: web has 0 of 1 task. 1 is not started again, by the restart policy: web.1 failed: failed.',
+      'service-short: web has 0/1 replicas running. 1 task is not restarted because of the restart policy: web.1 failed: failed.',
     ],
     (world) => {
       world.fate = failing('app:1');
@@ -91,7 +91,7 @@ test.each<Scene>([
   [
     'an update is rolled back',
     [
-      'update-stopped: web was rolled back. web.2 failed: failed. The previous version runs. Correct the new one and update again.',
+      'update-stopped: web was rolled back. web.2 failed: failed. The previous version is running. Fix the new version and update again.',
     ],
     (world) => {
       world.fate = failing('app:2');
@@ -108,7 +108,7 @@ test.each<Scene>([
   [
     'a task fails again and again',
     [
-      'tasks-failing: web has 1 task of 2 that fails again and again. web.2 failed: failed. 6 failures since the last update. Read docker service logs web.',
+      'tasks-failing: web is in a restart loop (1/2 tasks failing). web.2 failed: failed. 6 failures since the last update. Read docker service logs web.',
     ],
     (world) => {
       world.fate = (task) => failing(task.slot === 2 ? 'app:1' : '')(task);
@@ -130,7 +130,7 @@ test.each<Scene>([
   [
     'a node is lost again and again',
     [
-      'node-resting: n1 gets no new tasks. Lost 6 times within a few minutes. Check its network and power.',
+      'node-resting: n1 is flapping. Disconnected 6 times within a few minutes, and temporarily excluded from scheduling. Check its network and power.',
     ],
     (world) => {
       for (let i = 0; i < 6; i++) {
@@ -143,7 +143,7 @@ test.each<Scene>([
   [
     'a manager does not answer, and its node is down',
     [
-      'manager-unreachable: n3 does not answer. 2 of 3 managers answer, and the swarm needs 2. Start the others, or demote them.',
+      'manager-unreachable: n3 is unreachable. 2 of 3 managers are reachable; quorum requires 2. Start the others, or demote them.',
     ],
     (world) => {
       world.apply([manager('n1', 'reachable'), manager('n2', 'reachable')]);
@@ -155,7 +155,7 @@ test.each<Scene>([
     'a job that is not restarted loses its node',
     [
       'node-down: n1 is down. 1 task moved to other nodes. Start it again, or remove it with docker node rm --force.',
-      'job-failed: backup gave up 1 task. backup.n1 has lost its node. Run it again with docker service update --force backup.',
+      'job-failed: backup has 1 failed task. backup.n1 has lost its node. Run it again with docker service update --force backup.',
     ],
     (world) => {
       const task = { RestartPolicy: { Condition: 'none' as const } };
@@ -170,7 +170,7 @@ test.each<Scene>([
   [
     'a job is given up',
     [
-      'job-failed: backup gave up 2 tasks. backup.1 failed: failed. Run it again with docker service update --force backup.',
+      'job-failed: backup has 2 failed tasks. backup.1 failed: failed. Run it again with docker service update --force backup.',
     ],
     (world) => {
       world.fate = failing('app:1');
@@ -243,7 +243,7 @@ test('a shortage counts after half a minute', () => {
   expect(lines(world)).toEqual([]);
   world.run(1);
   expect(lines(world)).toEqual([
-    'service-short: web has 0 of 1 task. 1 waits for a node that is ready and active.',
+    'service-short: web has 0/1 replicas running. 1 task is waiting for a node that is ready and active.',
   ]);
 });
 
@@ -266,7 +266,9 @@ test('a daemon that restarts is back before anybody is told', () => {
   world.lose('n1');
   expect(lines(world)).toEqual([]);
   world.now += 30_000;
-  expect(lines(world)).toEqual(['node-down: n1 is down. natswarm was stopped. Start it there.']);
+  expect(lines(world)).toEqual([
+    'node-down: n1 is down. natswarm was stopped. Start it on that node.',
+  ]);
 });
 
 test('a scheduled run that does not begin is missed', () => {
@@ -283,8 +285,8 @@ test('what a manager knows of itself', () => {
   const world = new World(3);
   expect(lines(world, { disk: { free: 20e9, size: 100e9 } })).toEqual([]);
   expect(lines(world, { disk: { free: 2 ** 20, size: 100e9 }, leaderLostAt: 5 })).toEqual([
-    'no-leader: The swarm has no leader. Its manager cannot write the state log; natswarm doctor says why. Containers keep running, but nothing can be changed or replaced.',
-    'disk-low: This manager has little disk space. 1 MiB are free for the state. Make room, or the swarm refuses new services.',
+    'no-leader: The swarm has no leader. Its manager cannot write the state log. Run natswarm doctor for details. Containers keep running, but nothing can be changed or replaced.',
+    'disk-low: This manager is low on disk space. 1 MiB available for the state directory. Free up disk space, or the swarm will reject new services.',
   ]);
   expect(troubles({ isLocked: true }, 0)).toMatchObject([{ kind: 'manager-locked' }]);
 });
@@ -302,14 +304,14 @@ test('certificates that end', () => {
     }).map(({ kind, name, what }) => `${kind}: ${name} ${what}`);
   expect(shown(60 * minute, 1, 90 * day)).toEqual([]);
   expect(shown(9 * day, 0, 90 * day - 1)).toEqual([
-    'certificate-ending: The swarm has a root certificate that ends in 89 days',
-    'certificate-ending: This manager has a certificate that ends in 9 days',
+    'certificate-ending: The swarm has a root certificate that expires in 89 days',
+    'certificate-ending: This manager has a certificate that expires in 9 days',
   ]);
   for (const [endsIn, words] of [
-    [47 * 60 * minute, 'ends in 47 hours'],
-    [60 * minute, 'ends in 1 hour'],
-    [minute, 'ends within an hour'],
-    [0, 'has ended'],
+    [47 * 60 * minute, 'expires in 47 hours'],
+    [60 * minute, 'expires in 1 hour'],
+    [minute, 'expires within an hour'],
+    [0, 'has expired'],
   ] as const)
     expect(shown(endsIn, -1, 90 * day)).toEqual([
       `certificate-ending: This manager has a certificate that ${words}`,

@@ -22,7 +22,7 @@ test.each(['fd00:1::/64', 'fd00::/16', 'fd00:1::7', 'fd00:1:0:0:1::/80'])(
   'a subnet behind which the node has %s is refused',
   (to) => {
     expect(check(to)).toThrow(
-      `fd00:1::/64 of network shop is also behind eth0 of this node (${to})`,
+      `fd00:1::/64 of network shop overlaps a route on eth0 of this node (${to})`,
     );
   },
 );
@@ -31,5 +31,7 @@ test('a subnet that is nowhere else is accepted, if its packets fit', () => {
   for (const to of ['fd00:2::/64', 'fe80::/64', 'nonsense']) expect(check(to)).not.toThrow();
   const own = [{ to: 'fd00:1::/64', device: 'ns-net' }];
   expect(() => checkIpv6(network, own)).not.toThrow();
-  expect(check('fe80::/64', { mtu: 1_279 })).toThrow('needs packets of 1280 bytes, and 1279 fit');
+  expect(check('fe80::/64', { mtu: 1_279 })).toThrow(
+    "requires an MTU of 1280, but this node's interface allows only 1279",
+  );
 });

@@ -69,7 +69,7 @@ test('a node that sends other bytes is left out', async () => {
   const { blob } = await fetched([bad, await member('good').give(bytes)]);
   expect(readFileSync(blob.file).equals(bytes)).toBe(true);
   await expect(fetched([bad])).rejects.toThrow(
-    'no node of the cluster could send it: host-bad sent something else than the image',
+    'no node of the cluster could send it: host-bad sent data that does not match the image',
   );
 });
 

@@ -111,9 +111,9 @@ test('nodes that have it already, or do not answer', async () => {
   expect(three).toMatchObject({
     nodeId: 'n3',
     state: 'failed',
-    error: expect.stringContaining('does not answer'),
+    error: expect.stringContaining('is not responding'),
   });
-  await expect(all()).rejects.toThrow('no node can give app:1 to others');
+  await expect(all()).rejects.toThrow('no locally built or loaded image "app:1" was found');
   const newer = { ...source, key: '4'.repeat(64) };
   expect((await all(newer))[1]).toMatchObject({ state: 'here' });
 });
@@ -122,7 +122,7 @@ test('the images of nodes; one that does not answer says so', async () => {
   const images = [{ name: 'app:1', id: source.id, bytes: 7, createdAt: 8 }];
   expect(await build().list()).toEqual([
     { nodeId: 'n2', images, left: 0 },
-    { nodeId: 'n3', images: [], left: 0, error: expect.stringContaining('does not answer') },
+    { nodeId: 'n3', images: [], left: 0, error: expect.stringContaining('is not responding') },
   ]);
 });
 

@@ -320,11 +320,11 @@ test.each([
     { ok: false, error: { code: 'Unknown', message: 'no reading' } },
     'Fault no reading',
   ],
-  ['an answer of another form', { fine: true }, 'Fault the node sent no answer about a log'],
+  ['an answer of another form', { fine: true }, 'Fault the node sent an invalid log response'],
   [
     'frames that are none',
     { ok: true, at: 1, frames: new Uint8Array([9]), end: false },
-    'Fault the node sent something that is not a log',
+    'Fault the node sent invalid log data',
   ],
 ])('%s end the reading', async (_, answer, expected) => {
   const h = build();

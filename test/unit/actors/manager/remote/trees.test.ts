@@ -68,10 +68,10 @@ test('a node tells what runs on it, one that does not answer says so', async () 
     { address: 'agent/n1/tasks', supervisor: 'agent/n1', state: 'active', mailbox: 3 },
     { address: 'agent/n1/tree', restarts: 0, lastError: '' },
   ]);
-  expect(n2).toMatchObject({ rows: [], error: expect.stringContaining('does not answer') });
+  expect(n2).toMatchObject({ rows: [], error: expect.stringContaining('is not responding') });
   void h.handler.stop();
   const [again] = await h.askFor(['n1']);
-  expect(again).toMatchObject({ rows: [], error: expect.stringContaining('does not run') });
+  expect(again).toMatchObject({ rows: [], error: expect.stringContaining('is not running') });
 });
 
 test('of many actors the failed ones come first, and the rest is a number', () => {
@@ -105,7 +105,7 @@ test('what a node answers is read strictly, and never more than was asked for', 
   for (const [nodeId, answer] of Object.entries(answers))
     evil.subscribe(subjects.node(nodeId, 'tree'), ({ reply }) => reply?.(answer));
   const [n1, n2] = await h.askFor(['n1', 'n2']);
-  expect(n1).toMatchObject({ rows: [], error: 'the node sent something that is not a tree' });
+  expect(n1).toMatchObject({ rows: [], error: 'the node sent an invalid actor tree' });
   expect(n2?.rows).toHaveLength(limits.treeRowsMax);
   expect(n2?.rows[0]).toMatchObject({ address: 'a\ufffd' });
   expect(n2?.rows[0]?.lastError).toHaveLength(limits.treeTextLengthMax);

@@ -91,5 +91,5 @@ test('a port at which nobody listens is refused with the reason', async () => {
 
 test('a node that does not answer is given up', async () => {
   const unreachable = tunnelTo(0, () => 'question');
-  await expect(unreachable).rejects.toThrow('node n1 does not answer: lost');
+  await expect(unreachable).rejects.toThrow('node n1 is not responding: lost');
 });

@@ -391,9 +391,11 @@ describe('changes that wait are bounded', () => {
     const { at, ask, last, effects } = daemon(worker);
     const first = ask(leave);
     const waiting = Array.from({ length: max }, () => ask(init));
-    await expect(ask(init)).rejects.toThrow('Too many changes');
+    await expect(ask(init)).rejects.toThrow('Too many swarm membership operations');
     const own = Array.from({ length: max }, () => ask({ kind: 'move', addresses: moved }));
-    await expect(ask({ kind: 'move', addresses: moved })).rejects.toThrow('Too many changes');
+    await expect(ask({ kind: 'move', addresses: moved })).rejects.toThrow(
+      'Too many swarm membership operations',
+    );
     at.identity = manager;
     await last().end();
     await first;

@@ -62,7 +62,8 @@ test('who is refused hears why, and what to do', async () => {
   await come(atOnce + waiting);
   await expect(pace(perS)).rejects.toMatchObject({
     code: 'Unavailable',
-    message: 'too many nodes join at once: this manager lets 25 in a second; try again in a moment',
+    message:
+      'too many nodes are joining at once: this manager accepts 25 per second; try again in a moment',
   });
 });
 
