@@ -10,7 +10,6 @@ import { connectPlain, Programs } from '../support/bus-clients.ts';
 import { builtEntry, type Daemon } from '../support/daemon.ts';
 import { type CommandResult, loadImages, run, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
-import { readProjectFile } from '../support/project-files.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -398,15 +397,4 @@ test('all that was told until now is as the managers describe it', async () => {
     ({ isMore, next: place } = missed);
   }
   expect([...kinds].toSorted()).toEqual(expect.arrayContaining(['client', 'service', 'task']));
-});
-
-test('the example of the README runs, and runs again', async () => {
-  await (await letIn('hello', 'services')).close();
-  const example = /```js\n([\s\S]*?)```/.exec(readProjectFile('README.md'))?.[1] ?? '';
-  const here = example.replace('./hello', join(dir, 'hello'));
-  for (let time = 0; time < 2; time += 1) {
-    const told = await run([process.execPath, '--input-type=module', '--eval', here]);
-    expect(told).toMatchObject({ code: 0, stdout: '', stderr: '' });
-    expect(await daemon.mustDocker('service', 'ls', '--quiet')).toBe('');
-  }
 });

@@ -109,20 +109,20 @@ const otherRefusals: readonly (readonly [
   why: string,
 ])[] = [
   [
-    'settings',
-    'An unknown one',
+    'deploy',
+    'Unknown labels',
     'docker service create --label natswarm.shedule=never web:1',
     'did you mean natswarm.schedule',
   ],
   [
-    'settings',
-    'in the wrong place',
+    'deploy',
+    'on the wrong object',
     'docker service create --label natswarm.devices=/dev/fuse web:1',
     '--container-label',
   ],
   [
     'network',
-    'refuse a container that would take one',
+    'reject a container with a conflicting name',
     'docker run --rm --network open --name lone web:1',
     'lone',
   ],
@@ -160,16 +160,29 @@ test('commands of the pages do what they are printed for, or are refused as they
   const ownOrder = async (blocks: readonly string[]): Promise<void> => {
     for (const block of blocks) await typed(block);
   };
-  const settings = blocksWith('docs/settings.md', 'docker', 'natswarm swarm');
-  const commands = blocksWith('docs/commands.md', 'natswarm').filter(
-    // `plan` exits with 2 where something would change, `doctor` with 1 where something is wrong on this machine
-    (block) => !/^natswarm (?:plan|doctor)/.test(block),
-  );
+  const features = [
+    'scheduled-jobs',
+    'autoscaling',
+    'rollouts',
+    'scheduling',
+    'operations',
+  ].flatMap((page) => blocksWith(`docs/${page}.md`, 'docker', 'natswarm swarm'));
+  // In dependency order: `client create` writes the credentials that later commands use.
+  const commands = [
+    blocksWith('docs/monitoring.md', 'natswarm top'),
+    blocksWith('docs/troubleshooting.md', 'natswarm port-forward'),
+    blocksWith('docs/scheduling.md', 'natswarm rebalance'),
+    blocksWith('docs/rollouts.md', 'natswarm secret'),
+    blocksWith('docs/security.md', 'natswarm client', 'natswarm audit'),
+    blocksWith('docs/monitoring.md', 'natswarm events'),
+    blocksWith('docs/bus.md', 'natswarm send'),
+  ].flat();
+  expect(commands).toHaveLength(8);
   // a command of one page leads to a service of the other
   const networks = ownOrder(blocksWith('docs/network.md', 'docker'));
   await Promise.all([
     refusesTheOthers(),
-    ...settings.map(typed),
+    ...features.map(typed),
     networks.then(() => ownOrder(commands)),
   ]);
   const planned = await inside('natswarm plan -c site.yml site || [ $? = 2 ]');
@@ -207,7 +220,8 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
 
   const [hello = ''] = programs('docs/bus.md', 'js');
   await writeFile(join(project, 'hello.mjs'), hello);
-  for (const page of ['sdk/README.md', 'docs/bus.md'])
+  await writeFile(join(project, 'readme.mjs'), programs('README.md', 'js').join(''));
+  for (const page of ['README.md', 'sdk/README.md', 'docs/bus.md'])
     for (const block of blocksWith(page, 'natswarm client create'))
       expect(await inside(block, project)).toMatchObject({ code: 0, stderr: '' });
   // in the order of the page; the last one reaches the actor that the one before it runs
@@ -217,6 +231,7 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
   try {
     for (const [n, text] of printed.entries())
       started.push(await runs([process.execPath, `${names[n]}.js`], text));
+    started.push(await runs([process.execPath, 'readme.mjs'], 'natswarm.task.running web'));
   } finally {
     for (const child of started) child.kill('SIGKILL');
   }

@@ -12,7 +12,7 @@ const read = (file: string): string => readFileSync(join(projectRoot, file), 'ut
 /** Rows of the manual's table: what natswarm needs, and the oldest version. */
 const rows = read('docs/requirements.md')
   .split('\n')
-  .filter((line) => line.startsWith('| ') && !line.startsWith('| needed'))
+  .filter((line) => line.startsWith('| ') && !line.startsWith('| Requirement'))
   .map((line) => line.split('|').map((cell) => cell.trim()))
   .map(([, name = '', oldest = '']) => [name, oldest] as const);
 

@@ -12,7 +12,7 @@ const namesIn = (text: string): ReadonlySet<string> =>
 
 test('the page on metrics names each of them, and no other', () => {
   expect(
-    [...namesIn(read('docs/metrics.md'))].filter((name) => name !== 'swarm_').toSorted(),
+    [...namesIn(read('docs/monitoring.md'))].filter((name) => name !== 'swarm_').toSorted(),
   ).toEqual(names);
 });
 
@@ -25,7 +25,7 @@ test('the dashboard for Grafana uses metrics that exist', () => {
 test('alert rules use metrics that exist, and the page names each alert', () => {
   const rules = read('deploy/monitoring/natswarm.rules.yml');
   expect([...namesIn(rules)].filter((name) => !names.includes(name))).toEqual([]);
-  const page = read('docs/metrics.md');
+  const page = read('docs/monitoring.md');
   for (const [, alert = ''] of rules.matchAll(/alert: (\w+)/g))
     expect(page).toContain(`\`${alert}\``);
 });

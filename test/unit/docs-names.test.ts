@@ -173,8 +173,8 @@ describe('labels', () => {
     .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*)'/g));
   const set = read.filter((name) => name.startsWith('natswarm.network'));
 
-  test('every one that the code takes has its row in docs/settings.md', () => {
-    const rows = rowsOf('docs/settings.md');
+  test('every one that the code takes has its row in docs/labels.md', () => {
+    const rows = rowsOf('docs/labels.md');
     expect(read.length).toBeGreaterThan(15);
     expect(read.filter((name) => !rows.has(name) && !set.includes(name))).toEqual([]);
   });
@@ -200,9 +200,9 @@ test('docs/compatibility.md names all that is refused because it is missing', ()
   expect(missing.filter((what) => !known.includes(what.toLowerCase()))).toEqual([]);
 });
 
-test('every line of the log that docs/operations.md explains is logged somewhere', () => {
+test('every line of the log that docs/troubleshooting.md explains is logged somewhere', () => {
   const table =
-    /^### Log messages$([\s\S]*?)^## /m.exec(readProjectFile('docs/operations.md'))?.[1] ?? '';
+    /^## Log messages$([\s\S]*?)^## /m.exec(readProjectFile('docs/troubleshooting.md'))?.[1] ?? '';
   const cells = matchesOf(table, /^\| (`[^|]+) \|/gm).flatMap((cell) =>
     matchesOf(cell, /`(\w+)`/g),
   );

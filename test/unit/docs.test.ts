@@ -31,6 +31,21 @@ test('there are documents', () => {
   );
 });
 
+test.each([
+  ['autoscaling', 'docs/autoscaling.md'],
+  ['cron', 'docs/scheduled-jobs.md'],
+  ['canary', 'docs/rollouts.md'],
+  ['scale to zero', 'docs/autoscaling.md'],
+  ['dashboard', 'docs/dashboard.md'],
+  ['service discovery', 'docs/network.md'],
+  ['permissions', 'docs/security.md'],
+  ['backup', 'docs/operations.md'],
+  ['troubleshooting', 'docs/troubleshooting.md'],
+  ['threat model', 'docs/security.md'],
+])('searching the headings for "%s" finds %s', (term, page) => {
+  expect(anchorsOf(page)).toContainEqual(expect.stringContaining(anchorOf(term)));
+});
+
 test.each(documents)('%s: every link within the project leads somewhere', (file) => {
   const broken = linksOf(file).filter((link) => {
     if (/^[a-z]+:/.test(link)) return false;

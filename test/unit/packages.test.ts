@@ -20,7 +20,7 @@ const { packages } = JSON.parse(readProjectFile('package-lock.json')) as {
   readonly packages: Readonly<Record<string, Locked>>;
 };
 const [runtime = '', parts = '', scripts = ''] = readProjectFile('docs/packages.md').split(
-  /^## (?:Private parts|Install scripts)$/m,
+  /^## (?:Undocumented interfaces|Install scripts)$/m,
 );
 
 /** Names and the rest of their rows, from a table whose first column has names. */
