@@ -5,12 +5,14 @@ import { join } from 'node:path';
 /** `x` is O_EXCL: it follows no link, and fails if the file exists. */
 const onlyNew = { mode: 0o600, flag: 'wx', flush: true } as const;
 
-export const replaceFlag = ['--replace', 'replace files that exist'] as const;
+export const replaceFlag = ['--replace', 'overwrite existing files'] as const;
 
 /** Throws if something has this name already, even a broken link. */
 export function requireFree(file: string): void {
   if (lstatSync(file, { throwIfNoEntry: false }) !== undefined)
-    throw new Error(`${file} is there already: name another one, or write over it with --replace`);
+    throw new Error(
+      `${file} already exists; choose another path, or use --replace to overwrite it`,
+    );
 }
 
 /**
@@ -34,7 +36,7 @@ export function isOwnFile(file: string): boolean {
 export function requireOwn(file: string): void {
   const owners = [process.getuid?.(), 0];
   if (!owners.includes(lstatSync(file).uid))
-    throw new Error(`${file} belongs to another user: name a file of your own`);
+    throw new Error(`${file} belongs to another user; choose a file that you own`);
 }
 
 /** Creates the folder if needed, and returns the path of a file in it. Throws if another user controls the path. */
@@ -42,6 +44,8 @@ export function ownFolder(dir: string): (name: string) => string {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const found = lstatSync(dir);
   if (found.isSymbolicLink() && found.uid !== process.getuid?.())
-    throw new Error(`${dir} is a link that another user has made: name the folder itself`);
+    throw new Error(
+      `${dir} is a symbolic link owned by another user; specify the target directory instead`,
+    );
   return (name) => join(dir, name);
 }

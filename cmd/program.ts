@@ -22,6 +22,9 @@ import { addMigrateCommand } from './migrate/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
+import { defaultHost } from './client/host.ts';
+import { addDockerOptions } from './docker-compat.ts';
+import { organizeHelp } from './help.ts';
 
 /** The command line. `addCommands` adds all but the daemon. */
 export const program = programWithDaemon(async () => {
@@ -55,4 +58,28 @@ export function addCommands(): void {
   addInstallCommand(program);
   addHoldSocketCommand(program);
   addUninstallCommand(program);
+  program
+    .command('version')
+    .description('show the natswarm version')
+    .allowUnknownOption()
+    .allowExcessArguments()
+    .action(() => {
+      process.stdout.write(`${program.version()}\n`);
+    });
+  addDockerOptions(program);
+  organizeHelp(program);
+  program
+    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .commandsGroup('Other:')
+    .helpCommand('help [COMMAND]', 'show help for a command')
+    .addHelpText(
+      'after',
+      `
+Use the docker CLI to manage services, stacks, nodes and networks.
+Run "natswarm COMMAND --help" for options and an example.
+
+Commands connect to the first of: -H/--host or --context, NATSWARM_HOST,
+DOCKER_HOST (with DOCKER_TLS_VERIFY and DOCKER_CERT_PATH), the current Docker
+context if natswarm serves it, and ${defaultHost}.`,
+    );
 }

@@ -1,12 +1,24 @@
 import { errorText } from '../domain/errors.ts';
 
+/** An error's message without gRPC prefixes and errno names, which may be nested in it. */
+export const userMessage = (error: unknown): string =>
+  errorText(error)
+    .replaceAll(/rpc error: code = \w+ desc = /g, '')
+    .replaceAll(
+      /\bE[A-Z]+: ([a-z /-]+), \w+(?: '(.*)')?/g,
+      (_, why: string, path: string | undefined, at: number, all: string) =>
+        path === undefined || all.slice(0, at).endsWith(`${path}: `) ? why : `${path}: ${why}`,
+    )
+    .replaceAll(/\bspawn (\S+) ENOENT/g, '$1: command not found')
+    .replaceAll(/\bconnect ENOENT (\S+)/g, '$1: no such socket');
+
 /** Prints the command's result, or its error, and ends the program with everything that is still open. */
 export async function reporting(run: () => Promise<string | undefined>): Promise<void> {
   try {
     const said = await run();
     if (said !== undefined) process.stdout.write(`${said}\n`);
   } catch (error) {
-    process.stderr.write(`natswarm: ${errorText(error)}\n`);
+    process.stderr.write(`natswarm: ${userMessage(error)}\n`);
     process.exitCode = 1;
   }
   process.stdout.write('', () => process.exit());

@@ -1,6 +1,7 @@
 import tab from '@bomb.sh/tab/commander';
 import { addCommands, program } from './program.ts';
 import { endWithReader } from './reporting.ts';
+import { commandFirst, dockerHint } from './docker-compat.ts';
 
 /** Runs every command but the daemon. */
 export async function runCommand(): Promise<void> {
@@ -8,5 +9,10 @@ export async function runCommand(): Promise<void> {
   // `natswarm complete bash` prints the shell's completion of all commands
   tab(program);
   endWithReader();
+  const args = commandFirst(process.argv.slice(2));
+  const hint = dockerHint(args);
+  if (hint !== undefined) program.showHelpAfterError(false).error(hint);
+  // the daemon parses process.argv again
+  process.argv.splice(2, Infinity, ...args);
   await program.parseAsync();
 }

@@ -15,9 +15,12 @@ export interface StackDeployOptions {
 const ways = ['always', 'changed', 'never'];
 
 export const pruneOption = (): Option =>
-  new Option('--prune', 'also remove services that the files no longer have');
+  new Option('--prune', 'remove services that are no longer defined');
 export const resolveImageOption = (): Option =>
-  new Option('--resolve-image <always|changed|never>', 'as docker stack deploy has it')
+  new Option(
+    '--resolve-image <always|changed|never>',
+    'when to query the registry for image digests',
+  )
     .default('always')
     .argParser((text) => {
       const way = text.trim().toLowerCase();
@@ -50,15 +53,33 @@ export async function stackDeploy(
     stdio: ['inherit', stdout, 'pipe'],
     detached: true,
   });
+  // a plan's output is read by scripts, so its progress goes to a terminal only
+  const output = stdout === 'inherit' ? process.stdout : process.stderr;
+  const isShown = resolveImage !== 'never' && (stdout === 'inherit' || output.isTTY);
+  const progress = isShown ? lookupProgress((line) => output.write(line)) : undefined;
   const stop = (): boolean => child.kill();
   process.once('exit', stop);
   const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'close')])
     .catch((error: Error) => {
-      throw new Error(`the docker CLI is needed for this: ${error.message}`);
+      throw new Error(`the docker CLI is required, but could not be started: ${error.message}`);
     })
-    .finally(() => process.off('exit', stop));
-  if (code !== 0) throw new Error(said.trim() || `docker stack deploy ended with ${code}`);
+    .finally(() => {
+      clearInterval(progress);
+      process.off('exit', stop);
+    });
+  if (code !== 0) throw new Error(said.trim() || `docker stack deploy exited with code ${code}`);
   return withoutWrapping(said);
+}
+
+/** The docker CLI prints nothing while it waits for a registry. */
+export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
+  const everyS = 5;
+  let seconds = 0;
+  write('Resolving image digests\n');
+  return setInterval(() => {
+    seconds += everyS;
+    write(`Still resolving after ${seconds} s; --resolve-image never skips registry lookups\n`);
+  }, everyS * 1_000);
 }
 
 /** The client's warning about an image that no registry has takes five lines. */
@@ -66,6 +87,6 @@ function withoutWrapping(said: string): string {
   const warning =
     /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
   const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))].join(', ');
-  const line = `image ${images} was not found in a registry; nodes use the one that they or other nodes have under this name\n`;
+  const line = `image ${images} was not found in a registry; nodes use a local copy or fetch it from another node\n`;
   return said.replaceAll(warning, '') + (images && line);
 }

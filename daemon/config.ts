@@ -16,6 +16,7 @@ import {
   settings,
   type Values,
 } from './settings.ts';
+import { parseJson } from '../lib/parse-json.ts';
 
 export type { Config };
 
@@ -46,10 +47,11 @@ const parsed = (setting: Setting, text: string, before?: never): unknown =>
 export function addDaemonOptions(command: Command): Command {
   command.option(
     '--config <FILE>',
-    `file of settings, JSON, named as the flags (default: ${defaultConfigFile} if present)`,
+    `JSON configuration file, with flag names as keys (default: ${defaultConfigFile} if present)`,
   );
   for (const setting of rows) {
-    const option = new Option(`--${setting.flag}`, setting.help).env(envOf(setting));
+    const short = setting === settings.hosts ? '-H, ' : '';
+    const option = new Option(`${short}--${setting.flag}`, setting.help).env(envOf(setting));
     if (setting.choices !== undefined) option.choices(setting.choices);
     option.argParser(parserOf(setting));
     if (option.optional) option.preset('true');
@@ -77,7 +79,7 @@ export function readConfig(command: Command): Config {
   const remote = values.hosts.find(isTcp);
   if (remote !== undefined && values.tlsDir === '' && !values.insecureTcp)
     throw new Error(
-      `"${remote}" without TLS would make anyone who reaches it root on this machine: use --tls-dir ` +
+      `"${remote}" without TLS would give anyone who can connect root access to this machine: use --tls-dir ` +
         '(`natswarm api-certificates` creates the certificates), or --insecure-tcp',
     );
   if (!/^(?:$|127\.|localhost:|\[::1\])/.test(values.dashboardAddr) && values.tlsDir === '')
@@ -122,7 +124,7 @@ function readFile(file: string | undefined): ReadonlyMap<string, unknown> {
   if (file === undefined && !existsSync(path)) return new Map();
   let parsed: unknown;
   try {
-    parsed = JSON.parse(readText(path));
+    parsed = parseJson(readText(path));
   } catch (error) {
     throw new Error(`configuration file ${path}: ${(error as Error).message}`, { cause: error });
   }

@@ -78,7 +78,9 @@ export async function prepareRestore(
   try {
     return await ownAddresses(config, engineSubnets, asked, interfaces);
   } catch (error) {
-    throw new Error(`${errorText(error)}; say which with --advertise-addr`, { cause: error });
+    throw new Error(`${errorText(error)}; specify an address with --advertise-addr`, {
+      cause: error,
+    });
   }
 }
 const engineMs = 5_000;
@@ -101,7 +103,7 @@ export async function restoreBackup(
   const authority = cluster && authorityOf(cluster);
   if (cluster === undefined || authority === undefined)
     throw new Error(
-      'an external CA has the root’s key, so no node could join after a restore of this backup',
+      'cannot restore this backup: an external CA holds the root key, so no node could join afterwards',
     );
   const generation = Math.max(backup.generation + 1, Math.floor(nowMs / 1_000));
   const { privateKey } = generateKeys();

@@ -5,14 +5,17 @@ import { replaceFlag } from '../new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { BackupOptions, RestoreOptions } from './run.ts';
 
-const keyFileHelp = 'file with the key of the backup';
+const keyFileHelp = 'file containing the backup key';
 
 export function addBackupCommands(program: Command): void {
   program
     .command('backup <FILE>')
-    .description('save the state of the swarm to an encrypted file; run on a manager')
+    .description('back up the swarm state to an encrypted file (manager only)')
     .option(...hostFlag)
-    .option('--key-file <FILE>', `${keyFileHelp}; created if missing (default: a new key, shown)`)
+    .option(
+      '--key-file <FILE>',
+      `${keyFileHelp}; created if missing (default: generate and print a key)`,
+    )
     .option(...replaceFlag)
     .action((file: string, options: BackupOptions) =>
       reporting(async () => (await import('./run.ts')).backup(file, options)),
@@ -23,11 +26,11 @@ export function addBackupCommands(program: Command): void {
       .description(
         'restore a swarm from a backup, with this host as its only manager; stop the daemon first',
       )
-      .option('--key-file <FILE>', `${keyFileHelp} (default: you are asked)`),
+      .option('--key-file <FILE>', `${keyFileHelp} (default: prompt for the key)`),
   )
     .addHelpText(
       'after',
-      '\nThe settings are the daemon’s: start it afterwards with the same ones.',
+      '\nAccepts the daemon’s options. After restoring, start the daemon with the same values.',
     )
     .action((file: string, options: RestoreOptions, command: Command) =>
       reporting(async () => (await import('./run.ts')).restore(file, options, command)),

@@ -37,8 +37,9 @@ export async function backup(
   if (hasEarlier && mayKeep) writeOwnFile(previous, readFileSync(file), true);
   writeOwnFile(file, sealBackup(bytes, key), replace || hasEarlier);
   const written = `${file}: ${describeBackup(unpackBackup(bytes))}`;
-  if (keyFile !== undefined) return `${written}\nIts key is in ${keyFile}; keep the two apart.`;
-  return `${written}\nIt can be restored with this key only; keep the two apart:\n\n    ${formatUnlockKey(key)}\n`;
+  if (keyFile !== undefined)
+    return `${written}\nThe backup key is in ${keyFile}. Store it separately from the backup.`;
+  return `${written}\nYou need this key to restore the backup. Store it separately:\n\n    ${formatUnlockKey(key)}\n`;
 }
 
 /** An earlier backup may have another key, so its form has to do. */
@@ -83,11 +84,11 @@ const keyIn = (file: string): Buffer => keyFrom(readFileSync(file, 'utf8'), `in 
 async function askKey(): Promise<Buffer> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   const ended = new Promise<never>((_, reject) => {
-    const missing = 'no key was given; type it, or name a file that has it with --key-file';
+    const missing = 'no backup key provided; enter it at the prompt or use --key-file';
     lines.once('close', () => reject(new Error(missing)));
   });
   try {
-    return keyFrom(await Promise.race([lines.question('Key of the backup: '), ended]), 'given');
+    return keyFrom(await Promise.race([lines.question('Backup key: '), ended]), 'given');
   } finally {
     lines.close();
   }

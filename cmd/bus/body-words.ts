@@ -3,6 +3,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { JsonSchema } from '../../domain/spec/json-schema.ts';
 import { truthIn } from '../../domain/truth.ts';
 import { readText } from '../../daemon/read-text.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 
 /** Makes a body from arguments like `id=web` and `spec=@web.json`. Throws for invalid ones. */
 export function bodyFrom(
@@ -36,7 +37,7 @@ function valueFrom(name: string, value: string, { type }: JsonSchema): unknown {
   const truth = type === 'boolean' ? truthIn(text) : undefined;
   if (truth !== undefined) return truth;
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch (error) {
     throw new Error(`"${name}" must be JSON (${type}): ${errorText(error)}`, { cause: error });
   }

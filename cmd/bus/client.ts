@@ -7,6 +7,7 @@ import { hostFlag } from '../client/host.ts';
 import { replaceFlag } from '../new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { CreateOptions } from './credentials.ts';
+import { formatOption } from '../docker-compat.ts';
 
 interface ClientShown {
   readonly ID: string;
@@ -20,11 +21,11 @@ interface HostOption {
 
 /** `natswarm client …`: access to the bus. */
 export function addClientCommands(program: Command): void {
-  const client = program.command('client').description('programs that use the swarm over its bus');
+  const client = program.command('client').description('manage bus clients and their permissions');
   client
     .command('create <NAME> <DIR>')
-    .description('create credentials for a program, and write them to DIR')
-    .requiredOption('--allow <RIGHT...>', rightsThereAre)
+    .description('create a bus client and write its credentials to DIR')
+    .requiredOption('--allow <PERMISSION...>', rightsThereAre)
     .option(...hostFlag)
     .option(...replaceFlag)
     .action((name: string, dir: string, options: CreateOptions) =>
@@ -32,25 +33,30 @@ export function addClientCommands(program: Command): void {
     );
   client
     .command('renew <DIR>')
-    .description('renew the certificate of the client in DIR; it is valid as long as a node’s')
+    .description(
+      'renew the client certificate in DIR, for the same validity period as node certificates',
+    )
     .option(...hostFlag)
     .action((dir: string, { host }: HostOption) =>
       reporting(async () => (await import('./credentials.ts')).renew(resolve(dir), host)),
     );
   client
     .command('check <DIR>')
-    .description('check whether the client in DIR can use the swarm; exits with 1 if it cannot')
+    .description('test the connection with the credentials in DIR; exit code 1 on failure')
     .action((dir: string) =>
       reporting(async () => (await import('./credentials.ts')).check(resolve(dir))),
     );
   client
     .command('ls')
-    .description('list clients and their rights')
+    .description('list bus clients and their permissions')
     .option(...hostFlag)
-    .action(({ host }: HostOption) => reporting(() => list(host)));
+    .addOption(formatOption())
+    .action(({ host, format }: HostOption & { readonly format?: string }) =>
+      reporting(() => list(host, format)),
+    );
   client
     .command('inspect <NAME>')
-    .description('show the rights of a client, and the events it receives')
+    .description('show a client’s permissions and the events it receives')
     .option(...hostFlag)
     .action((name: string, { host }: HostOption) =>
       reporting(async () => {
@@ -70,8 +76,9 @@ export function addClientCommands(program: Command): void {
     );
 }
 
-async function list(host: string | undefined): Promise<string> {
+async function list(host: string | undefined, format: string | undefined): Promise<string> {
   const clients = await askDaemonJson<readonly ClientShown[]>(host, '/natswarm/clients', 'GET');
+  if (format === 'json') return JSON.stringify(clients);
   const rows = clients.map(({ ID, CreatedAt, Spec }) => [
     Spec.Name,
     ID,

@@ -12,6 +12,7 @@ import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../new-file.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 
 interface Grant {
   readonly ID: string;
@@ -63,7 +64,7 @@ async function isOfRemovedClient(
       )
     )
       return false;
-    const { id } = JSON.parse(readFileSync(file('client.json'), 'utf8')) as typeof owner;
+    const { id } = parseJson(readFileSync(file('client.json'), 'utf8')) as typeof owner;
     owner = { id, clusterId: readCertificate(cert).clusterId };
   } catch {
     // not natswarm's files
@@ -77,12 +78,12 @@ async function isOfRemovedClient(
 /** `natswarm client renew`. */
 export async function renew(dir: string, host: string | undefined): Promise<string> {
   const file = (name: string): string => readFileSync(join(dir, name), 'utf8');
-  const { id } = JSON.parse(file('client.json')) as { readonly id: string };
+  const { id } = parseJson(file('client.json')) as { readonly id: string };
   const key = file('key.pem');
   const body = { Request: createRequest(privateKeyFromPem(key)) };
   const grant = await askDaemonJson<Grant>(host, `/natswarm/clients/${id}/renew`, 'POST', body);
   writeGrant(dir, grant, key, true);
-  return `The client in ${dir} has a new certificate, and uses it for its next connection.`;
+  return `Renewed the certificate in ${dir}. The client will use it when it reconnects.`;
 }
 
 /** `natswarm client check`. */

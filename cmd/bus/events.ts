@@ -19,16 +19,20 @@ interface Flags {
 export function addEventsCommand(program: Command): void {
   program
     .command('events <DIR>')
-    .description('show events of the swarm, as the client in DIR')
-    .option('--since <TIME>', 'start with events since 2h, 3d or 2026-12-24T18:00', timeFlag)
+    .description('stream swarm events, using the client credentials in DIR')
+    .option(
+      '--since <TIME>',
+      'show events since a relative time (2h, 3d) or timestamp (2026-12-24T18:00)',
+      timeFlag,
+    )
     .option('--after <INDEX>', 'start after this log index', wholeNumber)
     .option(
       '--kind <KIND,…>',
-      'only events of these kinds, with commas: task, service, node, …',
+      'filter by event kind, comma-separated: task, service, node, …',
       kinds,
     )
     .option('--no-follow', 'exit after the last event instead of waiting for new ones')
-    .option('--json', 'one JSON object a line')
+    .option('--json', 'print one JSON object per line')
     .action((dir: string, flags: Flags) => reporting(() => showEvents(dir, flags)));
 }
 

@@ -11,12 +11,10 @@ import { bodyFrom } from './body-words.ts';
 export function addBusCommands(program: Command): void {
   program
     .command('send <DIR> [OPERATION] [FIELD=VALUE...]')
-    .description('send a request to the managers over the bus, as the client in DIR')
+    .description('send a request over the bus, using the client credentials in DIR')
     .addHelpText(
       'after',
-      '\nWithout an operation, it lists all of them. A value is text, or JSON where the field needs it; @FILE reads the value from a file.' +
-        '\n\n  natswarm send DIR service.scale id=web replicas=5' +
-        '\n  natswarm send DIR service.create spec=@web.json',
+      '\nOmit OPERATION to list all operations. Values are strings or JSON, depending on the field.\nUse @FILE to read a value from a file, as in spec=@web.json.',
     )
     .action((dir: string, operation: string | undefined, words: readonly string[]) =>
       reporting(() =>
@@ -28,9 +26,7 @@ export function addBusCommands(program: Command): void {
     );
   program
     .command('watch <DIR> <SERVICE>')
-    .description(
-      'wait until a service has converged, and show its progress; fails if its update stops',
-    )
+    .description('wait for a service to converge; fails if its update is paused or rolled back')
     .action((dir: string, service: string) =>
       reporting(() => withSwarm(dir, (swarm) => watch(swarm, service))),
     );
@@ -42,7 +38,7 @@ const silenceMs = 30_000;
 /** Rejects if no manager answers; open connections end with the program. */
 export async function withSwarm<T>(dir: string, act: (swarm: Swarm) => Promise<T>): Promise<T> {
   const late = setTimeout(silenceMs).then(() => {
-    throw new Error(`no manager of the swarm answers; say why: natswarm client check ${dir}`);
+    throw new Error(`no manager is responding; run "natswarm client check ${dir}" to diagnose`);
   });
   const swarm = await Promise.race([reach(dir), late]);
   try {
@@ -105,7 +101,7 @@ async function send(
   if (wanted === undefined) {
     const near = nearest(operation, [...all.keys()]);
     throw new Error(
-      `there is no "${operation}"${near === undefined ? '' : ` (did you mean ${near}?)`}; there are:\n\n${listed(all)}`,
+      `unknown operation "${operation}"${near === undefined ? '' : ` (did you mean ${near}?)`}; available operations:\n\n${listed(all)}`,
     );
   }
   const body = bodyFrom(words, wanted.payload);
@@ -120,13 +116,13 @@ async function watch(swarm: Swarm, name: string): Promise<string> {
   for await (const view of swarm.service(name).follow()) {
     const { running, desired, update = '', reasons } = view;
     const more = [update && `update: ${update}`, ...reasons].filter(Boolean);
-    const line = [`${name}: ${running} of ${desired} tasks run`, ...more].join(', ');
+    const line = [`${name}: ${running}/${desired} tasks running`, ...more].join(', ');
     isUpdated ||= update === 'updating';
     if (isSettled(view) && !(isUpdated && update === 'rollback_completed')) return line;
-    if (isSettled(view)) throw new Error(`${line}: its update has failed, and was taken back`);
-    if (isStopped(view)) throw new Error(`${line}; docker service ps ${name} says why`);
+    if (isSettled(view)) throw new Error(`${line}: the update failed and was rolled back`);
+    if (isStopped(view)) throw new Error(`${line}; run "docker service ps ${name}" for details`);
     if (line !== shown) process.stdout.write(`${line}\n`);
     shown = line;
   }
-  throw new Error(`there is no service ${name}`);
+  throw new Error(`no such service: ${name}`);
 }

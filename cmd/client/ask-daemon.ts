@@ -46,7 +46,7 @@ export async function whileResponsive<T>(
         (response) => response.destroy(),
         () => undefined,
       );
-      if (limit.aborted) throw unreachable(host, 'no response in time');
+      if (limit.aborted) throw unreachable(host, 'request timed out');
     }
   };
   try {
@@ -63,10 +63,10 @@ const unreachable = ({ url, from }: DaemonHost, why: string): Error =>
   new Error(`cannot reach the daemon at ${pathIn(url)} (${from}): ${why}`);
 
 const causes: Readonly<Record<string, string>> = {
-  EACCES: 'permission denied',
+  EACCES: 'permission denied; run as root or join the docker group',
   ENOENT: 'no such socket; is natswarm running?',
   ECONNREFUSED: 'connection refused; is natswarm running?',
-  ABORT_ERR: 'no response in time',
+  ABORT_ERR: 'request timed out',
 };
 
 const sendUntil = (
@@ -135,7 +135,7 @@ export async function findHost(flag: string | undefined): Promise<DaemonHost> {
   if (status !== 404) return host;
   if (host.isGuess === true) return { url: defaultHost, from: 'the default' };
   throw new Error(
-    `${host.url} (${host.from}) is a Docker Engine without natswarm; name the socket of natswarm daemon with --host or NATSWARM_HOST`,
+    `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
   );
 }
 
@@ -159,7 +159,7 @@ export const askDaemonJson = async <T>(...asked: Parameters<typeof askDaemon>): 
 
 const notThere = ({ url, from }: DaemonHost): string =>
   `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +
-  'name another one with --host, or upgrade it';
+  'select another daemon with --host, or upgrade it';
 
 export function messageIn(body: Buffer): string {
   try {

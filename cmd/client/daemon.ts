@@ -41,7 +41,7 @@ export class Daemon implements DaemonApi {
   async *watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string> {
     const query = from && `?after=${from.index}&stream=${from.stream}`;
     const answer = await this.stream(`/natswarm/watch${query ?? ''}`, scope);
-    answer.setTimeout(silenceMs, () => answer.destroy(new Error('the daemon sends nothing')));
+    answer.setTimeout(silenceMs, () => answer.destroy(new Error('the daemon stopped responding')));
     yield* linesOf(answer);
   }
 

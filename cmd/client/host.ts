@@ -5,6 +5,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { errorText } from '../../domain/errors.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 
 export interface DaemonHost {
   /** `unix:///PATH` or `tcp://ADDRESS:PORT`. */
@@ -26,8 +27,8 @@ export const defaultHost = 'unix:///run/natswarm.sock';
 
 /** For every command that sends requests to a daemon. */
 export const hostFlag = [
-  '--host <URL>',
-  `the daemon, unix:///PATH or tcp://ADDRESS:PORT (default: NATSWARM_HOST, DOCKER_HOST, docker’s context if that is natswarm’s, ${defaultHost})`,
+  '-H, --host <URL>',
+  'daemon to connect to: unix:///PATH or tcp://ADDRESS:PORT',
 ] as const;
 
 /** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
@@ -60,7 +61,7 @@ function contextHost(env: Env): DaemonHost | undefined {
   const dir = dockerDir(env);
   const read = (file: string): unknown => {
     try {
-      return existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as unknown) : undefined;
+      return existsSync(file) ? parseJson(readFileSync(file, 'utf8')) : undefined;
     } catch (error) {
       throw new Error(`${file}: ${errorText(error)}`, { cause: error });
     }
@@ -73,7 +74,10 @@ function contextHost(env: Env): DaemonHost | undefined {
     | { readonly Endpoints?: { readonly docker?: { Host?: string; SkipTLSVerify?: boolean } } }
     | undefined;
   const { Host: url, SkipTLSVerify: isUnchecked = false } = meta?.Endpoints?.docker ?? {};
-  if (!url) throw new Error(`context "${name}": context not found; "docker context ls" lists them`);
+  if (!url)
+    throw new Error(
+      `context "${name}": context not found; run "docker context ls" to list contexts`,
+    );
   const tlsDir = join(dir, 'contexts', 'tls', id, 'docker');
   const tls = existsSync(tlsDir) || isUnchecked ? { tls: { dir: tlsDir, isUnchecked } } : {};
   const isGuess = url.startsWith('unix:') && !env['DOCKER_CONTEXT'];
@@ -87,7 +91,7 @@ export function connectTo({ url, from, tls }: DaemonHost): Socket {
   const host = bracketed ?? name;
   if (host === undefined || port === undefined)
     throw new Error(
-      `"${url}" (${from}) is not an address of a daemon: use --host unix:///PATH or tcp://ADDRESS:PORT`,
+      `"${url}" (${from}) is not a supported daemon address: use --host unix:///PATH or tcp://ADDRESS:PORT`,
     );
   if (tls === undefined) return connectPlain({ host, port: Number(port), allowHalfOpen: true });
   const file = (kind: string): object => {

@@ -13,12 +13,10 @@ interface Options {
 export function addApiCertificatesCommand(program: Command): void {
   program
     .command('api-certificates <DIR>')
-    .description(
-      'create certificates for the API over TCP: DIR/server for daemons, DIR/client for the docker CLI',
-    )
+    .description('generate TLS certificates for remote API access in DIR/server and DIR/client')
     .requiredOption(
       '--address <NAME|IP...>',
-      'where clients reach the daemons: host names and IP addresses of all of them',
+      'host names and IP addresses that clients use to reach the daemons',
     )
     .option(...replaceFlag)
     .action((dir: string, { address, replace }: Options) =>

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { PastPage } from '../../api/watch/past.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
@@ -26,14 +26,28 @@ interface Flags extends AuditFilter {
 export function addAuditCommand(program: Command): void {
   program
     .command('audit')
-    .description('show who changed what in the swarm; run on a manager')
+    .description('show the audit log (manager only)')
     .option(...hostFlag)
-    .option('--since <TIME>', 'start 90s, 2h or 3d ago, or at 2026-12-24T18:00', timeFlag, dayAgo())
-    .option('--until <TIME>', 'end at this time instead of now', timeFlag)
-    .option('--service <SERVICE>', 'only changes of this service, by name or ID')
-    .option('--node <NODE>', 'only changes of this node, by hostname or ID')
-    .option('--by <WHO>', 'only changes by this client, node or certificate, or by natswarm itself')
-    .option('--json', 'one JSON object a line')
+    .addOption(
+      new Option(
+        '--since <TIME>',
+        'show changes since a relative time (90s, 2h, 3d) or timestamp (2026-12-24T18:00)',
+      )
+        .argParser(timeFlag)
+        .default(dayAgo(), '1d'),
+    )
+    .option('--until <TIME>', 'show changes before this time (default: now)', timeFlag)
+    .option('--service <SERVICE>', 'filter by service name or ID')
+    .option('--node <NODE>', 'filter by node hostname or ID')
+    .option('--by <WHO>', 'filter by client, node, user, certificate, address or "natswarm"')
+    .option('--json', 'print one JSON object per line')
+    .addHelpText(
+      'after',
+      `
+Entries name the changed fields. Values are shown only for images, replicas and
+availability. Each manager keeps its own history, limited by --events-kept-mb
+and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
+    )
     .action((flags: Flags) => reporting(() => audit(flags)));
 }
 
@@ -66,7 +80,7 @@ async function audit(flags: Flags): Promise<string | undefined> {
     progress.show(entries.at(-1)?.time);
   }
   flush();
-  return count === 0 && !isJson ? `no such changes since ${since.toISOString()}` : undefined;
+  return count === 0 && !isJson ? `no matching changes since ${since.toISOString()}` : undefined;
 }
 
 /** So many rows are printed together, in columns of the same width. */

@@ -6,14 +6,12 @@ import { reporting } from '../reporting.ts';
 export function addFollowCommand(program: Command): void {
   program
     .command('follow')
-    .description(
-      'recover a manager that has diverged: set its state aside and copy that of the other managers',
-    )
+    .description('recover a diverged manager by resynchronizing its state from the other managers')
     .option(...hostFlag)
     .action(({ host }: { readonly host?: string }) =>
       reporting(async () => {
         await askDaemon(host, '/natswarm/log/follow', 'POST');
-        return 'The state of this manager is set aside; it gets the state from the other managers.';
+        return 'This manager’s state was set aside. It will resynchronize from the other managers.';
       }),
     );
 }

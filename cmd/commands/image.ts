@@ -1,12 +1,11 @@
 import type { Command } from 'commander';
-import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { askDaemon, askDaemonJson, askJson, findHost } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../client/host.ts';
 import { isConfirmed } from '../confirm.ts';
-import { reporting } from '../reporting.ts';
+import { reporting, userMessage } from '../reporting.ts';
 
 interface ImagesOfNode {
   readonly NodeID: string;
@@ -33,30 +32,30 @@ const outageMs = 60_000;
 export function addImageCommands(program: Command): void {
   const image = program
     .command('image')
-    .description('images of all nodes; run on a manager')
+    .description('manage images across nodes (manager only)')
     .showHelpAfterError('(see `natswarm image --help`)');
   image
     .command('ls [NAME]')
-    .description('show which node has which image')
+    .description('list images and the nodes that have them')
     .option(...hostFlag)
-    .option('--json', 'print the API’s answer')
+    .option('--json', 'print the API response as JSON')
     .action((name: string | undefined, options: { host?: string; json?: boolean }) =>
       reporting(() => list(name, options)),
     );
   image
     .command('push <IMAGE>')
-    .description('bring an image that one node has to the others, before a deploy')
+    .description('distribute a locally built or loaded image to other nodes')
     .option(...hostFlag)
-    .option('--to <NODE...>', 'only to these nodes, by ID or hostname')
+    .option('--to <NODE...>', 'target nodes, by ID or hostname (default: all)')
     .action((name: string, options: { host?: string; to?: string[] }) =>
       reporting(() => pushToNodes(name, options)),
     );
   image
     .command('prune')
-    .description('remove images that came from other nodes and that no service uses')
+    .description('remove unused images that were received from other nodes')
     .option(...hostFlag)
-    .option('--node <NODE...>', 'only from these nodes, by ID or hostname')
-    .option('-f, --force', 'do not ask')
+    .option('--node <NODE...>', 'nodes to prune, by ID or hostname (default: all)')
+    .option('-f, --force', 'do not prompt for confirmation')
     .action((options: PruneOptions) => reporting(() => prune(options)));
 }
 
@@ -147,7 +146,7 @@ export async function pushToNodes(
     } catch (error) {
       const isOutage = pins.size > 0 && (!(error instanceof HttpError) || error.status >= 500);
       if (!isOutage || !mayRetry) throw error;
-      tell('', `waiting: ${errorText(error)}`);
+      tell('', `waiting: ${userMessage(error)}`);
       continue;
     }
     if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
@@ -162,7 +161,7 @@ export async function pushToNodes(
   }
   const failed = [...ended.values()].filter(({ State }) => State === 'failed');
   if (failed.length > 0)
-    throw new Error(`${failed.length} of ${ended.size} nodes did not get ${Image}`);
+    throw new Error(`${failed.length} of ${ended.size} nodes did not receive ${Image}`);
   return `${Image} is on ${ended.size === 1 ? '1 node' : `${ended.size} nodes`}.`;
 }
 

@@ -17,12 +17,19 @@ export function addNewVersionCommands(program: Command): void {
       .description(`update ${kind}s in place`)
       .command('update <NAME> <FILE|->')
       .description(
-        `replace the content of a ${kind}, and update the services that use it; - reads standard input`,
+        `replace a ${kind}’s content and update the services that use it; - reads standard input`,
       )
       .option(...hostFlag)
       .option(
         '--no-roll',
-        'leave the services as they are; the same command without this updates them',
+        `do not update services that use this ${kind}; rerun without this flag to update them`,
+      )
+      .addHelpText(
+        'after',
+        `
+"docker service rollback" restores the previous content, which is kept until no
+service can roll back to it. Unscheduled jobs are not updated, because an update
+would run them.`,
       )
       .action((name: string, file: string, options: Options) =>
         reporting(() => update(kind, name, file, options)),
@@ -45,6 +52,6 @@ async function update(
     body,
   );
   if (Services.length === 0) return `${Name} is up to date; no service is updated.`;
-  return `${Name} is up to date; services that are being updated: ${Services.join(', ')}
-docker service ps shows their progress; docker service rollback restores the previous version.`;
+  return `${Name} is up to date; updating services: ${Services.join(', ')}
+Run "docker service ps" to check progress, or "docker service rollback" to restore the previous version.`;
 }

@@ -3,18 +3,18 @@ import { createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { errorText } from '../../domain/errors.ts';
 import { askHost, findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
 import { type DaemonHost, hostFlag } from '../client/host.ts';
+import { userMessage } from '../reporting.ts';
 
 export function addPortForwardCommand(program: Command): void {
   program
     .command('port-forward <TASK> <[ADDRESS:]PORT[:TASKPORT]...>')
-    .description('forward ports of this machine to a task on any node; run on a manager')
+    .description('forward local ports to a task on any node (manager only)')
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nnatswarm port-forward web.1 8080:80, then: curl http://127.0.0.1:8080/',
+      '\nTASK is SERVICE.SLOT, or SERVICE.NODE_ID for a global service. The port does not need to be published.',
     )
     .action(async (task: string, words: string[], { host }: { readonly host?: string }) => {
       try {
@@ -23,7 +23,7 @@ export function addPortForwardCommand(program: Command): void {
         await requireTask(daemon, task);
         await Promise.all(ways.map((way) => listen(daemon, task, way)));
       } catch (error) {
-        program.error(`natswarm: ${errorText(error)}`);
+        program.error(`natswarm: ${userMessage(error)}`);
       }
     });
 }
@@ -66,7 +66,7 @@ async function listen(
         pipeline(socket, client, () => undefined);
       },
       (error: unknown) => {
-        process.stderr.write(`natswarm: ${errorText(error)}\n`);
+        process.stderr.write(`natswarm: ${userMessage(error)}\n`);
         client.destroy();
       },
     );

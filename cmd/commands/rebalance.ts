@@ -13,11 +13,15 @@ interface Options {
 export function addRebalanceCommand(program: Command): void {
   program
     .command('rebalance [SERVICE...]')
-    .description(
-      'spread tasks over the nodes again, for example after a node was added; run on a manager',
-    )
+    .description('redistribute tasks, for example after adding a node (manager only)')
     .option(...hostFlag)
     .option('--dry-run', 'only show which tasks would move')
+    .addHelpText(
+      'after',
+      `
+Moves only tasks for which a better node is available, following each service’s
+update policy. Services with an update in progress are skipped.`,
+    )
     .action((services: string[], options: Options) =>
       reporting(() => rebalance(services, options)),
     );
@@ -36,6 +40,6 @@ async function rebalance(Services: string[], { host, dryRun = false }: Options):
   const rows = Moves.map(({ Task, From, To }) => [Task, From, To]);
   const end = dryRun
     ? 'Nothing was moved (--dry-run).'
-    : 'They move by the update settings of their services; docker service ps shows the progress.';
+    : 'Tasks are moved according to each service’s update policy. Run "docker service ps" to check progress.';
   return [...columns([['TASK', 'FROM', 'TO'], ...rows]), ...refused, end].join('\n');
 }

@@ -7,9 +7,11 @@ import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
 import { hostFlag } from '../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
+import { formatOption } from '../docker-compat.ts';
 
 interface LabelOptions {
   readonly host?: string;
+  readonly format?: string;
   readonly rm?: readonly string[];
 }
 
@@ -19,24 +21,29 @@ const triesMax = 10;
 export function addSwarmLabelCommand(program: Command): void {
   program
     .command('swarm')
-    .description('change labels of the swarm')
+    .description('manage swarm labels')
     .command('label [KEY=VALUE...]')
-    .description('set labels of the swarm, or list them; run on a manager')
+    .description('set or list swarm labels (manager only)')
     .option(...hostFlag)
     .option('--rm <KEY>', 'remove a label (repeatable)', repeatable)
+    .addOption(formatOption())
     .action((labels: string[], options: LabelOptions) => reporting(() => label(labels, options)));
 }
 
-async function label(set: readonly string[], { host, rm = [] }: LabelOptions): Promise<string> {
+async function label(
+  set: readonly string[],
+  { host, format, rm = [] }: LabelOptions,
+): Promise<string> {
+  const render: (labels: Labels) => string = format === 'json' ? JSON.stringify : listed;
   for (let tries = 1; ; tries++) {
     const swarm = await askDaemonJson<ApiCluster>(host, '/swarm', 'GET');
     const before = swarm.Spec.Labels ?? {};
-    if (set.length === 0 && rm.length === 0) return listed(before);
+    if (set.length === 0 && rm.length === 0) return render(before);
     const Labels = changedLabels(before, set, rm);
     const path = `/swarm/update?version=${swarm.Version.Index}`;
     try {
       await askDaemon(host, path, 'POST', { ...swarm.Spec, Labels });
-      return listed(Labels);
+      return render(Labels);
     } catch (error) {
       if (!errorText(error).includes('update out of sequence') || tries === triesMax) throw error;
     }

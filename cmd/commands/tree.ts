@@ -17,11 +17,19 @@ export type ActorRow = TreeOfNode['Actors'][number];
 export function addTreeCommand(program: Command): void {
   program
     .command('tree')
-    .description('show the actors of this node, of another node, or of the whole cluster')
+    .description('show the actor supervision tree with states, restarts and errors')
     .option(...hostFlag)
-    .option('--cluster', 'of every node, and of programs on the bus; run on a manager')
-    .option('--node <NODE>', 'of this node, by ID or hostname; run on a manager')
-    .option('--json', 'print the API’s answer')
+    .option('--cluster', 'include all nodes and bus clients (manager only)')
+    .option('--node <NODE>', 'show another node, by ID or hostname (manager only)')
+    .option('--json', 'print the API response as JSON')
+    .addHelpText(
+      'after',
+      `
+Actors are natswarm’s internal components, which fail and restart independently.
+FOR is the time in the current state, RESTARTS counts restarts since the daemon
+started, and MAILBOX is the number of queued messages. Other nodes report up to
+1,000 actors, failed ones first, and must respond within 3 s.`,
+    )
     .action((options: TreeOptions) => reporting(() => tree(options)));
 }
 
@@ -37,7 +45,7 @@ async function tree({ host, cluster, node, json }: TreeOptions): Promise<string>
 /** One node's actors as a table, with the addresses as a tree. */
 export function renderTree({ NodeID, Hostname, Client, Actors, More, Error }: TreeOfNode): string {
   const names = [NodeID, Hostname].filter((name) => name !== '').join(' ');
-  const ofNode = names === '' ? 'this daemon is in no swarm' : `node ${names}`;
+  const ofNode = names === '' ? 'this node is not part of a swarm' : `node ${names}`;
   const title = Client === undefined ? ofNode : `program ${Client}`;
   if (Error !== undefined) return `${title}\n  ${Error}`;
   const head = ['ADDRESS', 'STATE', 'FOR', 'RESTARTS', 'MAILBOX', 'LAST ERROR'];

@@ -46,7 +46,7 @@ export async function adaptProject(
   const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, hasDefaultPolicy, services, tasks };
-  if (!isCurrent) warn('Services do not stay with their volumes until all managers are upgraded.');
+  if (!isCurrent) warn('Services are not pinned to their volumes until all managers are upgraded.');
   const project = isCurrent ? withFieldsLabelled(withDataPlaced(given, target), stack) : given;
   const refused = names
     .filter((name) => !allowUnsafe && !deployedAs(target, name))

@@ -20,41 +20,43 @@ function limitIn(text: string): number {
 
 function stackIn(text: string): string {
   if (!/\.ya?ml$/i.test(text)) return text;
-  throw new InvalidArgumentError(`it is the name of the stack; name the file with --file ${text}`);
+  throw new InvalidArgumentError(
+    `expected a stack name; to specify a Compose file, use --file ${text}`,
+  );
 }
 
 /** `natswarm deploy`: compose files as services of the swarm. */
 export function addDeployCommand(program: Command): void {
   program
     .command('deploy')
-    .argument('[STACK]', 'its name; default: that in the files, or that of their folder', stackIn)
-    .description('deploy compose files as a stack, and wait until it runs')
+    .argument('[STACK]', 'stack name (default: the Compose project name)', stackIn)
+    .description('deploy a Compose project as a stack and wait until it is running')
     .option(
       '-f, --file <FILE>',
-      'compose file (repeatable); - reads standard input (default: compose.yaml, as docker compose finds it)',
+      'Compose file (repeatable); - reads standard input (default: compose.yaml)',
       collected,
     )
     .addOption(new Option('-c, --compose-file <FILE>').argParser(collected).hideHelp())
-    .option('--env-file <FILE>', 'file with variables instead of .env (repeatable)', collected)
-    .option('--profile <NAME>', 'also deploy services of this profile (repeatable)', collected)
-    .option('--dry-run', 'show what would change, as natswarm plan does, and change nothing')
-    .option('--no-build', 'use the images that the files name, and build none')
+    .option('--env-file <FILE>', 'environment file to use instead of .env (repeatable)', collected)
+    .option('--profile <NAME>', 'Compose profile to enable (repeatable)', collected)
+    .option('--dry-run', 'preview changes without applying them')
+    .option('--build', 'build images before deploying', true)
+    .option('--no-build', 'do not build images')
     .addOption(pruneOption())
     .addOption(resolveImageOption())
-    .option('--with-registry-auth', 'send the nodes your login to the registry')
-    .option('-d, --detach', 'do not wait until the services run')
+    .option('--with-registry-auth', 'send registry credentials to the nodes')
+    .option('-d, --detach', 'exit without waiting for services to converge')
     .addOption(
-      new Option('--timeout <DURATION>', 'how long to wait for the services')
+      new Option('--timeout <DURATION>', 'maximum time to wait for services to converge')
         .argParser(limitIn)
         .default(waitMs, '10m'),
     )
-    .option('--rollback-on-failure', 'bring the stack back to what it was if it does not run')
+    .option('--rollback-on-failure', 'roll back the whole stack if the deploy fails')
     .option('--allow-unsafe', 'deploy even if an unsupported field weakens security or loses data')
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nNeeds Docker Compose and the docker CLI.\n' +
-        'Exit code: 0 when all services run, 1 otherwise; with --dry-run that of natswarm plan.',
+      '\nRequires Docker Compose and the docker CLI.\nExit code: 0 if all services are running, otherwise 1. --dry-run uses the exit codes of natswarm plan.',
     )
     .action((stack: string | undefined, options: DeployOptions) =>
       reporting(async () => {

@@ -24,7 +24,7 @@ export type Program = readonly [string, ...string[]];
 const programs: readonly Program[] = [['docker', 'compose'], ['docker-compose']];
 
 const howToInstall =
-  'Install the package docker-compose-plugin of Docker’s repository, or save the program docker-compose from ' +
+  'Install docker-compose-plugin from Docker’s package repository, or save the binary from ' +
   'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
   'docker stack deploy and natswarm plan read stack files without it.';
 
@@ -115,8 +115,8 @@ function plainLine(line: string): readonly string[] {
 const plainError = (said: string, code: number): string =>
   said.replace(
     'no configuration file provided: not found',
-    `no compose.yaml in ${process.cwd()} or above it; name the file with --file`,
-  ) + lineIn(said) || `docker compose config ended with ${code}`;
+    `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,
+  ) + lineIn(said) || `docker compose config exited with code ${code}`;
 
 /** The line that a message is about, with tabs and the like as one can see them. */
 function lineIn(said: string): string {

@@ -1,8 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { errorText } from '../../domain/errors.ts';
 import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
-import { type ServiceProgress, progressOf } from './progress.ts';
+import { progressOf } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
+import { userMessage } from '../reporting.ts';
+import { failureReport, type Named } from './failure.ts';
 
 const everyMs = 500;
 /** For so long a result has to last, as with Docker's client: an update may begin late, and a task may end soon. */
@@ -50,17 +51,15 @@ export async function converged(
     result = now;
     const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
     if (isStable && now === 'done') return;
-    if (isStable) throw new Error(problem('failed', failed));
+    if (isStable) throw new Error(await failureReport(api, 'failed', failed));
     const waited = `${Math.round((Date.now() - start) / 1_000)} s`;
     if (Date.now() - start >= limitMs && now !== 'done')
-      throw new Error(problem(`not running after ${waited}`, open));
+      throw new Error(await failureReport(api, `did not converge within ${waited}`, open));
     if (Date.now() - saidAt >= silenceMsMax)
       tell(`after ${waited} still waiting for ${open.map(([name]) => name).join(', ')}`);
     await wait(everyMs);
   }
 }
-
-type Named = readonly [name: string, ServiceProgress];
 
 /** While no manager responds, the swarm counts as waiting: that is not a failure of the stack. */
 async function progress(
@@ -101,13 +100,6 @@ async function progress(
       )
       .concat(stopping);
   } catch (error) {
-    return [['the swarm', { state: 'waiting', text: errorText(error) }]];
+    return [['the swarm', { state: 'waiting', text: userMessage(error) }]];
   }
 }
-
-const problem = (what: string, services: readonly Named[]): string =>
-  [
-    `${what}:`,
-    ...services.map(([name, { text }]) => `  ${name}: ${text}`),
-    `"docker service logs ${services[0]?.[0]}" and "docker service ps --no-trunc ${services[0]?.[0]}" show more.`,
-  ].join('\n');

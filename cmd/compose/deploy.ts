@@ -1,7 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { errorText } from '../../domain/errors.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { findHost, whileResponsive } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
@@ -18,6 +17,7 @@ import { partsOf, prunedServices } from './parts.ts';
 import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
 import { StackApi } from './stack-api.ts';
 import { stackFile } from './stack-file.ts';
+import { userMessage } from '../reporting.ts';
 
 export interface DeployOptions extends ComposeOptions {
   /** The name of `file` in `docker stack deploy`. */
@@ -51,7 +51,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     rollbackOnFailure,
   } = options;
   if (detach === true && rollbackOnFailure === true)
-    throw new Error('--rollback-on-failure has to wait for the services: leave out --detach');
+    throw new Error('--rollback-on-failure cannot be combined with --detach');
   const interruption = new Interruption('Interrupted; nothing was deployed.');
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-deploy-'));
   process.once('exit', () => rmSync(dir, { recursive: true, force: true }));
@@ -72,7 +72,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   if (build && !dryRun) await buildImages(compose, read, envFile, host);
   else if (build)
     for (const [name] of builtServices(read.project))
-      warn(`${name}: build: a dry run builds nothing; the plan has the image that was built last`);
+      warn(`${name}: build: skipped in a dry run; the plan uses the most recently built image`);
   const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
@@ -112,26 +112,26 @@ async function apply(api: StackApi, content: Fields, options: Applying): Promise
   const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
   try {
-    interruption.hold(`Interrupted; perhaps only a part of ${stack} was deployed.`);
+    interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
     await renewContents(api, content, before !== undefined);
     for (const service of pruned) await (before === undefined ? remove : suspend)(api, service);
     for (const part of partsOf(content)) await send(part);
     // secrets must not stay on the disk while the command waits
     rmSync(dir, { recursive: true, force: true });
     interruption.enter(
-      `The swarm continues the deploy${before === undefined ? '' : ', and will not roll it back'}. "docker stack ps ${stack}" shows how far it is.`,
+      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${stack}" to check progress.`,
     );
-    if (detach === true) return `"docker stack ps ${stack}" shows how far its tasks are.`;
+    if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
     await converged(api, options.timeout, say, { ignored: pruned });
   } catch (error) {
     if (before === undefined) throw error;
-    warn(`natswarm: ${errorText(error)}`);
-    interruption.enter(`Interrupted; perhaps only a part of ${stack} was rolled back.`);
+    warn(`natswarm: ${userMessage(error)}`);
+    interruption.enter(`Interrupted; stack ${stack} may be partially rolled back.`);
     throw new Error(await undo(api, before), { cause: error });
   }
   if (before !== undefined) for (const service of pruned) await remove(api, service);
   for (const line of await stackVolumeWarnings(api)) warn(`Warning: ${line}`);
-  return `${stack} runs.`;
+  return `Stack ${stack} is running.`;
 }
 
 function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {

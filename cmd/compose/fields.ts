@@ -19,10 +19,10 @@ interface Place {
   readonly instead?: Readonly<Record<string, string>>;
 }
 
-const noLimit = 'services have no such limit; use mem_limit, cpus or pids_limit';
-const noSetting = 'services have no such setting; the engine’s default applies';
-const noGpu = 'services reserve no GPUs; allow the devices on the nodes and name them in devices';
-const anyAddress = 'each task gets a free address; reach it by the name of its service';
+const noLimit = 'ignored; use mem_limit, cpus or pids_limit to limit resources';
+const noSetting = 'ignored; the Docker Engine default applies';
+const noGpu = 'ignored; to use a GPU, allow its devices on the nodes and list them under "devices"';
+const anyAddress = 'ignored; addresses are assigned dynamically, so connect by service name';
 
 /** The fields at each place. `*` stands for any name; lists count as their elements. A place that is missing here is taken whole. */
 const places: Readonly<Record<string, Place>> = {
@@ -30,7 +30,7 @@ const places: Readonly<Record<string, Place>> = {
     deployed: 'services networks volumes secrets configs',
     merged: 'name include',
     idle: 'version',
-    instead: { models: 'services have no models' },
+    instead: { models: 'ignored; models are not supported' },
   },
   'services.*': {
     deployed:
@@ -43,7 +43,7 @@ const places: Readonly<Record<string, Place>> = {
     // containers reach all ports of each other in networks, and names of services without links
     idle: 'attach develop expose',
     instead: {
-      annotations: 'services have labels only',
+      annotations: 'ignored; use labels instead',
       blkio_config: noLimit,
       cgroup: noSetting,
       cgroup_parent: noSetting,
@@ -55,34 +55,33 @@ const places: Readonly<Record<string, Place>> = {
       cpu_rt_runtime: noLimit,
       cpu_shares: noLimit,
       cpuset: noLimit,
-      device_cgroup_rules: 'only the devices in devices are allowed',
-      dns_opt: 'docker stack deploy has no options for DNS; the engine’s apply',
-      domainname: 'give the whole name as hostname',
-      external_links: 'reach other stacks through a common external network',
+      device_cgroup_rules: 'ignored; only devices listed under "devices" are accessible',
+      dns_opt: 'ignored; the Docker Engine’s DNS options apply',
+      domainname: 'ignored; set hostname to the fully qualified name instead',
+      external_links: 'ignored; connect stacks through a shared external network',
       gpus: noGpu,
-      group_add: 'applied only when all managers are upgraded',
+      group_add: 'ignored until all managers are upgraded',
       ipc: noSetting,
-      mac_address: 'each task gets an address of the network',
+      mac_address: 'ignored; MAC addresses are assigned automatically',
       mem_swappiness: noLimit,
       memswap_limit: noLimit,
-      models: 'services have no models',
+      models: 'ignored; models are not supported',
       oom_kill_disable: noSetting,
-      oom_score_adj:
-        'docker stack deploy leaves it out; set it with docker service update --oom-score-adj',
+      oom_score_adj: 'ignored; set it with docker service update --oom-score-adj',
       pid: noSetting,
-      platform: 'tasks run on nodes of the platforms that the image has',
-      post_start: 'it does not run; make it part of the command',
-      pre_stop: 'it does not run; handle stop_signal in the container',
-      provider: 'services run containers only',
-      pull_policy: 'nodes pull the image if they do not have it; see --resolve-image',
-      pull_refresh_after: 'the image is resolved at each deploy; see --resolve-image',
+      platform: 'ignored; tasks can run on any platform that the image supports',
+      post_start: 'ignored; move the hook into the container’s command',
+      pre_stop: 'ignored; handle stop_signal in the container instead',
+      provider: 'ignored; provider services are not supported',
+      pull_policy: 'ignored; nodes pull missing images (see --resolve-image)',
+      pull_refresh_after: 'ignored; the image is resolved on every deploy (see --resolve-image)',
       runtime: noSetting,
-      security_opt: 'only no-new-privileges is applied; otherwise the engine’s defaults apply',
+      security_opt: 'ignored except for no-new-privileges; the Docker Engine defaults apply',
       storage_opt: noSetting,
-      use_api_socket: 'mount /var/run/docker.sock instead',
+      use_api_socket: 'ignored; mount /var/run/docker.sock instead',
       userns_mode: noSetting,
       uts: noSetting,
-      volumes_from: 'name the volumes in volumes of both services',
+      volumes_from: 'ignored; mount named volumes in both services instead',
     },
   },
   'services.*.deploy': {
@@ -97,13 +96,13 @@ const places: Readonly<Record<string, Place>> = {
   'services.*.networks.*': {
     deployed: 'aliases driver_opts',
     instead: {
-      interface_name: 'the interfaces are named by the engine',
+      interface_name: 'ignored; the Docker Engine assigns interface names',
       ipv4_address: anyAddress,
       ipv6_address: anyAddress,
       link_local_ips: anyAddress,
       mac_address: anyAddress,
-      priority: 'the networks are connected in any order',
-      gw_priority: 'the way out leads through the node’s own bridge',
+      priority: 'ignored; networks are attached in no particular order',
+      gw_priority: 'ignored; outbound traffic uses the node’s gateway bridge',
     },
   },
   'services.*.ports': {
@@ -113,41 +112,41 @@ const places: Readonly<Record<string, Place>> = {
   },
   'services.*.volumes': {
     deployed: 'type source target read_only consistency bind volume tmpfs',
-    instead: { image: 'the whole image is mounted' },
+    instead: { image: 'ignored; the whole image is mounted' },
   },
   'services.*.volumes.bind': {
     deployed: 'propagation',
     translated: 'create_host_path',
     instead: {
-      recursive: 'mounts below the folder are mounted too',
-      selinux: 'label the folder on the nodes with chcon',
+      recursive: 'ignored; submounts are always included',
+      selinux: 'ignored; relabel the directory on each node with chcon',
     },
   },
   'services.*.volumes.volume': {
     deployed: 'nocopy subpath',
-    instead: { labels: 'give the labels to the volume in the volumes of the file' },
+    instead: { labels: 'ignored; set labels in the top-level "volumes" section' },
   },
   'services.*.volumes.tmpfs': {
     deployed: 'size',
-    instead: { mode: 'every user can write there (1777)' },
+    instead: { mode: 'ignored; the mount is world-writable (1777)' },
   },
   'networks.*': {
     deployed: 'name driver driver_opts ipam external internal attachable labels',
     instead: {
-      enable_ipv4: 'networks of services have IPv4',
-      enable_ipv6: 'a network has IPv6 if its ipam has a subnet of IPv6',
+      enable_ipv4: 'ignored; IPv4 is always enabled',
+      enable_ipv6: 'ignored; add an IPv6 subnet under "ipam" to enable IPv6',
     },
   },
   'networks.*.ipam': {
     deployed: 'driver config',
-    instead: { options: 'docker stack deploy has no options for addresses' },
+    instead: { options: 'ignored; IPAM options are not supported' },
   },
   'networks.*.ipam.config': {
     deployed: 'subnet',
     instead: {
-      ip_range: 'addresses come from the whole subnet',
-      gateway: 'the gateway gets a free address of the subnet',
-      aux_addresses: 'addresses come from the whole subnet',
+      ip_range: 'ignored; addresses are allocated from the whole subnet',
+      gateway: 'ignored; the gateway address is assigned automatically',
+      aux_addresses: 'ignored; addresses are allocated from the whole subnet',
     },
   },
   'volumes.*': { deployed: 'name driver driver_opts external labels' },

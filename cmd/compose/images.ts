@@ -38,7 +38,7 @@ export async function buildImages(
   );
   child.stdin.on('error', () => undefined).end(JSON.stringify({ name, services, secrets }));
   const [code] = (await once(child, 'close')) as [number];
-  if (code !== 0) throw new Error('the images could not be built; nothing was deployed');
+  if (code !== 0) throw new Error('image build failed; nothing was deployed');
 }
 
 /** Names built images after their content, so that tasks are replaced only if it has changed. */

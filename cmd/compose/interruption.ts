@@ -29,7 +29,7 @@ export class Interruption {
     const isSecond = this.#code > 0;
     this.#code = code;
     if (isSecond || !this.#isHeld) this.#end();
-    process.stderr.write('\nThe services are being sent to the swarm; Ctrl+C again stops that.\n');
+    process.stderr.write('\nStill submitting services. Press Ctrl+C again to abort.\n');
   }
 
   #end(): never {

@@ -34,7 +34,7 @@ export function keptFields(value: unknown, place: string, note: Note, path = '')
   const kept: Record<string, unknown> = {};
   for (const [name, one] of entries) {
     if (one === null) continue;
-    const field = known.get(name) ?? { instead: 'this natswarm does not know the field' };
+    const field = known.get(name) ?? { instead: 'ignored; unknown to this version of natswarm' };
     if (field === 'deployed')
       kept[name] = keptFields(one, below(place, name), note, below(path, name));
     else if (typeof field === 'object') note(below(path, name), field.instead);

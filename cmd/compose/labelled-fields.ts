@@ -97,7 +97,7 @@ function asSidecar(
   const owner = ownerIn(given);
   if (owner === undefined) return given;
   if (!Object.hasOwn(services, owner))
-    throw new Error(`network_mode names the service ${owner}, which the files do not have`);
+    throw new Error(`network_mode refers to undefined service ${owner}`);
   const {
     network_mode: _mode,
     container_name: _name,

@@ -36,7 +36,10 @@ export function mountsOf(
   const volumes = ((kept ?? []) as NonNullable<ServiceMounts['volumes']>).map((volume) => {
     const { type, source = '', tmpfs } = volume;
     if (type === 'bind' && projectDir !== undefined && source.startsWith(`${projectDir}/`))
-      note(`volumes ${source}`, 'each node mounts its own; it has to exist there, or use configs');
+      note(
+        `volumes ${source}`,
+        'bind mounts are not copied between nodes; pin the service to this node, or use a config',
+      );
     return tmpfs?.size === undefined
       ? volume
       : { ...volume, tmpfs: { size: bytesIn(String(tmpfs.size)) } };

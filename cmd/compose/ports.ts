@@ -27,7 +27,7 @@ export function portsOf(
     if (bind !== undefined || everywhere.includes(ip)) return true;
     note(
       `ports ${ip}:${target}`,
-      'not published, because all ports of a service need the same IPv4 address; natswarm port-forward reaches it',
+      'not published, because all ports of a service must use the same IPv4 address; use natswarm port-forward to reach it',
     );
     return false;
   });

@@ -19,8 +19,7 @@ export function progressOf(
 ): ServiceProgress {
   const { Spec: spec, UpdateStatus: update } = service;
   const { running, desired } = taskCounts(service);
-  if (spec.Labels?.['natswarm.schedule'] !== undefined)
-    return { state: 'done', text: 'runs at its times' };
+  if (spec.Labels?.['natswarm.schedule'] !== undefined) return { state: 'done', text: 'scheduled' };
   const slots = slotsOf(tasks.filter((task) => runOf(task) === runOf(service.JobStatus)));
   const latest = slots.flatMap((slot) => slot.slice(0, 1));
   const isOnce = spec.TaskTemplate.RestartPolicy?.Condition === 'none';

@@ -86,7 +86,7 @@ export async function rollBack(
   )) {
     const spec = old.get(ID);
     if (spec === undefined) await step(Spec.Name, 'removed', api.send('DELETE', `/services/${ID}`));
-    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'as before', restore(api, ID, spec));
+    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
   }
   for (const noun of contents)
     for (const object of await api.list<ApiObject>(noun)) {
@@ -94,7 +94,7 @@ export async function rollBack(
       const id = before.others.get(`${noun}/${Name}`);
       const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&restore=${id}`;
       if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
-      else if (id !== idOf(object)) await step(Name, 'as before', api.send('POST', path, { Name }));
+      else if (id !== idOf(object)) await step(Name, 'restored', api.send('POST', path, { Name }));
     }
   return failures;
 }

@@ -90,13 +90,13 @@ export function stackService(
   const service = services[name] ?? {};
   if (service.image === undefined)
     throw new Error(
-      `service ${name} has no image: name it with "image"${service.build === undefined ? '' : ', or leave out --no-build'}`,
+      `service ${name} has no image: set "image"${service.build === undefined ? '' : ', or omit --no-build'}`,
     );
   const kept = keptFields(service, 'services.*', note) as Fields;
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
-    note('ports', 'in the network of the node, all ports of the container are open');
+    note('ports', 'ignored; host networking exposes all container ports');
   const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
     one.startsWith('node.id=='),
   );
@@ -128,7 +128,7 @@ export function stackService(
 function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
   const entries = Object.entries(values).map(([name, value]) => {
     if (value === null || isExpandable(value.replaceAll('$$', '$'))) return [name, value];
-    note(`environment ${name}`, 'not a template of Swarm; containers get it unchanged');
+    note(`environment ${name}`, 'not a Swarm template; passed to containers unchanged');
     return [name, value.replaceAll('{{', '{{"{{"}}')];
   });
   return Object.fromEntries(entries) as Fields;
@@ -219,17 +219,23 @@ function startsAfter(name: string, services: ComposeServices, note: Note): strin
     if (services[other] === undefined) {
       if (!required) return [];
       throw new Error(
-        `service ${name} depends on ${other}, which the files do not have, or only in a --profile`,
+        `service ${name} depends on ${other}, which is undefined or requires a --profile`,
       );
     }
     if (restart && !isImplied(services[name], other))
-      note(`depends_on ${other}`, 'tasks stay when those of the other service are replaced');
+      note(
+        `depends_on ${other}`,
+        '"restart: true" is ignored; this service is not restarted when its dependency is updated',
+      );
     const { healthcheck } = services[other];
     if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable)
-      note(`depends_on ${other}`, 'tasks wait until it is healthy, not only started');
+      note(`depends_on ${other}`, 'tasks wait until the dependency is healthy, not just started');
     if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
       return [other];
-    note(`depends_on ${other}`, 'its tasks end by themselves; both start at once');
+    note(
+      `depends_on ${other}`,
+      'ignored because the dependency may exit; both services start at the same time',
+    );
     return [];
   });
   return names.length === 0 ? undefined : names.join(',');
@@ -266,18 +272,24 @@ function networksOf(
   const { network_mode: mode, container_name: alias } = service;
   for (const { to, as } of linksOf(service))
     if (linkedAs(as, services) === undefined)
-      note(`links ${to}:${as}`, `${as} also means another service; reach it as ${to}`);
+      note(
+        `links ${to}:${as}`,
+        `ignored because the alias ${as} also refers to another service; connect to ${to} instead`,
+      );
   if (mode === 'none')
-    note('network_mode', 'a separate internal network, without published ports or a way out');
+    note(
+      'network_mode',
+      'replaced by an isolated internal network, with no published ports or outbound access',
+    );
   const [only] = networkOfMode(name, service) ?? [];
   if (only !== undefined) {
-    if (alias !== undefined) note('container_name', 'the engine names the containers');
+    if (alias !== undefined) note('container_name', 'ignored; container names are generated');
     return { [only]: null };
   }
   if (mode !== undefined)
     note(
       'network_mode',
-      'tasks do not share a network; each has its own address, and other services reach it by name',
+      'not supported; traffic will not pass through the other container, and each task gets its own address',
     );
   if (alias !== undefined)
     note(
@@ -307,7 +319,7 @@ function containerLabels(
     const isPlain = source === target && permissions === 'rwm';
     const word = isPlain ? source : `${source}:${target}:${permissions}`;
     if (devicesOf({ 'natswarm.devices': word }).length === 1) return [word];
-    note(`devices ${source}`, 'services can use devices below /dev only');
+    note(`devices ${source}`, 'ignored; only devices under /dev are supported');
     return [];
   });
   return {

@@ -74,7 +74,8 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     ...rest
   } = withoutUsualNames(project);
   const names = Object.keys(services);
-  if (names.length === 0) throw new Error('the files have no services, or only in a --profile');
+  if (names.length === 0)
+    throw new Error('no services to deploy; define one, or enable a profile with --profile');
   const files = new Map<string, string>();
   const contents = (kind: 'secret' | 'config', all: ComposeProject['secrets'] = {}): Fields =>
     mapped(all, (one, name) => {
@@ -151,10 +152,7 @@ const mapped = <T>(
 function stackNetwork(network: ComposeNetwork | null, note: Note): unknown {
   const kept = keptFields(network ?? {}, 'networks.*', note);
   if (network?.driver !== 'bridge' || network.external === true || !isRecord(kept)) return kept;
-  note(
-    'driver',
-    'an overlay network instead of a bridge, so that tasks on all nodes are connected',
-  );
+  note('driver', 'using an overlay network instead of a bridge to connect tasks across nodes');
   const { driver: _, driver_opts: _options, ...others } = kept;
   return others;
 }
@@ -165,7 +163,7 @@ const networksOfModes = (services: ComposeServices, declared: Fields = {}): Fiel
       const network = networkOfMode(name, service);
       if (network !== undefined && network[0] in declared)
         throw new Error(
-          `the network_mode of service ${name} needs the name of network ${network[0]}: rename that network`,
+          `the network_mode of service ${name} conflicts with network ${network[0]}: rename that network`,
         );
       return network === undefined ? [] : [network];
     }),

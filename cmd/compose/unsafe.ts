@@ -11,7 +11,7 @@ const risks: Readonly<Record<string, Risk>> = {
     options?.some((option) => !/[:=](unconfined|disable|false)$/.test(option)),
   'runtime: it would run without this sandbox': ({ runtime = 'runc' }) =>
     !['runc', 'crun', 'nvidia'].includes(runtime),
-  'volumes_from: its data would go into the container; name the volumes in both services': ({
+  'volumes_from: data would be lost with the container; mount named volumes in both services': ({
     volumes_from: others,
   }) => others?.length,
   'ports: a port in host mode would be open on all addresses': ({ ports }) =>

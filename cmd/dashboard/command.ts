@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { errorText } from '../../domain/errors.ts';
 import { hostFlag } from '../client/host.ts';
 import { port, refused, repeatable } from '../../daemon/option-values.ts';
 import type { DashboardFlags, PagePlace } from './run.ts';
+import { userMessage } from '../reporting.ts';
 
 /** Default address; another port is used if it is taken. */
 const usual: PagePlace = { address: '127.0.0.1', port: 7950 };
@@ -10,23 +10,29 @@ const usual: PagePlace = { address: '127.0.0.1', port: 7950 };
 export function addDashboardCommand(program: Command): void {
   program
     .command('dashboard')
-    .description('open a live page of the swarm in the browser; run on a manager')
-    .option('--write', 'allow the page to change services and nodes; by default it is read-only')
-    .option('--no-logs', 'leave out logs and error texts, which may contain secrets')
-    .option('--port <PORT>', `port on this machine (default: ${usual.port}, or a free one)`, port)
+    .description('open the web dashboard (manager only)')
+    .option('--write', 'allow changes to services and nodes (default: read-only)')
+    .option('--no-logs', 'hide logs and error messages, which may contain secrets')
+    .option('--port <PORT>', `port to listen on (default: ${usual.port}, or a free one)`, port)
     .option(
       '--listen <ADDRESS:PORT>',
-      'where to serve the page; for other machines it needs --tls-dir',
+      'address to listen on; non-loopback addresses require --tls-dir',
       place,
     )
-    .option('--tls-dir <DIR>', 'cert.pem and key.pem of the page (see `natswarm api-certificates`)')
+    .option(
+      '--tls-dir <DIR>',
+      'directory containing cert.pem and key.pem (see `natswarm api-certificates`)',
+    )
     .option(
       '--name <NAME>',
-      'name by which browsers reach the page through a proxy (repeatable)',
+      'public host name when behind a reverse proxy (repeatable)',
       repeatable,
       [],
     )
-    .option('--token-file <FILE>', 'file that stores the token, so that the address stays the same')
+    .option(
+      '--token-file <FILE>',
+      'file that stores the access token, to keep the URL stable across restarts',
+    )
     .option(...hostFlag)
     .addHelpText(
       'after',
@@ -37,7 +43,7 @@ export function addDashboardCommand(program: Command): void {
         const { runDashboard } = await import('./run.ts');
         await runDashboard(options, usual);
       } catch (error) {
-        program.error(`natswarm: ${errorText(error)}`);
+        program.error(`natswarm: ${userMessage(error)}`);
       }
     });
 }

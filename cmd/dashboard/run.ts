@@ -38,7 +38,7 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
   const { host, write, logs, name, tlsDir, tokenFile, listen } = options;
   if (listen !== undefined && !isOwn(listen.address) && tlsDir === undefined)
     throw new Error(
-      `${listen.address} can be reached from other machines: the page needs a certificate, see --tls-dir`,
+      `${listen.address} is reachable from other machines, so the dashboard requires TLS; use --tls-dir`,
     );
   const tls = tlsDir === undefined ? undefined : readTls(tlsDir);
   const token = tokenFile === undefined ? newToken() : keptToken(tokenFile);
@@ -59,7 +59,7 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
   await start(server, options, usual);
   const at = server.address() as AddressInfo;
   const address = `${tls ? 'https' : 'http'}://${hostIn(at.address)}:${at.port}/#token=${token}`;
-  process.stdout.write(`${address}\nThe page is available until you press Ctrl+C.\n`);
+  process.stdout.write(`${address}\nThe dashboard is running. Press Ctrl+C to stop it.\n`);
   // if a daemon has started this process, it ends with the daemon
   if (process.connected) process.once('disconnect', () => process.exit());
   else openBrowser(address);
@@ -76,7 +76,9 @@ function keptToken(file: string): string {
   if (!existsSync(file)) writeFileSync(file, `${newToken()}\n`, { mode: 0o600, flag: 'wx' });
   const token = readFileSync(file, 'utf8').trim();
   if (/^[\w-]{32,}$/.test(token)) return token;
-  throw new Error(`${file} has no token of at least 32 characters: remove it`);
+  throw new Error(
+    `invalid token in ${file}: expected at least 32 characters; remove the file to generate a new one`,
+  );
 }
 
 function readTls(dir: string): { readonly cert: string; readonly key: string } {

@@ -6,10 +6,10 @@ import type { DoctorOptions } from './examine.ts';
 export function addDoctorCommand(program: Command): void {
   program
     .command('doctor')
-    .description('check this node and suggest fixes; exits with 1 if there is a problem')
+    .description('diagnose this node and suggest fixes; exit code 1 if a problem is found')
     .option(...hostFlag)
-    .option('--state-dir <DIR>', 'state directory of the daemon', '/var/lib/natswarm')
-    .option('--run-dir <DIR>', 'run directory of the daemon', '/run/natswarm')
+    .option('--state-dir <DIR>', 'daemon state directory', '/var/lib/natswarm')
+    .option('--run-dir <DIR>', 'daemon runtime directory', '/run/natswarm')
     .option('--json', 'print the findings as JSON')
     .action((options: DoctorOptions) =>
       reporting(async () => (await import('./examine.ts')).examine(options)),

@@ -1,3 +1,5 @@
+import { parseJson } from '../../lib/parse-json.ts';
+
 /** Where Docker's clients, and most stack files, expect the API. */
 export const dockerSocket = '/run/docker.sock';
 /** The engine's socket while natswarm has Docker's. */
@@ -96,7 +98,7 @@ const swapped = (config: string, from: string, to: string): string =>
 function hostsInFile(path: string, config: string): readonly string[] {
   if (config.trim() === '') return [];
   try {
-    const { hosts = [] } = JSON.parse(config) as { readonly hosts?: readonly string[] };
+    const { hosts = [] } = parseJson(config) as { readonly hosts?: readonly string[] };
     return hosts;
   } catch (error) {
     throw new Error(`${path} is not valid JSON: ${(error as Error).message}`, { cause: error });

@@ -7,16 +7,14 @@ import { dockerSocket } from './engine-place.ts';
 export function addHoldSocketCommand(program: Command): void {
   program
     .command('hold-socket')
-    .description(
-      'without systemd: keep Docker’s socket open while the daemon restarts; runs until it is stopped',
-    )
+    .description('keep the Docker socket open across daemon restarts on hosts without systemd')
     .option('--socket <PATH>', 'socket to hold', dockerSocket)
-    .option('--daemon <PATH>', 'socket of natswarm daemon', '/run/natswarm.sock')
+    .option('--daemon <PATH>', 'natswarm daemon socket', '/run/natswarm.sock')
     .action(async ({ socket, daemon }: { readonly socket: string; readonly daemon: string }) => {
       try {
         if (socketPathOf(socket) === socketPathOf(daemon))
           throw new Error(
-            `${socket} cannot lead to itself: name the daemon’s socket with --daemon`,
+            `cannot forward ${socket} to itself; specify the daemon socket with --daemon`,
           );
         await holdSocket(socketPathOf(socket), socketPathOf(daemon));
         process.stdout.write(`holding ${socket} for the daemon at ${daemon}\n`);

@@ -14,17 +14,20 @@ interface Options {
 export function addInstallCommand(program: Command): void {
   program
     .command('install')
-    .description('let natswarm serve Docker’s own socket, or give it back to the engine')
+    .description('take over the default Docker socket, or return it to the Docker Engine')
     .option('--take-socket', `serve ${dockerSocket}, and move the engine to ${movedSocket}`)
     .option('--return-socket', `move the engine back to ${dockerSocket}`)
-    .option('-y, --yes', 'do not ask before the engine restarts, even if containers stop')
+    .option(
+      '-y, --yes',
+      'restart the Docker Engine without confirmation, even if containers will stop',
+    )
     .action((options: Options) => reporting(() => install(options)));
 }
 
 async function install(options: Options): Promise<undefined> {
   if (options.takeSocket === options.returnSocket)
     throw new Error(
-      'say which: `natswarm install --take-socket` or `natswarm install --return-socket`',
+      'run either `natswarm install --take-socket` or `natswarm install --return-socket`',
     );
   if (!hasSystemd()) throw new Error(byHand);
   if (process.getuid?.() !== 0) throw new Error('run this as root');
@@ -43,7 +46,7 @@ function interrupted(): AbortSignal {
   return scope.signal;
 }
 
-const byHand = `there is no systemd here, so nothing has changed. Start these in this order instead:
+const byHand = `systemd was not found, so nothing was changed. Start these in this order instead:
   natswarm hold-socket
   dockerd --host unix://${movedSocket}
   natswarm daemon --engine unix://${movedSocket}`;

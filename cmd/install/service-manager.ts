@@ -51,7 +51,7 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
       } catch (error) {
         if (signal.aborted)
           throw new Error(
-            `nothing answers at ${socket}; the last lines of the log say why: journalctl -u docker -u natswarm`,
+            `no response on ${socket}; check the logs with: journalctl -u docker -u natswarm`,
             { cause: error },
           );
         await pause(systemClock, limitsMs.retry, signal);

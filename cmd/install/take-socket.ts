@@ -9,6 +9,7 @@ import {
   moveEngine,
   restoredConfig,
 } from './engine-place.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 
 /** What moving the engine needs of a machine with systemd. */
 export interface ServiceMachine {
@@ -52,12 +53,13 @@ WantedBy=sockets.target
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   const isRunning = await runs(machine, 'natswarm.service');
   if (machine.read(unitFile) !== '') {
-    if (await runs(machine, ownUnit)) return machine.say(`natswarm has ${dockerSocket} already.`);
+    if (await runs(machine, ownUnit))
+      return machine.say(`natswarm already serves ${dockerSocket}.`);
     machine.say('An earlier attempt was interrupted: the engine is moved back first.');
     await moveBack(machine, isRunning);
   }
   if ((await property(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
-    throw new Error('there is no natswarm.service yet: install it first, then run this again');
+    throw new Error('natswarm.service is not installed; install it and try again');
   const changes = [
     // written first and removed last: it marks the others
     { path: unitFile, text: unitText },
@@ -76,7 +78,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   } catch (error) {
     machine.say(`This failed: ${errorText(error)}\nMoving the engine back to ${dockerSocket}.`);
     await moveBack(machine, isRunning);
-    throw new Error(`the engine is at ${dockerSocket} again, as before`, { cause: error });
+    throw new Error(`the engine was moved back to ${dockerSocket}`, { cause: error });
   }
   machine.say(
     `natswarm serves ${dockerSocket}: the docker command and containers that mount it see the swarm.\n` +
@@ -88,7 +90,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
 /** Gives Docker's socket back to the engine. Does nothing if natswarm does not have it. */
 export async function returnSocket(machine: ServiceMachine): Promise<void> {
   if (machine.read(unitFile) === '')
-    return machine.say(`The engine has ${dockerSocket}: there is nothing to return.`);
+    return machine.say(`The engine already serves ${dockerSocket}; nothing to return.`);
   // a stopped engine has no containers to warn about
   const holders = (await runs(machine, 'docker.service'))
     ? await prepareRestart(machine, movedSocket)
@@ -101,7 +103,7 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
 async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof moveEngine>[0]> {
   if ((await property(machine, 'docker.service', 'LoadState')) !== 'loaded')
     throw new Error(
-      'there is no docker.service here. Start the engine with ' +
+      'docker.service was not found. Start the engine with ' +
         `--host unix://${movedSocket}, and natswarm with --host unix://${dockerSocket} --engine unix://${movedSocket}`,
     );
   const service = await machine.systemctl('cat', 'docker.service');
@@ -235,7 +237,7 @@ const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
 
 type Settings = Readonly<Record<string, unknown>>;
 const settingsIn = (text: string): Settings =>
-  text.trim() === '' ? {} : (JSON.parse(text) as Settings);
+  text.trim() === '' ? {} : (parseJson(text) as Settings);
 const asText = (settings: Settings): string =>
   Object.keys(settings).length === 0 ? '' : `${JSON.stringify(settings, undefined, 2)}\n`;
 

@@ -31,12 +31,10 @@ const ofTasks = 'label=com.docker.swarm.task.id';
 export function addUninstallCommand(program: Command): void {
   program
     .command('uninstall')
-    .description(
-      'remove the service and the command that deploy/install created; containers keep running',
-    )
-    .option('--containers', 'also remove this host’s containers of the swarm')
-    .option('--state', `remove ${stateDir}, too: this host forgets its swarm`)
-    .option('--engine <socket>', 'socket of the Docker Engine', 'unix:///run/docker.sock')
+    .description('uninstall natswarm from this host; containers keep running')
+    .option('--containers', 'also remove this host’s task containers')
+    .option('--state', `also delete ${stateDir}, including this node’s swarm membership`)
+    .option('--engine <socket>', 'Docker Engine socket', 'unix:///run/docker.sock')
     .action((options: Options) => reporting(() => uninstall(options)));
 }
 
@@ -44,13 +42,13 @@ async function uninstall({ containers, state, engine }: Options): Promise<string
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   if (existsSync(unitFile))
     throw new Error(
-      'natswarm has the engine’s socket: give it back with `natswarm install --return-socket`, then run this again',
+      'natswarm is serving the Docker socket; run `natswarm install --return-socket` first',
     );
   const socket = engine.replace(/^unix:\/\//, '');
   removeService();
   if ((containers === true || state === true) && (await answers(ownSocket)))
     throw new Error(
-      `a daemon that is not deploy/install's serves ${ownSocket}: end it first, then run this again`,
+      `${ownSocket} is served by a daemon that deploy/install did not start; stop it and try again`,
     );
   if (containers === true) await removeContainers(socket);
   if (state === true) empty(stateDir);
@@ -72,7 +70,7 @@ function remove(path: string): void {
 function empty(dir: string): void {
   if (!existsSync(dir)) return;
   for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true });
-  say(`removed what was in ${dir}`);
+  say(`removed the contents of ${dir}`);
 }
 
 function removeService(): void {
@@ -106,7 +104,10 @@ async function tasks(engine: string): Promise<readonly string[] | undefined> {
 
 async function removeContainers(engine: string): Promise<void> {
   const ids = await tasks(engine);
-  if (ids === undefined) throw new Error(`no engine answers at ${engine}; name it with --engine`);
+  if (ids === undefined)
+    throw new Error(
+      `cannot reach the Docker Engine at ${engine}; specify its socket with --engine`,
+    );
   for (const id of ids) {
     const path = `/containers/${id}?force=true&v=true`;
     const { status, body } = await askHost(socketHost(engine), { method: 'DELETE', path });
@@ -116,7 +117,7 @@ async function removeContainers(engine: string): Promise<void> {
 }
 
 const places = [
-  [join(stateDir, 'node.json'), 'this host is a node of its swarm again when natswarm starts here'],
+  [join(stateDir, 'node.json'), 'this host rejoins its swarm if natswarm is started again'],
   ['/etc/natswarm', 'settings'],
   ['/etc/default/natswarm', 'settings'],
   ['/usr/local/lib/natswarm', 'nats-server'],
@@ -133,5 +134,5 @@ async function left(engine: string): Promise<readonly string[]> {
     );
   if (import.meta.url.includes('/node_modules/'))
     lines.push('the npm package: npm uninstall --global natswarm');
-  return [...lines, 'Docker Engine, and what else apt has installed'];
+  return [...lines, 'Docker Engine and other packages installed by apt'];
 }

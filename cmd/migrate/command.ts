@@ -11,7 +11,7 @@ const load = () => import('./run.ts');
 
 const onceFlag = [
   '--once <SERVICE>',
-  'never runs in both swarms at a time, as services with volumes do not; may be repeated',
+  'never run this service in both swarms at once; implied for services with volumes (repeatable)',
   repeatable,
 ] as const;
 
@@ -19,26 +19,26 @@ const onceFlag = [
 export function addMigrateCommand(program: Command): void {
   const migrate = program
     .command('migrate')
-    .description('move a running Docker Swarm to natswarm, node by node')
+    .description('migrate a running Docker Swarm to natswarm, node by node')
     .addHelpText(
       'after',
-      '\nIn this order: plan and export on a manager of the old swarm, then switch on one node after the other.',
+      '\nRun plan and export on a manager of the old swarm, then run switch on each node in turn.',
     );
   migrate
     .command('plan')
-    .description('show what would be moved and what would be down meanwhile; changes nothing')
+    .description('preview the migration and its expected downtime')
     .option(...fromFlag)
     .option(...onceFlag)
     .action((options: FromOptions) => reporting(async () => (await load()).planMigration(options)));
   migrate
     .command('export <DIR>')
     .description(
-      'save the swarm to a folder, and pin services with volumes to their nodes; run on a manager',
+      'export the swarm to DIR and pin services with volumes to their nodes (manager only)',
     )
     .option(...fromFlag)
     .option(...onceFlag)
-    .option('--no-secrets', 'without the content of secrets, which a task reads for a moment')
-    .option('--leave-out', 'without what natswarm refuses')
+    .option('--no-secrets', 'do not export secret values, which requires a temporary task')
+    .option('--leave-out', 'skip anything that natswarm does not support')
     .option(...replaceFlag)
     .action((dir: string, options: ExportOptions) =>
       reporting(async () => (await load()).exportTo(dir, options)),
@@ -49,20 +49,20 @@ export function addMigrateCommand(program: Command): void {
       'move this node to the new swarm; the first node creates it from DIR, others join it',
     )
     .option(...fromFlag)
-    .option(...newHostFlag)
-    .option('--join <ADDRESS:PORT>', 'a manager of the new swarm')
-    .option('--token-file <FILE>', 'its join token; - reads standard input', '-')
-    .option('--advertise-addr <ADDRESS>', 'address that other nodes use (default: as before)')
-    .option('--data-path-addr <ADDRESS>', 'address for overlay traffic (default: as before)')
-    .option('--force', 'even if nodes of the old swarm are left without a manager')
+    .option(hostFlag[0], newHostFlag[1])
+    .option('--join <ADDRESS:PORT>', 'address of a manager in the new swarm')
+    .option('--token-file <FILE>', 'file containing the join token; - reads standard input', '-')
+    .option('--advertise-addr <ADDRESS>', 'address advertised to other nodes (default: unchanged)')
+    .option('--data-path-addr <ADDRESS>', 'address for overlay traffic (default: unchanged)')
+    .option('--force', 'switch even if this leaves the old swarm without a manager')
     .action((dir: string | undefined, options: SwitchOptions) =>
       reporting(async () => (await load()).switchHere(dir, options)),
     );
   migrate
     .command('import <DIR>')
-    .description('create what is in an export and missing in this swarm; can be repeated')
+    .description('create the exported objects that are missing from this swarm; safe to rerun')
     .option(...hostFlag)
-    .option('--no-wait', 'do not wait for nodes that have not joined yet, to label them')
+    .option('--no-wait', 'do not wait for the remaining nodes to join and receive their labels')
     .action((dir: string, options: { readonly host?: string; readonly wait: boolean }) =>
       reporting(async () => (await load()).importFrom(dir, options)),
     );

@@ -8,7 +8,7 @@ import type { PlanOptions } from './run.ts';
 export function addPlanCommand(program: Command): void {
   program
     .command('plan <STACK>')
-    .description('show what docker stack deploy would change, and change nothing')
+    .description('preview the changes that docker stack deploy would make')
     .requiredOption(
       '-c, --compose-file <FILE>',
       'stack file (repeatable); - reads standard input',
@@ -19,7 +19,7 @@ export function addPlanCommand(program: Command): void {
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nExit code: 0 when nothing would change, 2 when something would, 1 for an error.',
+      '\nMarks objects as created (+), changed (~), removed (-) or rejected (!).\nRequires the docker CLI. Changes to secret values are not detected.\nExit code: 0 for no changes, 2 for pending changes, 1 on error.',
     )
     .action((stack: string, options: PlanOptions) =>
       reporting(async () => (await import('./run.ts')).plan(stack, options)),

@@ -1,4 +1,3 @@
-import { errorText } from '../../domain/errors.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { sameData } from '../../domain/same-data.ts';
@@ -6,6 +5,7 @@ import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { RehearsedCall } from './rehearsal.ts';
 import { serviceChange } from './service-change.ts';
+import { userMessage } from '../reporting.ts';
 
 export interface PlanRow {
   /** `!`: the daemon would refuse it. */
@@ -45,7 +45,7 @@ export function planRow(
       const change = serviceChange(before, spec);
       return change && row('~', `: ${change.effect}`, change.fields);
     } catch (error) {
-      return row('!', `: ${errorText(error)}`);
+      return row('!', `: ${userMessage(error)}`);
     }
   }
   if (verb === 'create') return row('+');
@@ -53,10 +53,7 @@ export function planRow(
   if (found?.Spec?.Data !== undefined && Data !== found.Spec.Data)
     return renewsContents
       ? row('~', ': new content; the tasks that use it are replaced')
-      : row(
-          '!',
-          `: its content cannot change; give it another name, or use natswarm ${noun} update`,
-        );
+      : row('!', `: content is immutable; rename it, or use natswarm ${noun} update`);
   return sameData(Labels ?? {}, found?.Spec?.Labels ?? {}) ? undefined : row('~', ': labels');
 }
 

@@ -52,7 +52,8 @@ export class Rehearsal {
     if (isLook && word === '' && (noun === 'secret' || noun === 'config'))
       return this.#list(noun, req, res);
     if (isLook) return this.#forward(req, res);
-    if (noun === undefined) return send(res, 501, { message: `${req.url} is not rehearsed` });
+    if (noun === undefined)
+      return send(res, 501, { message: `${req.url} is not supported in a dry run` });
     const isNew = word === 'create';
     const verb = isNew ? 'create' : req.method === 'DELETE' ? 'remove' : 'update';
     const body = verb === 'remove' ? undefined : await json(req);

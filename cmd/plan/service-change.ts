@@ -37,12 +37,12 @@ const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as
 
 function effectOf(before: ServiceSpec, after: ServiceSpec): string {
   if (isJob({ spec: after }))
-    return runsAnew(after) ? 'the job runs again' : 'the job is another one from its next time on';
+    return runsAnew(after) ? 'the job runs again' : 'takes effect on the next scheduled run';
   const { TaskTemplate: spec, EndpointSpec: endpoint } = before;
   const task = { spec, ...(endpoint && { endpoint }) };
   const { rest, placement } = specDifference({ spec: after }, task);
   if (rest) return 'its tasks are replaced';
-  return placement ? 'tasks on nodes that no longer fit are replaced' : 'its tasks run on';
+  return placement ? 'tasks on nodes that no longer fit are replaced' : 'its tasks keep running';
 }
 
 /** Variables by name: in a list, all would differ behind a new one. */

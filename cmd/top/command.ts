@@ -16,12 +16,11 @@ const loadMsMax = 12_000;
 export function addTopCommand(program: Command): void {
   program
     .command('top')
-    .description('show nodes, services and their load in the terminal; run on a manager')
+    .description('show live node and service resource usage (manager only)')
     .option(...hostFlag)
     .addHelpText(
       'after',
-      '\nKeys: s sorts by another column, / searches names, q quits.' +
-        '\nWithout a terminal it prints one table, as soon as all nodes have reported their load.',
+      '\nKeys: s changes the sort column, / filters by name, Esc clears the filter, q quits.\nWithout a terminal, prints one table after waiting up to 12 s for node metrics. NO_COLOR=1 disables colors.',
     )
     .action(({ host }: { readonly host?: string }) =>
       reporting(async () => {

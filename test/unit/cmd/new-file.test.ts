@@ -27,7 +27,7 @@ test('a new file is readable by its owner only', () => {
 test('what is there is kept, unless it is to be replaced', () => {
   const key = join(dir, 'key');
   writeFileSync(key, 'old', { mode: 0o644 });
-  expect(() => writeOwnFile(key, 'new')).toThrow(`${key} is there already`);
+  expect(() => writeOwnFile(key, 'new')).toThrow(`${key} already exists`);
   expect(readFileSync(key, 'utf8')).toBe('old');
   writeOwnFile(key, 'new', true);
   expect(readFileSync(key, 'utf8')).toBe('new');
@@ -39,7 +39,7 @@ test.each(['elsewhere', 'nowhere'])('nothing is written through a link that lead
   if (name === 'elsewhere') writeFileSync(target, 'another one');
   const link = join(dir, 'link');
   symlinkSync(target, link);
-  expect(() => writeOwnFile(link, 'new')).toThrow('is there already');
+  expect(() => writeOwnFile(link, 'new')).toThrow('already exists');
   writeOwnFile(link, 'new', true);
   expect(lstatSync(link).isFile()).toBe(true);
   expect(existsSync(target) && readFileSync(target, 'utf8')).toBe(
@@ -54,7 +54,7 @@ test('a folder that another user leads elsewhere is refused', () => {
   const { getuid } = process;
   process.getuid = () => (getuid?.() ?? 0) + 1;
   try {
-    expect(() => ownFolder(link)).toThrow('a link that another user has made');
+    expect(() => ownFolder(link)).toThrow('link owned by another user');
   } finally {
     if (getuid !== undefined) process.getuid = getuid;
   }

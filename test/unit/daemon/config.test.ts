@@ -118,7 +118,10 @@ test.each([
   [['--label', `a=${'x'.repeat(20_000)}`], /node labels: more than 16384 characters/],
   [['--host', 'tcp://0.0.0.0'], /expected unix:\/\/\/PATH or tcp:\/\/ADDRESS:PORT/],
   [['--host', 'tcp://0.0.0.0:99999'], /expected unix:\/\/\/PATH or tcp:/],
-  [['--host', 'tcp://0.0.0.0:2376'], /would make anyone who reaches it root on this machine/],
+  [
+    ['--host', 'tcp://0.0.0.0:2376'],
+    /would give anyone who can connect root access to this machine/,
+  ],
   [['--nonsense'], /unknown option '--nonsense'/],
 ])('%j is refused', (argv, message) => {
   expect(() => read(...argv)).toThrow(message);

@@ -46,7 +46,7 @@ test('a table with the addresses as a tree', () => {
 
 test('a node that is not known says why', () => {
   const none = { NodeID: 'n1', Hostname: '', Actors: [], More: 0 };
-  expect(renderTree({ ...none, Error: 'the node does not answer' })).toBe(
+  expect(renderTree({ ...none, Error: 'the node is not responding' })).toBe(
     'node n1\n  the node is not responding',
   );
   expect(renderTree({ ...none, NodeID: '' })).toContain('this node is not part of a swarm');

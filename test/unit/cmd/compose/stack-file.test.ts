@@ -14,21 +14,21 @@ const stackOf = (project: Partial<ComposeProject>): ReturnType<typeof stackFile>
   stackFile({ name: 'one', ...project }, { projectDir: '/srv/one', values: {}, filesDir: '/c' });
 
 test.each<[string, Partial<ComposeProject>, string]>([
-  ['no services', {}, 'the files have no services, or only in a --profile'],
+  ['no services', {}, 'no services to deploy'],
   [
     'a service that is only built',
     { services: { web: { build: { context: '/srv/one' } } } },
-    'service web has no image: name it with "image", or leave out --no-build',
+    'service web has no image: set "image", or omit --no-build',
   ],
   [
     'an unknown service that is needed',
     { services: { web: { image: 'a', depends_on: { db: { condition: 'service_started' } } } } },
-    'service web depends on db, which the files do not have, or only in a --profile',
+    'service web depends on db, which is undefined or requires a --profile',
   ],
   [
     'a network with the name that network_mode none gets',
     { services: { web: { image: 'a', network_mode: 'none' } }, networks: { 'web-alone': {} } },
-    'the network_mode of service web needs the name of network web-alone: rename that network',
+    'the network_mode of service web conflicts with network web-alone: rename that network',
   ],
   [
     'a network with the name that network_mode host gets',
@@ -36,7 +36,7 @@ test.each<[string, Partial<ComposeProject>, string]>([
       services: { web: { image: 'a', network_mode: 'host' } },
       networks: { 'network-of-the-node': {} },
     },
-    'needs the name of network network-of-the-node',
+    'conflicts with network network-of-the-node',
   ],
 ])('%s is refused', (_, project, message) => {
   expect(() => stackOf(project)).toThrow(message);
@@ -46,7 +46,7 @@ test('a field that is not in the table is named', () => {
   const web = { image: 'a', novelty: true, 'x-own': 1 };
   expect(stackOf({ services: { web } })).toMatchObject({
     stack: { services: { web: { image: 'a' } } },
-    notes: ['web: novelty: this natswarm does not know the field'],
+    notes: ['web: novelty: ignored; unknown to this version of natswarm'],
   });
 });
 
@@ -64,8 +64,8 @@ test('names in links are aliases, unless they mean several services', () => {
   });
   expect(stack['services']).not.toHaveProperty('db1.networks');
   expect(notes).toEqual([
-    'api: links db1:db: db also means another service; reach it as db1',
-    'web: links db2:db: db also means another service; reach it as db2',
+    'api: links db1:db: ignored because the alias db also refers to another service; connect to db1 instead',
+    'web: links db2:db: ignored because the alias db also refers to another service; connect to db2 instead',
   ]);
 });
 

@@ -111,7 +111,9 @@ test('a failure at any step leaves the engine where it was', async () => {
 
 test('an end in the middle is a failure, and an attempt that was cut off is cleaned up by the next one', async () => {
   const machine = new FakeMachine();
-  await expect(take(machine, AbortSignal.abort(new Error('interrupted')))).rejects.toThrow('again');
+  await expect(take(machine, AbortSignal.abort(new Error('interrupted')))).rejects.toThrow(
+    'moved back',
+  );
   expect(machine.engine).toBe('/run/docker.sock');
   machine.files.set(unitFile, 'half done');
   await take(machine);

@@ -18,7 +18,7 @@ test.each<[string, ServiceSpec, ServiceSpec, object | undefined]>([
     'labels',
     spec({}, { Labels: { a: '1' } }),
     spec(),
-    { effect: 'its tasks run on', fields: ['Labels.a: "1" → none'] },
+    { effect: 'its tasks keep running', fields: ['Labels.a: "1" → none'] },
   ],
   [
     'the image',

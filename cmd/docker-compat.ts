@@ -1,0 +1,54 @@
+import { type Command, Option } from 'commander';
+import { defaultHost, hostFlag } from './client/host.ts';
+
+export const formatOption = (): Option =>
+  new Option('--format <FORMAT>', 'output format').choices(['table', 'json']);
+
+/** Adds `--context` wherever there is `--host`, and `--format` wherever there is `--json`. */
+export function addDockerOptions(command: Command): void {
+  command.commands.forEach(addDockerOptions);
+  if (command.options.some(({ description }) => description === hostFlag[1]))
+    command
+      .addOption(new Option('--context <NAME>', 'Docker context to use').conflicts('host'))
+      .on('option:context', (name: string) => {
+        process.env['DOCKER_CONTEXT'] = name;
+        // as in the docker CLI, the default context is defined by the environment
+        if (name === 'default') return;
+        delete process.env['DOCKER_HOST'];
+        delete process.env['NATSWARM_HOST'];
+      });
+  if (command.options.some(({ long }) => long === '--json'))
+    command
+      .addOption(formatOption())
+      .on('option:format', (format: string) => command.setOptionValue('json', format === 'json'));
+}
+
+/** Moves leading connection flags, where the docker CLI expects them, behind the command. */
+export function commandFirst(args: readonly string[]): readonly string[] {
+  let start = 0;
+  for (;;) {
+    const word = args[start] ?? '';
+    if (/^(?:-H|--host|--context)$/.test(word)) start += 2;
+    else if (/^(?:-H|--host=|--context=)/.test(word)) start += 1;
+    else break;
+  }
+  const end = args.includes('--', start) ? args.indexOf('--', start) : args.length;
+  return [...args.slice(start, end), ...args.slice(0, start), ...args.slice(end)];
+}
+
+const dockerCommands = [
+  /^(?:service|stack|node|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
+  /^(?:ps|logs|exec|run|inspect|info|images|build|pull|push|login|stats|cp) /,
+  /^swarm (?:init|join|join-token|leave|update|ca|unlock|unlock-key) /,
+  /^(?:secret|config) (?:create|inspect|ls|rm) /,
+  /^volume (?:create|inspect|rm) /,
+  /^image (?:build|inspect|load|pull|rm|save|tag) /,
+];
+
+/** The error message for a command that belongs to the docker CLI. */
+export function dockerHint(args: readonly string[]): string | undefined {
+  const line = `${args.join(' ')} `;
+  const name = dockerCommands.map((pattern) => pattern.exec(line)?.[0].trim()).find(Boolean);
+  if (name === undefined) return undefined;
+  return `natswarm: "${name}" is a docker command. Run:\n  docker -H ${defaultHost} ${name}\nOmit -H if the docker CLI already connects to natswarm.`;
+}

@@ -1,0 +1,86 @@
+import type { Command } from 'commander';
+
+/** One example per command, in the groups and order of `natswarm --help`. */
+export const examples: Readonly<Record<string, readonly string[]>> = {
+  Deploy: [
+    'deploy -f compose.yaml shop',
+    'plan -c stack.yml shop',
+    'secret update db_password password.txt',
+    'config update nginx_conf nginx.conf',
+    'image ls',
+    'image push shop-web:1',
+    'image prune --force',
+  ],
+  'Monitor and troubleshoot': [
+    'dashboard',
+    'top',
+    'doctor',
+    'audit --since 2d --service web',
+    'port-forward web.1 8080:80',
+    'tree --cluster',
+  ],
+  'Manage data': [
+    'volume ls shop_',
+    'volume move shop_data --to node2',
+    'volume backup shop_data --secret restic --stop --schedule @daily',
+    'volume restore shop_data --to node2',
+    'volume export shop_data > data.tar',
+    'volume import shop_data --to node2 < data.tar',
+    'volume cancel shop_data',
+    'volume adopt shop_data --node node2',
+    'volume release shop_data',
+    'volume prune shop_data',
+    'backup swarm.backup --key-file backup.key',
+    'restore swarm.backup --key-file backup.key',
+  ],
+  'Manage the cluster': [
+    'rebalance --dry-run',
+    'swarm label env=production',
+    'api-certificates ./certs --address manager1.example.com',
+    'follow',
+  ],
+  'Automate over the bus': [
+    'client create deployer ./deployer --allow read service:web',
+    'client renew ./deployer',
+    'client check ./deployer',
+    'client ls --format json',
+    'client inspect deployer',
+    'client rm deployer',
+    'send ./deployer service.scale id=web replicas=5',
+    'watch ./deployer web',
+    'events ./deployer --since 2h',
+  ],
+  'Set up': [
+    'daemon --metrics-addr 127.0.0.1:9323',
+    'migrate plan',
+    'migrate export ./export',
+    'migrate switch ./export',
+    'migrate import ./export',
+    'install --take-socket',
+    'hold-socket',
+    'uninstall',
+    'version',
+  ],
+};
+
+const lines = Object.entries(examples).flatMap(([group, all]) =>
+  all.map((example) => ({ group, line: `natswarm ${example}` })),
+);
+
+export const fullName = (command: Command): string =>
+  command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
+
+const rank = (command: Command): number =>
+  lines.findIndex(({ line }) => `${line} `.startsWith(`${fullName(command)} `));
+
+/** Groups the commands by task, and adds their examples. */
+export function organizeHelp(parent: Command): void {
+  // commander lists commands and groups in the order of this array
+  for (const command of (parent.commands as Command[]).sort((a, b) => rank(a) - rank(b))) {
+    const example = lines[rank(command)];
+    if (example === undefined) continue;
+    if (parent.parent === null) command.helpGroup(`${example.group}:`);
+    command.addHelpText('after', `\nExample:\n  ${example.line}`);
+    organizeHelp(command);
+  }
+}

@@ -1,0 +1,121 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect, test } from '@jest/globals';
+import type { Command } from 'commander';
+import { hostFrom } from '../../../cmd/client/host.ts';
+import { commandFirst, dockerHint } from '../../../cmd/docker-compat.ts';
+import { examples, fullName } from '../../../cmd/help.ts';
+import { addCommands, program } from '../../../cmd/program.ts';
+
+addCommands();
+const below = (parent: Command): readonly Command[] =>
+  parent.commands.flatMap((one) => [one, ...below(one)]);
+const commands = below(program);
+let ran: Command | undefined;
+for (const command of commands) {
+  command.exitOverride().configureOutput({ writeErr: () => undefined });
+  if (command.commands.length === 0) command.action(() => void (ran = command));
+}
+
+function parse(line: string): Command | undefined {
+  ran = undefined;
+  program.parse(commandFirst(line.split(' ')), { from: 'user' });
+  return ran;
+}
+
+function notesOf(command: Command): string {
+  let all = '';
+  command.configureOutput({ writeOut: (text) => void (all += text) }).outputHelp();
+  return all
+    .slice(command.helpInformation().length)
+    .trim()
+    .replaceAll(/"([^"]+)"/g, '`$1`')
+    .replace(/Example:\n +(.*)/, 'Example: `$1`');
+}
+
+const row = (term: string, text: string): string =>
+  `| ${[term, text].map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+const table = (title: string, rows: readonly string[]): string =>
+  rows.length === 0 ? '' : [row(title, 'Description'), '|---|---|', ...rows].join('\n');
+const link = (command: Command): string =>
+  row(
+    `[\`${fullName(command)}\`](#${fullName(command).replaceAll(' ', '-')})`,
+    command.description(),
+  );
+
+function section(command: Command): readonly string[] {
+  const help = command.createHelp();
+  return [
+    `${command.parent === program ? '##' : '###'} ${fullName(command)}`,
+    `${command.description().replace(/^./, (first) => first.toUpperCase())}.`,
+    `Usage: \`${help.commandUsage(command)}\``,
+    table('Command', command.commands.map(link)),
+    table(
+      'Argument',
+      help.visibleArguments(command).map((one) => row(`\`${one.name()}\``, one.description)),
+    ),
+    table(
+      'Option',
+      command.options
+        .filter(({ hidden }) => !hidden)
+        .map((one) => row(`\`${one.flags}\``, help.optionDescription(one))),
+    ),
+    notesOf(command),
+  ];
+}
+
+test('docs/commands.md is current; UPDATE_DOCS=1 regenerates it', () => {
+  const parts = [
+    '# CLI reference',
+    '<!-- Generated. To update: UPDATE_DOCS=1 npx jest test/unit/cmd/help.test.ts -->',
+    notesOf(program),
+    ...Object.keys(examples).map((group) =>
+      table(group, program.commands.filter((one) => one.helpGroup() === `${group}:`).map(link)),
+    ),
+    ...commands.flatMap(section),
+    '## natswarm complete',
+    'Print a completion script for `bash`, `zsh`, `fish` or `powershell`. Bash requires the `bash-completion` package.',
+    'Example: `source <(natswarm complete bash)`',
+  ];
+  const page = `${parts.filter(Boolean).join('\n\n')}\n`;
+  if (process.env['UPDATE_DOCS'] === '1') writeFileSync('docs/commands.md', page);
+  expect(readFileSync('docs/commands.md', 'utf8')).toBe(page);
+});
+
+test('help starts with deploy, and every command has an example that parses', () => {
+  expect(program.helpInformation()).toMatch(/command\n\nDeploy:\n +deploy /);
+  const covered = Object.values(examples)
+    .flat()
+    .map((line) => parse(line.replace(/ [<>].*/, '')));
+  expect(
+    commands.filter((one) => one.commands.length === 0 && !covered.includes(one)).map(fullName),
+  ).toEqual([]);
+});
+
+test.each<[string, object]>([
+  ['-H /a image ls', { host: '/a' }],
+  ['--host=/a deploy -- shop', { host: '/a' }],
+  ['top -H /a', { host: '/a' }],
+  ['deploy', { build: true }],
+  ['deploy --build', { build: true }],
+  ['deploy --no-build', { build: false }],
+  ['image ls --format json', { json: true }],
+  ['audit --format table', { json: false }],
+  ['tree --json', { json: true }],
+  ['swarm label --format json', { format: 'json' }],
+])('natswarm %s', (line, options) => {
+  expect(parse(line)?.opts()).toMatchObject({ ...options });
+});
+
+test('--context overrides the environment and conflicts with --host', () => {
+  process.env['DOCKER_HOST'] = process.env['NATSWARM_HOST'] = 'unix:///other';
+  parse('--context nosuch top');
+  expect(() => hostFrom(undefined)).toThrow('context "nosuch"');
+  expect(() => parse('--context a top -H /b')).toThrow('cannot be used with');
+  delete process.env['DOCKER_CONTEXT'];
+});
+
+test('docker commands, and no others, point to the docker CLI', () => {
+  for (const line of ['service ls', 'ps', 'swarm init'])
+    expect(dockerHint(line.split(' '))).toContain(`docker -H unix:///run/natswarm.sock ${line}\n`);
+  expect(commands.map(fullName).filter((name) => dockerHint(name.split(' ').slice(1)))).toEqual([]);
+});

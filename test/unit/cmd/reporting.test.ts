@@ -1,0 +1,65 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, jest, test } from '@jest/globals';
+import { socketHost } from '../../../cmd/client/ask-daemon.ts';
+import { failureReport } from '../../../cmd/compose/failure.ts';
+import { StackApi } from '../../../cmd/compose/stack-api.ts';
+import { userMessage } from '../../../cmd/reporting.ts';
+import { lookupProgress } from '../../../cmd/stack-deploy.ts';
+import { parseJson } from '../../../lib/parse-json.ts';
+
+test.each([
+  ['web: rpc error: code = NotFound desc = not found', 'web: not found'],
+  ["ENOENT: no such file or directory, open '/a'", '/a: no such file or directory'],
+  ["file /a: EACCES: permission denied, open '/a'", 'file /a: permission denied'],
+  ['spawn docker ENOENT', 'docker: command not found'],
+])('%s', (raw, shown) => {
+  expect(userMessage(new Error(raw))).toBe(shown);
+});
+
+test.each([
+  ['{\n "a": 1,\n}', '"}" in JSON at line 3, column 1'],
+  ['{"a": [true, -1.5e3, "\\u00e4"],\n "b": yes}', '"y" in JSON at line 2, column 7'],
+  ['{} x', '"x" in JSON at line 1, column 4'],
+  ['{"a', 'end of input in JSON at line 1, column 4'],
+])('invalid JSON %j', (text, message) => {
+  expect(() => parseJson(text)).toThrow(message);
+});
+
+test('a slow registry lookup reports progress', () => {
+  jest.useFakeTimers();
+  const lines: string[] = [];
+  lookupProgress((line) => lines.push(line));
+  jest.advanceTimersByTime(5_000);
+  jest.useRealTimers();
+  expect(lines).toEqual(['Resolving image digests\n', expect.stringContaining('after 5 s')]);
+});
+
+test('a failed deploy blames the dependency and shows its logs in order', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-logs-'));
+  const log = '2026-01-02T00:00:00Z no password\n2026-01-01T00:00:00Z starting\n';
+  const frame = Buffer.concat([Buffer.from([2, 0, 0, 0, 0, 0, 0, log.length]), Buffer.from(log)]);
+  const server = createServer(({ url = '' }, response) => {
+    response.statusCode = url.startsWith('/services/db') ? 200 : 500;
+    response.end(url.includes('/logs') ? frame : '{"Spec":{"TaskTemplate":{}}}');
+  });
+  await once(server.listen(join(dir, 'sock')), 'listening');
+  const report = await failureReport(
+    new StackApi(socketHost(join(dir, 'sock')), 'shop'),
+    'failed',
+    [
+      ['app', { state: 'waiting', text: '0/1 running (waiting for service db to run)' }],
+      ['db', { state: 'waiting', text: '0/1 running' }],
+      ['cache', { state: 'waiting', text: '0/1 running' }],
+    ],
+  );
+  server.close();
+  rmSync(dir, { recursive: true });
+  expect(report).toMatch(/^db, cache failed:/);
+  expect(report).toContain(
+    'Last log lines of db:\n  starting\n  no password\nRun "docker service logs db"',
+  );
+});
