@@ -5,7 +5,7 @@ import { type Deps, okList, type Routes } from '../call.ts';
 import { tooOld } from '../older-node.ts';
 import { getNode } from '../resolve.ts';
 
-/** The actors of this node, of another one or of all (docs/operations.md); natswarm's own, not Docker's. */
+/** The actors of this node, of another one or of all (docs/troubleshooting.md); natswarm's own, not Docker's. */
 export function treeRoutes({ swarm }: Deps): Routes {
   return {
     'GET /natswarm/tree': async ({ query }) => {

@@ -81,14 +81,14 @@ test('doctor says what the firewall keeps containers from, and of a named addres
     (await two.exec([...doctor, '--state-dir', join(two.stateDir, 'natswarm')])).stdout;
   const before = await examined();
   expect(before).toMatch(/warning +other firewalls +nft inet filter forward: drops/);
-  expect(before).toMatch(/ok +virtual addresses and ports +nft /);
-  expect(before).toMatch(new RegExp(`ok +address of this node +${two.ip}`));
+  expect(before).toMatch(/ok +virtual IPs and ports +nft /);
+  expect(before).toMatch(new RegExp(`ok +node address +${two.ip}`));
   await nft(two, 'insert rule inet filter forward iifname "ns-*" accept');
   await two.net(['ip', 'address', 'del', `${two.ip}/24`, 'dev', 'eth0']);
   const after = await examined();
   await two.net(['ip', 'address', 'add', `${two.ip}/24`, 'dev', 'eth0']);
   expect(after).toMatch(/ok +other firewalls/);
-  expect(after).toMatch(new RegExp(`BAD +address of this node +${two.ip}, which`));
+  expect(after).toMatch(new RegExp(`BAD +node address +${two.ip}, which`));
 });
 
 test('a node that leaves has left the firewall as it was', async () => {

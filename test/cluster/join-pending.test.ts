@@ -90,7 +90,7 @@ test('its own engine does not answer: the node is pending and says so; then it i
     RemoteAddrs: [`${one.ip}:2377`],
     JoinToken: token,
   });
-  const complaint = /^this node's engine does not answer: ./;
+  const complaint = /^this node's engine is not responding: ./;
   await until(async () => complaint.test(await errorOf(two)), 20_000, 'it to say so');
   expect(await stateOf(two)).toBe('pending');
   await two.engine.start();

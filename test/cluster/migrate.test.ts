@@ -201,7 +201,7 @@ test('a stack of ten services moves with its secrets, volumes and ports', async 
   const strange = await engine.mustDocker('swarm', 'join-token', '--quiet', 'worker');
   expect(await migrate(second, strange, 'switch', '--join', manager)).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('another swarm than the token'),
+    stderr: expect.stringContaining('the join token is not for the swarm managed by'),
   });
   const token = await third.mustDocker('swarm', 'join-token', '--quiet', 'worker');
   await switchNode(second, token, '--join', manager);

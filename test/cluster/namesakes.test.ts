@@ -45,7 +45,9 @@ test('tasks for a hostname run on its first node; the second one says why not th
   );
   await until(async () => (await containers(two)) === 4, 30_000, 'the tasks to run');
   expect(await containers(three)).toBe(0);
-  expect(await told(await nodeIdOf(three))).toContain(`is that of node ${await nodeIdOf(two)}`);
+  expect(await told(await nodeIdOf(three))).toContain(
+    `is already used by node ${await nodeIdOf(two)}`,
+  );
 });
 
 test('the machine is set up anew: its tasks run there again, although the old record is there still', async () => {
@@ -56,5 +58,5 @@ test('the machine is set up anew: its tasks run there again, although the old re
   expect(await containers(three)).toBe(0);
   // the CLI shows of a node that is down only that
   const { text } = await one.daemon.api('GET', `/nodes/${old}`);
-  expect(text).toContain(`is that of node ${await nodeIdOf(two)}`);
+  expect(text).toContain(`is already used by node ${await nodeIdOf(two)}`);
 });

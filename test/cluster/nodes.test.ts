@@ -209,7 +209,9 @@ test('an engine that hangs: its node is down and says why, and nothing has happe
   const from = Date.now();
   await one.pause('engine');
   await untilState(one, 'down', 10_000);
-  expect((await node(one)).Status.Message).toBe('the engine is away: no answer to a ping in 2 s');
+  expect((await node(one)).Status.Message).toBe(
+    'the engine is unavailable: no response to a ping in 2 s',
+  );
   expect(await running()).toEqual(tasks);
   one.resume('engine');
   await untilState(one, 'ready', 5_000);
@@ -222,7 +224,7 @@ test('an engine that dies: nothing new comes there, a drain ends, tasks are repl
   const stale = await running(three);
   await three.engine.kill();
   await untilState(three, 'down', 10_000);
-  expect((await node(three)).Status.Message).toMatch(/^the engine is away: connect E/);
+  expect((await node(three)).Status.Message).toMatch(/^the engine is unavailable: connect E/);
   expect(await running(three)).toEqual(stale);
   await one.mustDocker('service', 'scale', '--detach', 'web=8');
   await one.mustDocker('node', 'update', '--availability=drain', ids.get(three) ?? '');
@@ -362,8 +364,8 @@ test('a leader cut off from all others gives up one of them, not both; who flaps
   }
   expect(kept).toHaveLength(1);
   // it was paused, lost its power and was cut off: three times within ten minutes
-  expect((await node(two)).Status.Message).toMatch(/^was down too often: no new tasks for /);
-  expect((await node(three)).Status.Message ?? '').not.toContain('down too often');
+  expect((await node(two)).Status.Message).toMatch(/^node is flapping: no new tasks for /);
+  expect((await node(three)).Status.Message ?? '').not.toContain('flapping');
 });
 
 test('a node leaves for another cluster', async () => {

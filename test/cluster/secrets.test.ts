@@ -114,9 +114,7 @@ test('a secret gets new content under its name: its services are updated to it, 
     manager.daemon.natswarm({ input: 'new' }, 'secret', 'update', name, '-');
   expect(await renew('password')).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining(
-      'password is up to date; services that are being updated: db\n',
-    ),
+    stdout: expect.stringContaining('password is up to date; updating services: db\n'),
   });
   const reads = (text: string) => async (): Promise<boolean> =>
     (await read().catch(() => '')) === text;

@@ -104,7 +104,7 @@ test('doctor finds no fault behind the firewalls, with or without privileges, an
   ]);
   for (const port of [4789, 7946])
     expect(full.stdout).toMatch(new RegExp(`ok +${one.ip}:${port}/udp`));
-  expect(limited.stdout).toMatch(/unknown +rules of the engine +.*permission denied/);
+  expect(limited.stdout).toMatch(/unknown +Docker firewall rules +.*permission denied/);
   expect(full.stdout + limited.stdout).not.toContain('BAD');
   expect(hosts.loggedErrors()).toEqual([]);
 });

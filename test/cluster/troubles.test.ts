@@ -71,14 +71,14 @@ const table: readonly Row[] = [
     trouble: 'a scheduled job missed a run',
     cause: () =>
       create('report', ['--mode=replicated-job', '--label=natswarm.schedule=*/10 * * * * *', here]),
-    page: /^report missed a run\. The run before has not finished\./m,
+    page: /^report missed a run\. The previous run has not finished\./m,
     alert: 'SwarmRunMissed',
-    says: /report: missed a run → The run before has not finished/,
+    says: /report: missed a run → The previous run has not finished/,
   },
   {
     trouble: 'a job was given up',
     cause: () => create('backup', ['--mode=replicated-job', noRestart, here], 'sh', '-c', 'exit 3'),
-    page: /^backup gave up 1 task\. backup\.\w+ ended with exit code 3\. Run it again with docker service update --force backup/m,
+    page: /^backup has 1 failed task\. backup\.\w+ exited with code 3\. Run it again with docker service update --force backup/m,
     alert: 'SwarmJobFailed',
     service: 'backup',
     says: /non-zero exit \(3\)/,
@@ -86,7 +86,7 @@ const table: readonly Row[] = [
   {
     trouble: 'a service cannot be placed',
     cause: () => create('lost', ['--constraint=node.labels.gpu==yes']),
-    page: /^lost has 0 of 1 task\. 1 waits for a node with node\.labels\.gpu ?== ?yes/m,
+    page: /^lost has 0\/1 replicas running\. 1 task is waiting for a node with node\.labels\.gpu ?== ?yes/m,
     alert: 'SwarmTasksWithoutNode',
     service: 'lost',
     says: /no suitable node \(.*scheduling constraints not satisfied/,
@@ -101,7 +101,7 @@ const table: readonly Row[] = [
         '-c',
         'test $SLOT = 1 && exec sleep 1000; exit 4',
       ),
-    page: /^short has 1 of 2 tasks\. 1 is not started again, by the restart policy: short\.2 ended with exit code 4/m,
+    page: /^short has 1\/2 replicas running\. 1 task is not restarted because of the restart policy: short\.2 exited with code 4/m,
     alert: 'SwarmServiceShort',
     service: 'short',
     says: /non-zero exit \(4\)/,
@@ -109,7 +109,7 @@ const table: readonly Row[] = [
   {
     trouble: 'tasks fail again and again',
     cause: () => create('loop', ['--restart-delay=1s', here], 'sh', '-c', 'exit 5'),
-    page: /^loop has 1 task of 1 that fails again and again\. loop\.1 ended with exit code 5.*Read docker service logs loop/m,
+    page: /^loop is in a restart loop \(1\/1 tasks failing\)\. loop\.1 exited with code 5.*Read docker service logs loop/m,
     alert: 'SwarmTasksFail',
     service: 'loop',
     says: /non-zero exit \(5\)/,
@@ -130,7 +130,7 @@ const table: readonly Row[] = [
         'web',
       );
     },
-    page: /^web update stopped at 0 of 1\. web\.1 ended with exit code 6\. Update again, or use docker service rollback web/m,
+    page: /^web update stopped at 0 of 1\. web\.1 exited with code 6\. Update again, or use docker service rollback web/m,
     alert: 'SwarmUpdateStopped',
     service: 'web',
     says: /non-zero exit \(6\)/,
@@ -142,17 +142,17 @@ const table: readonly Row[] = [
       const fill = pathOf(stateOfOne(), 'fill');
       writeFileSync(fill, Buffer.alloc(Math.round((bavail - blocks * 0.08) * bsize)));
     },
-    page: /^This manager has little disk space\. \d+ MiB are free for the state\. Make room/m,
+    page: /^This manager is low on disk space\. \d+ MiB available for the state directory\. Free up disk space/m,
     alert: 'NatswarmDiskLow',
-    says: /disk: \d+ MiB are free for .* → free some space/,
+    says: /disk: \d+ MiB available for .* → free up disk space/,
   },
   {
     trouble: 'a certificate ends soon',
     cause: makeAgedManager,
-    page: /^This manager has a certificate that ends in 5 days\. .*Run natswarm doctor here/m,
+    page: /^This manager has a certificate that expires in 5 days\. .*Run natswarm doctor on this node/m,
     alert: 'NatswarmCertificateEnds',
     stateDir: aged,
-    says: /certificate: ends in 5 days → its renewal fails/,
+    says: /certificate: expires in 5 days → renewal is failing/,
   },
   {
     trouble: 'a node has no power',
@@ -167,16 +167,16 @@ const table: readonly Row[] = [
   {
     trouble: 'an engine hangs',
     cause: () => two.pause('engine'),
-    page: /^h2 is down\. Docker Engine does not answer\. Start it there/m,
+    page: /^h2 is down\. Docker Engine is not responding\. Start it on that node/m,
     alert: 'SwarmNodeDown',
-    says: /h2: is down → Docker Engine does not answer\. Start it there/,
+    says: /h2: is down → Docker Engine is not responding\. Start it on that node/,
   },
   {
     trouble: 'a manager does not answer',
     cause: () => three.powerOff(),
-    page: /^h3 does not answer\. 2 of 3 managers answer, and the swarm needs 2\. Start the others, or demote them/m,
+    page: /^h3 is unreachable\. 2 of 3 managers are reachable; quorum requires 2\. Start the others, or demote them/m,
     alert: 'SwarmManagerUnreachable',
-    says: /h3: does not answer → 2 of 3 managers answer/,
+    says: /h3: is unreachable → 2 of 3 managers are reachable/,
   },
   {
     trouble: 'most managers are lost',

@@ -380,7 +380,7 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
       await executor.check(scope());
       await h.down();
       const failure = await failureOf(executor.check(scope()));
-      expect(failure.message).toMatch(/^the engine is away/);
+      expect(failure.message).toMatch(/^the engine is unavailable/);
       expect(failure.retryable).toBe(true);
       await h.up();
       await executor.ready(scope());

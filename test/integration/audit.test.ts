@@ -102,7 +102,7 @@ test('every change names its command and sender, and no secret value appears', a
 test('a range without changes, and one that ends before it begins', async () => {
   expect(await audit('--since=2001-01-01', '--until=2002-01-01')).toEqual({
     code: 0,
-    stdout: 'no such changes since 2001-01-01T00:00:00.000Z\n',
+    stdout: 'no matching changes since 2001-01-01T00:00:00.000Z\n',
     stderr: '',
   });
   expect(await audit('--since=1h', '--until=2h')).toMatchObject({

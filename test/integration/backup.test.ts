@@ -118,9 +118,7 @@ test('a cluster whose managers are gone goes on from a backup, with its workers'
   rmSync(manager.stateDir, { recursive: true });
   expect(await restore('')).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(
-      /^Key of the backup: \n?natswarm: no key was given; .*--key-file/,
-    ),
+    stderr: expect.stringMatching(/^Backup key: \n?natswarm: no backup key provided; .*--key-file/),
   });
   expect((await restore('nonsense\n')).stderr).toContain('a key begins with SWMKEY-1-');
   const other = `SWMKEY-1-${Buffer.alloc(32).toString('base64').slice(0, 43)}`;
@@ -129,7 +127,7 @@ test('a cluster whose managers are gone goes on from a backup, with its workers'
   expect((await restore(`${key}\n`, 'cut')).stderr).toContain('is damaged');
 
   const restored = await restore(`${key}\n`);
-  expect([restored.code, restored.stderr]).toEqual([0, 'Key of the backup: ']);
+  expect([restored.code, restored.stderr]).toEqual([0, 'Backup key: ']);
   await manager.start();
   await until(async () => (await names(manager)) === 'web 2/2', 30_000, 'two tasks, as before');
   expect(await manager.mustDocker('info', '--format', '{{.Swarm.Cluster.ID}}')).toBe(cluster);

@@ -119,7 +119,7 @@ test('given at init; without one that signs nobody joins, and no node is left of
     pair.remote,
   );
   expect(code).not.toBe(0);
-  expect(stderr).toMatch(/no external CA signs: .*ECONNREFUSED/);
+  expect(stderr).toMatch(/no external CA signed the request: .*ECONNREFUSED/);
   expect(await pair.nodes('{{.ID}}')).toHaveLength(1);
   const refused = await pair.rotate('--ca-cert', cert, '--external-ca', unused);
   expect(refused.stderr).toContain(

@@ -143,7 +143,7 @@ test('commands end when the daemon accepts connections and never responds', asyn
   );
   mute.close();
   for (const { code, stdout, stderr } of results)
-    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('no response in time')]);
+    expect([code, stdout + stderr]).toEqual([1, expect.stringContaining('request timed out')]);
 });
 
 test('hold-socket says what to do about a directory in its place', async () => {

@@ -37,7 +37,7 @@ test('it is refused with the reason, cut off and named in the log; nobody else l
     };
     await Promise.all([closed, asking, flood()]);
     expect(answered).toBeGreaterThan(0);
-    expect([...refusals].join()).toMatch(/sends more than 5000 messages or 4 MiB a second/);
+    expect([...refusals].join()).toMatch(/sends more than 5000 messages or 4 MiB per second/);
     const line = daemon
       .log()
       .split('\n')

@@ -49,7 +49,7 @@ test('a figure is taken only from a client with the right, as a number, and for 
     meter.request('service.load', { id, load }).catch((error: unknown) => error);
   expect(await refusal('other', 1)).toMatchObject({ code: 'PermissionDenied' });
   expect(await refusal('fixed', 1)).toMatchObject({
-    message: expect.stringContaining('give it the labels natswarm.scale.target'),
+    message: expect.stringContaining('set the labels natswarm.scale.target'),
   });
   for (const load of [-1, '5', null, [1], undefined])
     expect(await refusal('queue', load)).toMatchObject({ code: 'InvalidArgument' });

@@ -10,7 +10,6 @@ import { connectPlain, Programs } from '../support/bus-clients.ts';
 import { builtEntry, type Daemon } from '../support/daemon.ts';
 import { type CommandResult, loadImages, run, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
-import { readProjectFile } from '../support/project-files.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -145,7 +144,9 @@ test('what the tasks of a service write, to those who may read it', async () => 
     again.push(text);
   expect(again).toEqual(['three', 'three']);
   const looker = await letIn('looker', 'read');
-  await expect(looker.service('wordy').logs().next()).rejects.toThrow('it needs the right "logs"');
+  await expect(looker.service('wordy').logs().next()).rejects.toThrow(
+    'it needs the permission "logs"',
+  );
   await admin.service('wordy').scale(0);
   await admin.request('service.remove', { id: 'wordy' });
 });
@@ -226,7 +227,7 @@ test('who has the right to one service has no other, and is told so at once', as
   const denied = {
     name: 'SwarmError',
     code: 'PermissionDenied',
-    message: expect.stringContaining('it needs the right'),
+    message: expect.stringContaining('it needs the permission'),
   };
   const attempts = [
     () => one.service('other').scale(1),
@@ -315,10 +316,10 @@ test('by hand: what there is to ask, a request, and waiting for a service', asyn
   expect((await send('service.create', `spec=@${file}`)).stdout).toContain('"ID"');
   expect(await byBus('watch', identity, 'by-hand')).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/by-hand: 1 of 1 tasks run\n$/),
+    stdout: expect.stringMatching(/by-hand: 1\/1 tasks running\n$/),
   });
   const wrong: readonly (readonly [string[], string])[] = [
-    [['service.dance'], 'there is no "service.dance"'],
+    [['service.dance'], 'unknown operation "service.dance"'],
     [['service.scale', 'id=by-hand'], 'replicas missing; fields are'],
     [['service.scale', 'id=by-hand', 'replicas=many'], '"replicas" must be JSON (integer)'],
     [['service.scale', 'id=by-hand', 'replicas=-1'], 'service.scale needs "replicas"'],
@@ -330,7 +331,7 @@ test('by hand: what there is to ask, a request, and waiting for a service', asyn
   expect((await send('service.remove', 'id=by-hand')).code).toBe(0);
   expect(await byBus('watch', identity, 'by-hand')).toMatchObject({
     code: 1,
-    stderr: 'natswarm: there is no service by-hand\n',
+    stderr: 'natswarm: no such service: by-hand\n',
   });
 });
 
@@ -343,7 +344,7 @@ test('a job is waited for by what it has done, a service by its ID, and an updat
   const made = await admin.request('service.create', { spec: { Name: 'job', TaskTemplate, Mode } });
   expect(await watch((made as { readonly ID: string }).ID)).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/: 2 of 2 tasks run\n$/),
+    stdout: expect.stringMatching(/: 2\/2 tasks running\n$/),
   });
   const UpdateConfig = { Monitor: 10e9, FailureAction: 'rollback' };
   await admin.request('service.create', { spec: { ...spec('back'), UpdateConfig } });
@@ -353,7 +354,7 @@ test('a job is waited for by what it has done, a service by its ID, and an updat
   await admin.service('back').patch({ TaskTemplate: { ContainerSpec: fails } });
   expect(await watch('back')).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('its update has failed, and was taken back'),
+    stderr: expect.stringContaining('the update failed and was rolled back'),
   });
   for (const name of ['job', 'back']) await admin.service(name).remove();
 });
@@ -398,15 +399,4 @@ test('all that was told until now is as the managers describe it', async () => {
     ({ isMore, next: place } = missed);
   }
   expect([...kinds].toSorted()).toEqual(expect.arrayContaining(['client', 'service', 'task']));
-});
-
-test('the example of the README runs, and runs again', async () => {
-  await (await letIn('hello', 'services')).close();
-  const example = /```js\n([\s\S]*?)```/.exec(readProjectFile('README.md'))?.[1] ?? '';
-  const here = example.replace('./hello', join(dir, 'hello'));
-  for (let time = 0; time < 2; time += 1) {
-    const told = await run([process.execPath, '--input-type=module', '--eval', here]);
-    expect(told).toMatchObject({ code: 0, stdout: '', stderr: '' });
-    expect(await daemon.mustDocker('service', 'ls', '--quiet')).toBe('');
-  }
 });

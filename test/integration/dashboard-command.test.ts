@@ -70,11 +70,7 @@ test('the command prints an address that shows the swarm, until it is stopped', 
 });
 
 test.each([
-  [
-    'an address that others reach without a certificate',
-    ['--listen=0.0.0.0:1'],
-    'needs a certificate',
-  ],
+  ['an address that others reach without a certificate', ['--listen=0.0.0.0:1'], 'requires TLS'],
   ['a port that is none', ['--port=70000'], 'expected a port'],
   ['an address without a port', ['--listen=127.0.0.1'], 'expected ADDRESS:PORT'],
 ])('%s is refused', async (_, flags, error) => {

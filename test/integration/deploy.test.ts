@@ -115,7 +115,7 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
 };
 
 (hasCompose ? describe : describe.skip)('with Docker Compose', () => {
-  test('a stack file gives the same services as docker stack deploy', async () => {
+  test('a stack file gives the services of docker stack deploy, with labels for their volumes', async () => {
     await writeFile(file(), stack);
     // Compose has no such name for a project
     const args = ['--detach', '--resolve-image', 'never', '--compose-file', file(), 'Same_1'];
@@ -123,16 +123,22 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     const specs = await specsOf('Same_1');
     expect(specs).toHaveLength(2);
     const nothing = { code: 0, stdout: 'Nothing would change.\n', stderr: '' };
-    expect(await deploy('--dry-run', 'Same_1')).toEqual(nothing);
     expect(await deploy('--detach', 'Same_1')).toMatchObject({ code: 0, stderr: '' });
-    expect(await specsOf('Same_1')).toEqual(specs);
+    const withoutVolumeLabels = JSON.stringify(await specsOf('Same_1'), (key, value: unknown) =>
+      key.startsWith('natswarm.volumes') ? undefined : value,
+    );
+    expect(JSON.parse(withoutVolumeLabels)).toEqual(specs);
+    expect(await deploy('--dry-run', 'Same_1')).toEqual(nothing);
     await daemon.mustDocker('stack', 'rm', 'Same_1');
   });
 
   test('a compose file runs when the command ends; what fails is rolled back', async () => {
     await writeFile(file(), project('', 'Welcome'));
     const first = await deploy('--timeout', '60s');
-    expect(first).toMatchObject({ code: 0, stdout: expect.stringMatching(/shop runs\.\n$/) });
+    expect(first).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/Stack shop is running\.\n$/),
+    });
     expect(first.stdout).toContain('shop_web: 2/2 running');
     expect(first.stdout).toContain('shop_once: 0/1 running, 1 complete');
     expect(first.stderr).toContain('web: container_name: ');
@@ -146,7 +152,7 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     expect(second).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('shop was rolled back'),
-      stdout: expect.stringContaining('shop_db: as before'),
+      stdout: expect.stringContaining('shop_db: restored'),
     });
     expect(await specsOf('shop')).toEqual(before);
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
@@ -230,7 +236,7 @@ secrets: { token: { file: ./token } }
     await Promise.race([waits, ended]);
     child.kill('SIGINT');
     expect(await ended).toEqual([130, null]);
-    expect(await said).toContain('The swarm continues the deploy.');
+    expect(await said).toContain('The deploy continues in the background.');
     expect(await specsOf('left')).toHaveLength(1);
   });
 });

@@ -50,7 +50,8 @@ const configs = (): Promise<string> => daemon.mustDocker('config', 'ls', '--form
 const create = (name: string) => daemon.docker('config', 'create', name, '/etc/hostname');
 const works = (name: string) => async (): Promise<boolean> => (await create(name)).code === 0;
 const complaint = (): Promise<string> => daemon.mustDocker('info', '--format', '{{.Swarm.Error}}');
-const isNamed = async (): Promise<boolean> => /no room for the log/.test(await complaint());
+const isNamed = async (): Promise<boolean> =>
+  /insufficient disk space for the log/.test(await complaint());
 
 /** More than what is left of the log's last block. */
 const writeMuch = (node: string) =>
@@ -83,7 +84,9 @@ test('a manager that starts on a full disk says so, and comes back by itself whe
   await daemon.start();
   const answer = writeMuch(self);
   await until(isNamed, 30_000, 'the reason to be named');
-  expect((await daemon.natswarm({}, 'doctor')).stdout).toMatch(/BAD +daemon +no room for the log/);
+  expect((await daemon.natswarm({}, 'doctor')).stdout).toMatch(
+    /BAD +daemon +insufficient disk space for the log/,
+  );
   free();
   await until(works('last'), 30_000, 'the swarm to go on');
   expect(await configs()).toBe('after\nbefore\nlast');

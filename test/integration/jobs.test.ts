@@ -70,7 +70,7 @@ test('one that waits for its time runs at once by force', async () => {
 
 test.each([
   ['natswarm.schedule=whenever', '"whenever" needs 5 or 6 fields'],
-  ['natswarm.schedule=0 0 30 2 *', 'no such time comes'],
+  ['natswarm.schedule=0 0 30 2 *', 'the cron expression has no future occurrence'],
   ['natswarm.schedule.overlap=skip', 'needs the label natswarm.schedule'],
 ])('%s is refused', async (label, text) => {
   expect(await job('wrong', '--label', label)).toMatchObject({

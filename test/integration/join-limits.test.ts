@@ -57,7 +57,7 @@ test('one token makes nodes only so fast, and who comes too late hears that', as
   expect(await Promise.any(tries)).toMatchObject({
     status: 400,
     body: {
-      error: { code: 'Unavailable', message: expect.stringContaining('lets 1 in a second') },
+      error: { code: 'Unavailable', message: expect.stringContaining('accepts 1 per second') },
     },
   });
   const made = (await pair.nodes('{{.ID}}')).length - before;

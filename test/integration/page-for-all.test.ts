@@ -132,9 +132,9 @@ inBrowser('everybody can use it', () => {
   test('by ear: the verdict is a status, lists and tables have names, signs stay silent', async () => {
     const { page } = await open();
     const tree = await page.locator('body').ariaSnapshot();
-    expect(tree).toMatch(/- status:\s+- heading "3 things are wrong" \[level=1\]/);
+    expect(tree).toMatch(/- status:\s+- heading "3 problems" \[level=1\]/);
     for (const part of [
-      '- list "What is wrong"',
+      '- list "Problems"',
       '- table "Services"',
       '- region "Map"',
       '- application "Map of 30 nodes',
@@ -142,7 +142,7 @@ inBrowser('everybody can use it', () => {
       'img "The last 24 hours',
     ])
       expect(tree).toContain(part);
-    expect(tree).toContain('heading "search has 9 of 12 tasks" [level=2]');
+    expect(tree).toContain('heading "search has 9/12 replicas running" [level=2]');
     await page.close();
   });
 

@@ -23,10 +23,10 @@ const textOf = async (page: Page, selector: string): Promise<string> =>
 
 inBrowser('what the page says', () => {
   test.each([
-    ['small', 'All is well', 'web is being updated'],
-    ['medium', '3 things are wrong', '29 of 30 nodes ready, 396 of 400 tasks running'],
-    ['fine', 'All is well', '30 of 30 nodes ready'],
-    ['large', '3 things are wrong', '993 of 1 000 nodes ready'],
+    ['small', 'No problems', 'web is being updated'],
+    ['medium', '3 problems', '29 of 30 nodes ready, 396 of 400 tasks running'],
+    ['fine', 'No problems', '30 of 30 nodes ready'],
+    ['large', '3 problems', '993 of 1 000 nodes ready'],
     ['empty', 'Ready for your first service', '1 of 1 node ready'],
   ] as const)('%s: %s', async (scene, verdict, more) => {
     const page = await opened(scene);
@@ -66,7 +66,7 @@ inBrowser('what the page says', () => {
 
   test('a node that is down: where its tasks are now', async () => {
     const page = await opened('medium', { hash: `#node/${idOf('node', 16)}` });
-    await page.getByText('Former tasks').waitFor();
+    await page.getByText('Previous tasks').waitFor();
     expect(await textOf(page, 'main')).toMatch(
       /runs on node-\d\d .*restarts when the node is back/,
     );
@@ -76,18 +76,18 @@ inBrowser('what the page says', () => {
   test('muting takes a trouble out of the verdict, in this browser', async () => {
     const page = await opened('medium', { hash: `#node/${idOf('node', 16)}` });
     await page.getByRole('button', { name: 'Mute' }).click();
-    expect(await textOf(page, 'h1')).toBe('2 things are wrong');
+    expect(await textOf(page, 'h1')).toBe('2 problems');
     await page.reload();
-    await page.getByText('2 things are wrong').waitFor();
+    await page.getByText('2 problems').waitFor();
     await page.close();
   });
 
   test('the past: the same page, as it was', async () => {
     const page = await opened('medium', { hash: '#?at=2026-03-12T03:04:00Z' });
-    await page.getByText('03:04: 1 thing was wrong').waitFor();
+    await page.getByText('03:04: 1 problem').waitFor();
     expect(await textOf(page, '.list')).toContain('node-09 was down');
-    await page.getByRole('button', { name: 'Back to now' }).click();
-    await page.getByText('3 things are wrong').waitFor();
+    await page.getByRole('button', { name: 'Back to live' }).click();
+    await page.getByText('3 problems').waitFor();
     await page.close();
   });
 });
@@ -120,7 +120,7 @@ inBrowser('while it is open', () => {
     await page.getByText('Not connected').waitFor();
     expect(await textOf(page, '.services')).toContain('grafana');
     session.server.setAway(false);
-    await page.getByText('All is well').waitFor();
+    await page.getByText('No problems').waitFor();
     await page.close();
   });
 
@@ -138,7 +138,7 @@ inBrowser('while it is open', () => {
 
   test('a wrong token is told, not tried again', async () => {
     const { page } = await open({}, 'wrong');
-    expect(await textOf(page, '#top')).toMatch(/Not allowed.*the token is missing or wrong/);
+    expect(await textOf(page, '#top')).toMatch(/Access denied.*the token is missing or wrong/);
     await page.close();
   });
 });

@@ -92,7 +92,7 @@ test('what is deployed changes nothing; then each change with what it does to th
   const told = await plan('--prune');
   expect(told).toMatchObject({ code: 2, stderr: '' });
   expect(told.stdout.trim().split('\n')).toEqual([
-    '~ service shop_api: its tasks run on',
+    '~ service shop_api: its tasks keep running',
     '    Labels.owner: none → "us"',
     '    Mode.Replicated.Replicas: 0 → 2',
     '- service shop_old',
@@ -105,7 +105,7 @@ test('what a deploy would be refused is told before', async () => {
   await write({ ...before(), ...files('b') });
   const content = await plan();
   expect(content).toMatchObject({ code: 1 });
-  expect(content.stdout).toContain('! config shop_settings: its content cannot change');
+  expect(content.stdout).toContain('! config shop_settings: content is immutable');
   await write({
     services: { web: service({ deploy: { resources: { limits: { cpus: '0.0000001' } } } }) },
   });

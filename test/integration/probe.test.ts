@@ -66,7 +66,7 @@ test('a task is asked at its own address, or from inside its network', async () 
 
 test('redirects are not followed, and large or late answers are failures', async () => {
   expect(await probe('own', `http://:${port}/moved`)).toMatchObject({ status: 302 });
-  await expect(probe('own', `http://:${port}/large`)).rejects.toThrow('has more than');
+  await expect(probe('own', `http://:${port}/large`)).rejects.toThrow('the response exceeds');
   await expect(probe('own', `http://:${port}/silent`)).rejects.toThrow('no answer within 5 s');
   web.close();
   web.closeAllConnections();

@@ -85,7 +85,9 @@ test('a service sleeps without connections; a client that connects waits for its
   expect(made).toMatchObject({ code: 0, stderr: '' });
   const reasons = async (): Promise<unknown> =>
     ((await daemon.api('GET', '/v1.51/services/nap')).body as { Reasons?: unknown }).Reasons;
-  const asleep = [expect.stringMatching(/^sleeps since .*Z, wakes at the next connection$/)];
+  const asleep = [
+    expect.stringMatching(/^scaled to zero since .*Z, wakes on the next connection$/),
+  ];
   expect(await reasons()).toEqual(asleep);
   const get = ['curl', '-sS', '--max-time', '20', 'http://127.0.0.1:8095/'];
   const answer = () => run([...engine.enter, ...get]);

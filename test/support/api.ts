@@ -275,7 +275,7 @@ export class FakeSwarm implements LocalSwarm {
     return this.logs(task, options, scope);
   }
   tunnel(id: string): Promise<ByteStream> {
-    return Promise.reject(daemonFault('Unavailable', `node ${id} does not answer`));
+    return Promise.reject(daemonFault('Unavailable', `node ${id} is not responding`));
   }
 }
 

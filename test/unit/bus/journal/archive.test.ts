@@ -142,8 +142,8 @@ test('files have a bound together, and the oldest go', async () => {
   const archive = open(0, bytesMax);
   for (let index = 0; index < 50_000; index += 1_000) {
     fill(archive, index + 1, index + 1_000, 'x'.repeat(50));
-    // a disk that is slower than this would have some left out
-    await archive.read({ after: index }, 1);
+    // the archive drops entries that get far ahead of the disk
+    while (archive.placeAt(Infinity).after < index - 3_000) await new Promise(setImmediate);
   }
   await archive.close();
   const sizes = await Promise.all(
