@@ -10,7 +10,7 @@ hosts() { node -p 'JSON.parse(require("fs").readFileSync(process.argv[1])).hosts
 start_hosts() {
   local tries=0
   if running trial >/dev/null; then
-    say "the hosts run already; end them with $0 --stop to begin anew"
+    say "the hosts are already running; run $0 --stop to start over"
     return
   fi
   npx --no-install tsc -p tsconfig.bench.json
@@ -60,7 +60,7 @@ page() {
   local tries=0
   typed "$@"
   until "$@" 2>/dev/null; do
-    [ $((tries += 1)) -lt 50 ] || die "no page: $*"
+    [ $((tries += 1)) -lt 50 ] || die "no response: $*"
     sleep 0.2
   done
 }
@@ -72,7 +72,7 @@ look_at_cluster() {
   show --context natswarm-h1 stack deploy --resolve-image never "${how[@]}" -c deploy/stacks/trial.yml trial
   show --context natswarm-h1 node ls
   show --context natswarm-h1 stack services trial
-  heading "the port of trial_web, asked at every host: each answers, and the task sees this machine's own address"
+  heading "Requesting trial_web through each host; the task sees this machine's address"
   while read -r ip; do page curl -fsS --noproxy '*' --max-time 5 "http://$ip:8080/"; done < <(hosts ip)
 }
 
@@ -108,10 +108,10 @@ stop_hosts() {
 
 several_hosts() {
   [[ $1 =~ ^[1-9]$ ]] || die "--nodes takes a number from 1 to 9, not \"$1\""
-  heading "$1 hosts in namespaces of this machine"
+  heading "Starting $1 hosts in local namespaces"
   start_hosts "$1"
   make_contexts
-  heading "a swarm, and a stack on it"
+  heading "Creating a swarm and deploying a stack"
   join_hosts
   look_at_cluster
   cluster_next

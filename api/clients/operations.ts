@@ -176,7 +176,7 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
         patchService(deps, caller, id, { Mode: { Replicated: { Replicas: replicas } } }),
     ),
     'service.load': service(
-      'send the figure by which a service scales; it counts for a minute',
+      'report a service’s autoscaling metric; it is valid for one minute',
       ['id', 'load'],
       async ({ swarm }, { id = '', load }, caller) => {
         const { id: ID } = getService(await swarm.read(), id);
@@ -211,7 +211,7 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
 /** Operations that are not about objects of the cluster. */
 export const questions = {
   'client.self': {
-    summary: 'the client’s own rights, and the subjects that it may subscribe to',
+    summary: 'the client’s own permissions, and the subjects that it may subscribe to',
     needs: [],
   },
   'client.renew': {
@@ -221,7 +221,7 @@ export const questions = {
     takes: ['request'],
   },
   'event.missed': {
-    summary: 'the changes behind a place of the log, or since a time, the oldest first',
+    summary: 'events after a log position or a time, oldest first',
     needs: [],
     takes: ['after', 'part', 'since'],
   },

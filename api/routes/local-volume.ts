@@ -72,13 +72,15 @@ export async function changeVolume(
   caller: Caller,
 ): Promise<RouteReply> {
   const { takes } = volumeVerbs[verb];
+  const { id = '' } = asked;
+  const view = await swarm.read();
+  const mayBeNew = (verb === 'restore' || verb === 'adopt') && asked.node !== undefined;
+  if (!mayBeNew) requireHome(view, id);
   requireFields(
     `volume.${verb}`,
     { needs: verb === 'move' || verb === 'adopt' ? ['node'] : [], takes },
     asked,
   );
-  const { id = '' } = asked;
-  const view = await swarm.read();
   const fields = Object.fromEntries(takes.map((name) => [name, asked[name]]));
   const [node = '', from] = [fields['node'], fields['from']].map((word) =>
     nodeOfVolume(view, id, String(word ?? '')),

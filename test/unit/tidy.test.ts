@@ -15,7 +15,7 @@ const entries: Readonly<Record<string, string>> = {
 
 const sources = projectFiles.filter((file) => /\.tsx?$/.test(file));
 /** Nobody has written these by hand. */
-const isMade = /^package-lock\.json$|^test\/fixtures\/.*\.json$|\.gz$/;
+const isMade = /^package-lock\.json$|^test\/fixtures\/.*\.json$|\.(gz|png)$/;
 const texts = projectFiles.filter((file) => !isMade.test(file));
 const lines = (file: string): readonly string[] => readProjectFile(file).split('\n');
 

@@ -12,10 +12,10 @@ import { ClientRequests } from '../../../../api/clients/requests.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { operationNames } from '../../../../domain/clients/rights.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
-import { World } from '../../domain/orchestrate/world.ts';
+import { clusterOf } from '../../domain/orchestrate/world.ts';
 
 const stack = { 'com.docker.stack.namespace': 'shop' };
-const world = new World(1);
+const world = clusterOf(1);
 world.create('mine');
 world.create('other', { Labels: stack });
 const rights = [
@@ -99,7 +99,7 @@ const answerTo = (client: string, operation: string, body: AskedFields): Promise
 const looks = new Set(['list', 'get']);
 function isAllowed(right: string, operation: string, object: string): boolean {
   const [noun = '', verb = ''] = operation.split('.');
-  const isLook = looks.has(verb) && ['service', 'task', 'node'].includes(noun);
+  const isLook = looks.has(verb) && ['service', 'task', 'node', 'volume'].includes(noun);
   if (operation === 'service.logs' && right === 'read') return false;
   switch (right) {
     case 'admin':
