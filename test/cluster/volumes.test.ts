@@ -1,228 +1,161 @@
-// The volume commands on three managers, and moves that lose a host.
+// A volume for one writer follows its task between three hosts, while nodes, daemons, engines and plugins stop at bad moments.
 
-import { readFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Programs } from '../support/bus-clients.ts';
-import { builtEntry } from '../support/daemon.ts';
+import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { CsiStorage } from '../support/csi-plugin.ts';
 import { SLEEP, until } from '../support/engine.ts';
-import type { Host, Hosts } from '../support/hosts.ts';
-import { stateOf } from '../support/images.ts';
-import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
-import {
-  copiesOf,
-  dataDirOf,
-  homeHost,
-  mustRun,
-  powerOn,
-  shellIn,
-  threeManagers,
-  volumeOn,
-} from '../support/volumes.ts';
+import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
-let h1: Host;
-let h2: Host;
-let h3: Host;
+let storage: CsiStorage;
 
 beforeAll(async () => {
-  hosts = await threeManagers();
-  [h1, h2, h3] = hosts.all as [Host, Host, Host];
+  hosts = await startHosts(3);
+  storage = new CsiStorage(join(hosts.dir, 'storage'));
+  await hosts.loadImage();
+  for (const { engine, name } of hosts.all) await storage.install(engine, name);
+  await hosts.startDaemons();
+  await swarmOfManagers(hosts.all);
+  await docker('volume create --driver csi --type mount --scope single --sharing none disk');
+  // each line names the task that has written it
+  await manager().mustDocker(
+    ...'service create --quiet --detach --no-resolve-image --stop-grace-period 1s'.split(' '),
+    ...'--name writer --restart-delay 0s --env TASK={{.Task.ID}}'.split(' '),
+    ...`--mount type=cluster,source=disk,target=/disk ${SLEEP} sh -c`.split(' '),
+    'while :; do echo $TASK >>/disk/log; sleep 0.1; done',
+  );
 });
-afterAll(() => hosts?.down());
+afterAll(async () => {
+  await hosts?.down();
+});
 
-const volume = (...args: string[]): Promise<string> => mustRun(h1, 'volume', ...args);
+/** A host whose daemon runs. */
+function manager(): Host {
+  const found = hosts.all.find(({ powered, daemon }) => powered && daemon.pid > 0);
+  if (found === undefined) throw new Error('no daemon runs');
+  return found;
+}
+const docker = (line: string): Promise<string> => manager().mustDocker(...line.split(' '));
+const hostCalled = (wanted: string): Host => {
+  const host = hosts.all.find(({ name }) => name === wanted);
+  if (host === undefined) throw new Error(`no host ${wanted}`);
+  return host;
+};
 
-async function fill(host: Host, name: string, script = `echo ${host.name} >origin`): Promise<void> {
-  await host.engine.mustDocker('volume', 'create', name);
-  await shellIn(dataDirOf(host, name), script);
+const lines = async (): Promise<readonly string[]> =>
+  (await readFile(join(storage.dir, 'volumes', 'disk', 'log'), 'utf8').catch(() => ''))
+    .split('\n')
+    .filter(Boolean);
+
+/** Waits until another task than the last ones writes. Resolves with its host. */
+async function untilWritten(before: readonly string[]): Promise<Host> {
+  const isNew = async (): Promise<boolean> => !before.includes((await lines()).at(-1) ?? '');
+  await until(isNew, 60_000, `another task to write; ${await shown()}`);
+  const [name = ''] = await storage.nodesOf('mounted', 'disk');
+  return hostCalled(name);
+}
+const shown = (): Promise<string> =>
+  docker('service ps --no-trunc --format {{.Node}}:{{.CurrentState}}:{{.Error}} writer');
+
+const drain = (host: Host): Promise<string> =>
+  docker(`node update --availability drain ${host.name}`);
+const activate = (host: Host): Promise<string> =>
+  docker(`node update --availability active ${host.name}`);
+
+let writer: Host;
+let written: readonly string[];
+beforeEach(async () => {
+  writer = await untilWritten(['']);
+  written = await lines();
+});
+
+/** Nothing that CSI forbids has happened, and no two tasks have written at the same time. */
+async function checkWriters(): Promise<void> {
+  expect(await storage.errors()).toBe('');
+  const all = await lines();
+  const turns = all.filter((task, i) => task !== all[i - 1]);
+  expect(turns).toEqual([...new Set(turns)]);
 }
 
-/** A pinned service that appends its hostname to the file `log` of the volume with its name. */
-const serve = (name: string, ...args: string[]): Promise<string> =>
-  h1.mustDocker(
-    ...`service create --detach --no-resolve-image --restart-delay=0s --name=${name} --label=natswarm.volumes=pinned --mount=src=${name},dst=/data`.split(
-      ' ',
-    ),
-    ...args,
-    SLEEP,
-    'sh',
-    '-c',
-    'trap exit TERM; while :; do hostname >>/data/log; sleep 0.05; done',
-  );
-
-const runsOn = (host: Host, name: string): Promise<void> =>
-  until(
-    () => containerOf(host, name).then(Boolean, () => false),
-    20_000,
-    `${name} on ${host.name}`,
-  );
-const shows = (name: string, text: string): Promise<void> =>
-  until(async () => (await stateOf(h1, name)).includes(text), 10_000, text);
-const read = (host: Host, name: string, file: string): string =>
-  readFileSync(join(dataDirOf(host, name), file), 'utf8');
-
-test('with two copies the user chooses; the other one stays until it is pruned', async () => {
-  for (const host of [h2, h3]) await fill(host, 'twice');
-  await serve('twice');
-  await shows('twice', 'exists on h2 and h3');
-  await expect(volume('adopt', 'twice', '--node=h1')).rejects.toThrow('does not report');
-  await volume('adopt', 'twice', '--node=h3');
-  await runsOn(h3, 'twice');
-  expect(await volume('ls')).toMatch(/twice +h3 .* twice +never +h2 \(replaced\)/);
-  await expect(volume('move', 'twice', '--to=h2')).rejects.toThrow('--overwrite');
-  await expect(volume('prune', 'twice')).rejects.toThrow('--force');
-  expect(read(h2, 'twice', 'origin')).toBe('h2\n');
-  await volume('prune', 'twice', '--force');
-  expect(await h2.engine.mustDocker('volume', 'ls', '--quiet')).toBe('');
+test('a drained node gives its volume to the next one', async () => {
+  await drain(writer);
+  const next = await untilWritten(written);
+  expect(next).not.toBe(writer);
+  expect(await storage.nodesOf('attached', 'disk')).toEqual([next.name]);
+  await activate(writer);
+  await checkWriters();
 });
 
-test('--from empties a drained node; the volumes of one service move together', async () => {
-  await fill(h3, 'first');
-  await serve('first', '--mount=src=second,dst=/second');
-  await runsOn(h3, 'first');
-  await h1.mustDocker('node', 'update', '--availability=drain', 'h3');
-  await shows('first', 'which is drained');
-  await volume('move', '--from=h3');
-  const home = await homeHost(hosts, h1, 'second');
-  await runsOn(home, 'first');
-  expect(read(home, 'first', 'origin')).toBe('h3\n');
-  await volume('prune', '--force');
-  expect(await h3.engine.mustDocker('volume', 'ls', '--quiet')).toBe('');
-  await h1.mustDocker('node', 'update', '--availability=active', 'h3');
+test.each([
+  'NodeUnpublishVolume',
+  'NodeUnstageVolume',
+  'ControllerUnpublishVolume',
+  'ControllerPublishVolume',
+  'NodeStageVolume',
+  'NodePublishVolume',
+])('a daemon that is killed in %s', async (method) => {
+  const halted = storage.halt(method);
+  await drain(writer);
+  const host = hostCalled(await halted);
+  await host.killDaemon();
+  await storage.release();
+  await host.startDaemon();
+  const next = await untilWritten(written);
+  expect(next).not.toBe(writer);
+  await untilManagers(hosts.all);
+  await activate(writer);
+  await checkWriters();
 });
 
-test('export and import; a cut or foreign archive changes nothing', async () => {
-  const cli = (script: string): Promise<string> =>
-    shellIn(
-      h1.dir,
-      `volume() { ${process.execPath} ${builtEntry} volume "$@" --host ${h1.daemon.socket}; }; ${script}`,
-    );
-  await expect(cli('volume export first >data.tar')).rejects.toThrow('--live');
-  await cli('volume export first --live >data.tar; volume import clone --to h3 <data.tar');
-  await expect(cli('volume import clone <data.tar')).rejects.toThrow('--overwrite');
-  await expect(cli('head -c 1536 data.tar | volume import clone --overwrite')).rejects.toThrow(
-    'incomplete',
-  );
-  await expect(cli('gzip <data.tar | volume import clone --overwrite')).rejects.toThrow(
-    'unchanged',
-  );
-  expect(await cli('volume export clone | tar -xO ./origin')).toBe('h3');
+test('a plugin that is away delays the task, which says so', async () => {
+  const others = hosts.all.filter((host) => host !== writer);
+  const halted = storage.halt('NodeStageVolume');
+  await drain(writer);
+  const next = hostCalled(await halted);
+  expect(others).toContain(next);
+  await next.engine.mustDocker('plugin', 'disable', '--force', 'csi');
+  await storage.release();
+  await until(async () => (await shown()).includes('volume plugin csi'), 30_000, 'the reason');
+  await next.engine.mustDocker('plugin', 'enable', 'csi');
+  expect(await untilWritten(written)).toBe(next);
+  await activate(writer);
+  await checkWriters();
 });
 
-test('bus clients list volumes, and move them only with the permission', async () => {
-  await hosts.connectMachine(`nsv${process.pid}`);
-  const programs = new Programs(h1);
-  try {
-    const [reader, admin] = [
-      await programs.letIn('reader', 'read'),
-      await programs.letIn('admin', 'admin'),
-    ];
-    await expect(reader.volume('clone').move('h1')).rejects.toMatchObject({
-      code: 'PermissionDenied',
-    });
-    await expect(admin.request('volume.move', { id: 'clone', node: {} })).rejects.toMatchObject({
-      code: 'InvalidArgument',
-    });
-    await admin.volume('clone').move('h1');
-    const Copies = [
-      { Hostname: 'h3', State: 'moved' },
-      { Hostname: 'h1', State: 'live' },
-    ];
-    expect((await reader.list('volume', { name: ['clone'] })).items).toMatchObject([{ Copies }]);
-  } finally {
-    await programs.close();
-  }
+test('an engine that restarts mounts the volume again', async () => {
+  await writer.engine.restart();
+  await untilWritten(written);
+  await checkWriters();
 });
 
-test('a backup stops the service meanwhile; a failed one raises an alert and is never restored', async () => {
-  await writeFile(
-    join(h1.dir, 'restic'),
-    `RESTIC_REPOSITORY=${hosts.dir}/backups\nRESTIC_PASSWORD=x\n`,
-  );
-  await h1.mustDocker('secret', 'create', 'restic', join(h1.dir, 'restic'));
-  const home = await homeHost(hosts, h1, 'twice');
-  const container = await containerOf(home, 'twice');
-  await volume('backup', 'twice', '--secret=restic', '--stop');
-  await runsOn(home, 'twice');
-  expect(await containerOf(home, 'twice')).not.toBe(container);
-  expect(await volume('ls', 'twice')).toContain(' ago');
-
-  await h1.mustDocker('service', 'update', '--detach', '--restart-condition=none', 'twice-backup');
-  await expect(
-    volume('backup', 'twice', '--dump=echo half; echo broken >&2; false'),
-  ).rejects.toThrow('broken');
-  await until(
-    async () =>
-      (await h1.daemon.api('GET', '/metrics')).text.includes(
-        'natswarm_troubles{kind="backup-failed"} 1',
-      ),
-    5_000,
-    'the alert',
-  );
-
-  await shellIn(dataDirOf(home, 'twice'), 'echo damaged >origin');
-  await expect(volume('restore', 'twice')).rejects.toThrow('--overwrite');
-  await volume('restore', 'twice', '--overwrite');
-  expect(read(home, 'twice', 'origin')).toBe('h3\n');
-  await runsOn(home, 'twice');
+test('the volume of a node without power stays there until the node is back', async () => {
+  await writer.powerOff();
+  await storage.forget(writer.name);
+  await until(async () => (await shown()).includes('Pending'), 60_000, 'another task');
+  expect(await storage.nodesOf('attached', 'disk')).toEqual([writer.name]);
+  expect(await lines()).toEqual(await lines());
+  const why = `stays on node ${writer.name}, which is down`;
+  expect(await shown()).toContain(why);
+  expect(await docker('volume ls --cluster')).toContain(why);
+  expect(await docker('volume inspect disk')).toContain(why);
+  await writer.boot();
+  await writer.startDaemon();
+  await untilWritten(written);
+  await untilManagers(hosts.all);
+  await checkWriters();
 });
 
-test('a pinned task does not start on a volume that was removed, until it is released', async () => {
-  const home = await homeHost(hosts, h1, 'twice');
-  await h1.mustDocker('service', 'scale', '--detach', 'twice=0');
-  await until(
-    async () => (await home.engine.docker('volume', 'rm', 'twice')).code === 0,
-    10_000,
-    'the removal',
-  );
-  await h1.mustDocker('service', 'scale', '--detach', 'twice=1');
-  await shows('twice', 'is missing on its node');
-  await expect(volume('release', 'twice')).rejects.toThrow('--force');
-  await volume('release', 'twice', '--force');
-  await shows('twice', 'Running');
-  await h1.mustDocker('service', 'rm', 'twice', 'first');
+test('the volume of a node that is removed for good goes to another one', async () => {
+  await writer.powerOff();
+  await storage.forget(writer.name);
+  await until(async () => (await shown()).includes('Pending'), 60_000, 'another task');
+  await docker(`node demote ${writer.name}`);
+  const removed = async (): Promise<boolean> =>
+    (await manager().docker('node', 'rm', '--force', writer.name)).code === 0;
+  await until(removed, 60_000, 'the node to be removed');
+  const next = await untilWritten(written);
+  expect(await storage.nodesOf('attached', 'disk')).toEqual([next.name]);
+  await checkWriters();
 });
-
-test.each(['source', 'target', 'leader'] as const)(
-  'the %s loses power during a move',
-  async (name) => {
-    const leader = await untilManagers(hosts.all);
-    const [source, target] = hosts.all.filter((host) => host !== leader) as [Host, Host];
-    const victim = { source, target, leader }[name];
-    const via = victim === leader ? source : leader;
-    await fill(source, name, 'head -c 30000000 /dev/urandom >big; sha256sum big >sum');
-    await serve(name);
-    await runsOn(source, name);
-    await hosts.throttle(target, 40_000);
-    const moving = via.daemon.natswarm({}, 'volume', 'move', name, '--to', target.name);
-    await until(
-      async () => Boolean((await volumeOn(via, name)).Transfer?.CopiedBytes),
-      10_000,
-      'the copy',
-    );
-    await victim.powerOff();
-    const result = await moving;
-    await hosts.throttle(target, 0);
-    await powerOn(hosts, victim);
-
-    const home = await homeHost(hosts, via, name);
-    expect({ home: home.name, ...result }).toMatchObject(
-      victim === leader ? { home: target.name, code: 0 } : { home: source.name, code: 1 },
-    );
-    await runsOn(home, name);
-    await shellIn(dataDirOf(home, name), 'sha256sum --check sum');
-    const written = read(source, name, 'log');
-    expect(read(home, name, 'log').startsWith(written)).toBe(true);
-    await expect(containerOf(home === source ? target : source, name)).rejects.toThrow(
-      'no container',
-    );
-    await until(
-      async () => !/partial|deleting/.test((await copiesOf(via, name)).join()),
-      10_000,
-      'the cleanup',
-    );
-    await via.mustDocker('service', 'rm', name);
-  },
-);
