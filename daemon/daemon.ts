@@ -80,9 +80,7 @@ async function serve(
   logger: Logger,
   scope: AbortSignal,
 ): Promise<void> {
-  const { unknownVariables, ...settings } = config;
-  logger.info({ version, ...settings }, 'starting');
-  for (const name of unknownVariables) logger.warn({ name }, 'unknown_variable');
+  logSettings(config, logger);
   const sockets = apiSockets(config, takeInheritedSockets());
   const files = new NodeFiles(config.stateDir);
   claimDirectory('state-dir', config.stateDir);
@@ -145,6 +143,12 @@ async function serve(
   // first: what follows takes longer than clients of the other managers should wait
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
+}
+
+function logSettings(config: Config, logger: Logger): void {
+  const { unknownVariables, ...settings } = config;
+  logger.info({ version, ...settings }, 'starting');
+  for (const name of unknownVariables) logger.warn({ name }, 'unknown_variable');
 }
 
 function refuseSwarmMode(facts: EngineFacts, config: Config): void {

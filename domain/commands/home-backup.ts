@@ -16,7 +16,7 @@ import { serviceCreate, serviceUpdate } from './service.ts';
  */
 export const homeBackup: Command = {
   decide(view, ctx, input) {
-    const body = new Body('volume.backup', input);
+    const body = new Body('home.backup', input);
     requireLiveCopy(view, body.id());
     const job = backupJobOf(view, body.id());
     const spec = withSettings(view, job?.spec ?? newJob(view, body.id(), ctx), body);

@@ -53,10 +53,11 @@ const refuse = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
 /** A command on one volume that is not being transferred. */
 const onVolume = (
+  command: string,
   decide: (view: View, home: Home, body: Body, ctx: Context) => Decision,
 ): Command => ({
   decide(view, ctx, input) {
-    const body = new Body('volume', input);
+    const body = new Body(command, input);
     const id = body.id();
     requireFeature(view, homesLevel, 'operations on local volumes');
     if (!isVolumeName(id))
@@ -164,7 +165,7 @@ function requireFit(view: View, users: readonly Claimant[], nodeId: string, now:
 }
 
 /** `{id, node, from?, overwrite?}` → `{id}` of the transfer. */
-export const homeMove = onVolume((view, { id: name }, body, ctx) => {
+export const homeMove = onVolume('home.move', (view, { id: name }, body, ctx) => {
   const { nodeId: from } = requireLiveCopy(view, name, body.text('from'));
   requireStorageNode(view, from);
   const { homes, users } = groupOf(view, name, from);
@@ -200,12 +201,12 @@ function replaceData(
 }
 
 /** `{id, node?, overwrite?}` → `{id}` of the transfer, whose target then waits for the archive. */
-export const homeImport = onVolume((view, home, body, ctx) =>
+export const homeImport = onVolume('home.import', (view, home, body, ctx) =>
   replaceData(view, home, body, ctx.newId(), { kind: 'import' }),
 );
 
 /** `{id, node?, source?, secret?, snapshot?, overwrite?}` → `{id}` of the transfer. */
-export const homeRestore = onVolume((view, home, body, ctx) => {
+export const homeRestore = onVolume('home.restore', (view, home, body, ctx) => {
   const [volume, snapshot] = [body.text('source') || home.id, body.text('snapshot')];
   if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))
     throw daemonFault(
@@ -225,7 +226,7 @@ export const homeRestore = onVolume((view, home, body, ctx) => {
 /** `{id}` → `{}` */
 export const homeCancel: Command = {
   decide(view, _ctx, input) {
-    const { id, transfer } = requireHome(view, new Body('volume', input).id());
+    const { id, transfer } = requireHome(view, new Body('home.cancel', input).id());
     if (transfer === undefined) throw refuse(`volume ${id} is not being transferred`);
     if (isPastReturn(view, transfer))
       throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
@@ -237,7 +238,7 @@ const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): reado
   copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
 
 /** `{id, node}` → `{}`. Makes the copy on that node the only home. The caller checks that it exists. */
-export const homeAdopt = onVolume((view, home, body, { now }) => {
+export const homeAdopt = onVolume('home.adopt', (view, home, body, { now }) => {
   const nodeId = body.text('node');
   requireStorageNode(view, nodeId);
   const { state, isPruned } = copyOn(home, nodeId) ?? {};
@@ -253,7 +254,7 @@ export const homeAdopt = onVolume((view, home, body, { now }) => {
 });
 
 /** `{id, node?}` → `{}`. Lets the volume's users start on an empty volume. Deletes nothing. */
-export const homeRelease = onVolume((view, { id }, body) => {
+export const homeRelease = onVolume('home.release', (view, { id }, body) => {
   const home = requireHome(view, id);
   const live =
     copiesIn(home, 'live').length > 0 ? [requireLiveCopy(view, id, body.text('node'))] : [];
@@ -275,7 +276,7 @@ export const homeRelease = onVolume((view, { id }, body) => {
 });
 
 /** `{id, node?}` → `{}`. Has leftover copies deleted, and the anonymous volume of a removed service. */
-export const homePrune = onVolume((view, { id }, body) => {
+export const homePrune = onVolume('home.prune', (view, { id }, body) => {
   const home = requireHome(view, id);
   const live = copiesIn(home, 'live');
   const isUnused = isOrphanedVolume(view, home);

@@ -98,6 +98,9 @@ const others = [
   'manager/leader/scheduler',
   'manager/leader/services/*',
   'manager/leader/update-checks',
+  'manager/leader/volume-homes',
+  'manager/leader/volume-sizes',
+  'manager/leader/volume-transfers',
   'manager/leader/volumes',
 ];
 

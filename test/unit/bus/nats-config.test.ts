@@ -120,6 +120,7 @@ test('rights follow the role', () => {
         'natswarm.v1.node.n1.membership',
         'natswarm.v1.node.n1.network',
         'natswarm.v1.node.n1.probe',
+        'natswarm.v1.node.n1.storage',
         'natswarm.v1.node.n1.tree',
         'natswarm.v1.node.n1.tunnels',
         'natswarm.v1.node.n1.volume',
