@@ -8,13 +8,13 @@ import { median } from './statistics.ts';
 
 const rounds = 3;
 /** Of 1 MB each. */
-const files = 1_000;
+const files = Number(process.env['VOLUME_MB'] ?? 1_000);
 /** Logs the uptime, and rewrites 1 % of the files when it stops. */
 const writer = `cd /data; trap 'for i in $(seq ${files / 100}); do head -c 1000000 /dev/urandom >f$i; done; exit' TERM
 while :; do cut -d" " -f1 /proc/uptime >>ticks; sleep 0.05; done`;
 
 /**
- * Moves 1 GB between two hosts, alternating with rsync over SSH (needs sshd). Medians, in seconds. `sshSyncedS` includes the flush to
+ * Moves 1 GB (or `VOLUME_MB`) between two hosts, alternating with rsync over SSH (needs sshd). Medians, in seconds. `sshSyncedS` includes the flush to
  * disk that a move waits for. `downS` and `restartS` are the longest pause of the service in a move and in a forced update.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
