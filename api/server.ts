@@ -24,7 +24,9 @@ import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
 import { nodeRoutes } from './routes/node.ts';
+import { proxyRoutes } from './routes/proxy.ts';
 import { rebalanceRoutes } from './routes/rebalance.ts';
+import { registryRoutes } from './routes/registry.ts';
 import { serviceRoutes } from './routes/service.ts';
 import { servicePatchRoutes } from './routes/service-patch.ts';
 import { stateLogRoutes } from './routes/state-log.ts';
@@ -165,6 +167,8 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...rebalanceRoutes(deps),
     ...volumeRoutes(deps),
     ...localVolumeRoutes(deps),
+    ...proxyRoutes(deps),
+    ...registryRoutes(deps),
   };
 }
 

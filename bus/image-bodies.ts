@@ -50,6 +50,13 @@ const source = v.object({
 
 const sources = cutList(source, limits.imageSourcesMax);
 
+/** Asks a node to remove an image if its disk usage is above `cleanup` percent. The lists are never cut. */
+const cleanupAsk = v.object({
+  cleanup: countWithin(1, 99),
+  keep: v.object({ references: v.array(image), keys: v.array(key) }),
+});
+export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
+
 /**
  * What managers ask a node: to offer an image, to fetch one, to list all, to name those that others can get, to list those from other nodes, or
  * to remove some of these.
@@ -61,6 +68,7 @@ const imageAsk = v.union([
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
   v.object({ fetched: countWithin(1, limits.imagesListedMax) }),
   v.object({ remove: cutList(image, limits.imagesListedMax) }),
+  cleanupAsk,
 ]);
 export const imageAskFrom = reader(imageAsk);
 

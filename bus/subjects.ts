@@ -27,6 +27,7 @@
  * | `natswarm.v1.agent.<node>.applied` | message | that node | it does as the table of a network says |
  * | `natswarm.v1.agent.<node>.load` | message | that node | what is in use of it, every 10 s; managers subscribe while somebody looks at the live page, or services are placed by it |
  * | `natswarm.v1.agent.<node>.usage` | message | that node | what its tasks use, every 10 s, of services that scale by their load or are placed by it |
+ * | `natswarm.v1.agent.<node>.sites` | request | that node | routes and certificates for its HTTPS proxy; answered when they change |
  * | `natswarm.v1.node.<node>.assign` | message | the leader | assignments: the full set, then numbered increments |
  * | `natswarm.v1.node.<node>.membership` | message | the leader | roots to trust, managers, whether to renew the certificate |
  * | `natswarm.v1.node.<node>.logs` | request | managers | asks the node's agent for the log of one of its tasks |
@@ -60,6 +61,7 @@ const agentVerbs = [
   'image',
   'load',
   'usage',
+  'sites',
 ] as const;
 /** The verbs of the leader's actor for a node. */
 const sessionVerbs: readonly AgentVerb[] = ['hello', 'status', 'beat', 'leave'];

@@ -11,28 +11,33 @@ function numberOf(what: string, value: string): number {
   throw new EngineError(`${what} "${value}" of a secret or config is not a number`, false);
 }
 
+/** Throws unless the directory is in memory. */
+export function taskDirIn(runDir: string, taskId: string): string {
+  if (!isInMemory(runDir))
+    throw new EngineError(
+      `the run directory ${runDir} is on a disk, and secrets must stay in memory: start the daemon with --run-dir on a tmpfs`,
+      false,
+    );
+  return join(runDir, 'files', taskId);
+}
+
 /**
  * Stores files of tasks in the run directory, which is in memory: their content is lost with the machine's power.
  * @param runDir the daemon's own
  */
 export function taskFileStore(runDir: string): FileStore {
-  const dir = join(runDir, 'files');
   return {
     write: async (taskId, name, data, { UID, GID, Mode }, root) => {
-      if (!isInMemory(runDir))
-        throw new EngineError(
-          `the run directory ${runDir} is on a disk, and secrets must stay in memory: start the daemon with --run-dir on a tmpfs`,
-          false,
-        );
+      const dir = taskDirIn(runDir, taskId);
       const [uid, gid] = [numberOf('UID', UID), numberOf('GID', GID)];
-      await mkdir(join(dir, taskId), { recursive: true, mode: 0o700 });
-      const file = join(dir, taskId, name);
+      await mkdir(dir, { recursive: true, mode: 0o700 });
+      const file = join(dir, name);
       await rm(file, { force: true });
       await writeFile(file, data, { mode: 0o600, flag: 'wx' });
       await chown(file, root.uid + uid, root.gid + gid);
       await chmod(file, Mode & 0o777);
       return file;
     },
-    remove: (taskId) => rm(join(dir, taskId), { recursive: true, force: true }),
+    remove: (taskId) => rm(join(runDir, 'files', taskId), { recursive: true, force: true }),
   };
 }

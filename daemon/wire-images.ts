@@ -6,6 +6,7 @@ import type { NodeIdentity } from '../actors/node/identity.ts';
 import { errorText } from '../domain/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
+import { ImageCleanup } from '../storage/images/cleanup.ts';
 import { storedList } from '../storage/stored-list.ts';
 import type { LocalVolumes } from '../storage/volumes/local-volumes.ts';
 import type { Config } from './config.ts';
@@ -90,5 +91,6 @@ export function nodeImages(
   };
   const watch: NodeImages['watch'] = (onChange, until) =>
     followEvents(engine, { type: ['image'] }, (announce = onChange), until);
-  return Object.assign(images, { serve, watch, close });
+  const cleanup = new ImageCleanup(engine, report);
+  return Object.assign(images, { serve, watch, close, cleanUp: cleanup.removeOne.bind(cleanup) });
 }

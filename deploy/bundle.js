@@ -5,7 +5,7 @@
 //   part-….js      one for each module that is imported dynamically: the daemon, the definitions of all commands, and what
 //                  single commands need
 //
-// A part is whole, and loads another one at its start at most: an upgrade may replace the files below a running daemon.
+// A part is self-contained, because an upgrade may replace the files below a running daemon. The optional ones implement ports.
 // With two arguments it puts all of another program, whose entry is the first, into the second (test/fixtures/programs/make).
 // `--in-place FILE…` builds programs of the benchmarks as natswarm itself is built.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -38,6 +38,8 @@ const unused = {
     onResolve({ filter }, ({ path, importer }) =>
       isDockerode(importer) ? { path, namespace: 'unused' } : undefined,
     );
+    // acme-client's deprecated interface needs all of node-forge
+    onResolve({ filter: /^\.\/crypto\/forge$/ }, ({ path }) => ({ path, namespace: 'unused' }));
     onLoad({ filter: /./, namespace: 'unused' }, () => ({ contents: 'module.exports = {};' }));
   },
 };
@@ -58,8 +60,8 @@ const apart = (parts, filter) => ({
     });
   },
 });
-/** Loaded at the daemon's start, if there is a collector of traces. */
-const early = /\/span-exporter\.js$/;
+/** Loaded only by daemons that export traces, or that work for the HTTPS proxy. */
+const optional = /\/(span-exporter|acme|proxy-host)\.js$/;
 
 const dir = 'dist/cmd';
 const [entry, file] = process.argv.slice(2);
@@ -113,7 +115,7 @@ else {
   await bundle(program, program, /^\./);
   const definitions = join(dir, 'run-command.js');
   for (const [module, name] of parts)
-    await bundle(module, join(dir, name), module === definitions ? /^\./ : early);
+    await bundle(module, join(dir, name), module === definitions ? /^\./ : optional);
   // whose packages are in it, for the copyright file of the Debian package
   writeFileSync('dist/program.json', JSON.stringify([...sources]));
 }

@@ -45,6 +45,7 @@ const growing: ReadonlySet<string> = new Set([
   'cluster.update',
   'actor.keep',
   'home.backup',
+  'proxy.enable',
 ]);
 
 const fullText =

@@ -185,6 +185,14 @@ export const limits = {
   probeErrorLengthMax: 200,
   probeMs: 5_000,
   probeBytesMax: MiB,
+  /** Pairs of a hostname and a path in the HTTPS proxy. */
+  routesMax: 2_000,
+  /** Certificates that are kept without a route. */
+  unusedDomainsMax: 1_000,
+  certificateOrdersMax: 8,
+  /** Sites in one message to a node; one more may follow. */
+  sitePageBytes: 512 * KiB,
+  registryLoginsMax: 100,
   /** Images travel between nodes in pieces of this size, bytes, and larger ones if a layer had more pieces than this. */
   imagePieceBytes: 512 * KiB,
   imagePiecesMax: 4_096,

@@ -85,7 +85,7 @@ function resourceEnv({ generic = [] }: Task): readonly string[] {
  */
 export function withParts(
   body: ReturnType<typeof containerBody>,
-  { files = [], endpoints = {} }: ContainerParts,
+  { files = [], endpoints = {}, env = [] }: ContainerParts,
   confines = false,
 ) {
   const { HostConfig } = body;
@@ -111,6 +111,7 @@ export function withParts(
   const networks = Object.entries(endpoints).map(([name, one]) => [name, endpointBody(one)]);
   return {
     ...body,
+    Env: filled([...(body.Env ?? []), ...env]),
     HostConfig: {
       ...HostConfig,
       Mounts: filled([...(HostConfig.Mounts ?? []), ...mounts]),
@@ -170,7 +171,11 @@ function hostConfig(task: Task, spec: ContainerSpec) {
     Init: spec.Init ?? undefined,
     Sysctls: spec.Sysctls,
     CapAdd: spec.CapabilityAdd,
-    CapDrop: spec.CapabilityDrop,
+    // with raw sockets, a routed task could pose as the proxy
+    CapDrop:
+      task.proxyRole === 'backend'
+        ? [...(spec.CapabilityDrop ?? []), 'CAP_NET_RAW']
+        : spec.CapabilityDrop,
     Ulimits: spec.Ulimits,
     OomScoreAdj: spec.OomScoreAdj,
     Isolation: spec.Isolation,

@@ -98,16 +98,15 @@ export class DockerController implements Controller {
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const task = this.#task;
-    const { events, images, allowed } = this.#shared;
+    const { events, allowed } = this.#shared;
     events.open();
     const host = await this.#shared.host(scope);
     const bare = containerBody(task, host.node, allowed);
-    const auth = task.spec.ContainerSpec.PullOptions?.RegistryAuth;
     const [parts, isPulled] = await Promise.all([
       this.#hooks.prepare(task, host, scope),
-      this.#traced('pull', () => images.refresh(bare.Image, auth, scope)),
+      this.#traced('pull', () => this.#refresh(bare.Image, scope)),
     ]);
-    const pull = () => this.#traced('pull', () => images.fetch(bare.Image, auth, scope));
+    const pull = () => this.#traced('pull', () => this.#fetch(bare.Image, scope));
     const pinned = isPulled
       ? undefined
       : await this.#hooks.pinnedImage(task, { ...host, pull }, scope);
@@ -170,6 +169,29 @@ export class DockerController implements Controller {
       await removeContainer(this.#container(), scope);
       this.#isNew = false;
     }
+  }
+
+  /** The swarm's login comes first. The service's own credential may be for another account on that registry. */
+  #credentials(): readonly (string | undefined)[] {
+    const { registryAuth, spec } = this.#task;
+    return [...(registryAuth ? [registryAuth] : []), spec.ContainerSpec.PullOptions?.RegistryAuth];
+  }
+
+  async #refresh(image: string, scope: AbortSignal): Promise<boolean> {
+    for (const auth of this.#credentials())
+      if (await this.#shared.images.refresh(image, auth, scope)) return true;
+    return false;
+  }
+
+  /** Resolves with the first failure; undefined if the image is here. */
+  async #fetch(image: string, scope: AbortSignal): Promise<string | undefined> {
+    let first: string | undefined;
+    for (const auth of this.#credentials()) {
+      const failure = await this.#shared.images.fetch(image, auth, scope);
+      if (failure === undefined) return undefined;
+      first ??= failure;
+    }
+    return first;
   }
 
   #traced<T>(step: 'pull' | 'create' | 'start', work: () => Promise<T>): Promise<T> {

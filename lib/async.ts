@@ -164,6 +164,20 @@ export class ChangeSignal {
     for (const end of waiting) end(refusal);
   }
 
+  /** Resolves with the next change, or when the scope ends. */
+  next(scope: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (scope.aborted) return resolve();
+      const end = (): void => {
+        scope.removeEventListener('abort', end);
+        this.#waiting.delete(end);
+        resolve();
+      };
+      scope.addEventListener('abort', end);
+      this.#waiting.add(end);
+    });
+  }
+
   /** Resolves with the next change, or after `ms`. Rejects with the refusal. */
   pause(clock: Clock, ms: number): Promise<void> {
     return new Promise((resolve, reject) => {

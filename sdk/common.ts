@@ -7,4 +7,6 @@ export type { LogLine, LogOptions } from './service-logs.ts';
 export { isSettled, isStopped, type ServiceView } from './service-view.ts';
 export { type Listed, Service, type Shown } from './swarm.ts';
 export { type BackupOptions, type RestoreOptions, Volume } from './volume.ts';
+export type { ApiDomain } from '../domain/model/proxy.ts';
+export type { HttpsProxy, ProxyOptions } from './proxy.ts';
 export type { LocalVolume } from '../domain/model/api-volume.ts';

@@ -4,6 +4,7 @@ import { OwnActors, RemoteActor, type RunOptions } from './actors.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
+import { HttpsProxy } from './proxy.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
@@ -56,7 +57,7 @@ export class AnySwarm {
    * @param fields the fields to return in addition to the ID, such as `['Status']`
    */
   async list(
-    kind: 'service' | 'task' | 'node' | 'secret' | 'config' | 'volume',
+    kind: 'service' | 'task' | 'node' | 'secret' | 'config' | 'volume' | 'proxy' | 'registry',
     filters: Readonly<Record<string, readonly string[]>> = {},
     fields?: readonly string[],
   ): Promise<Listed> {
@@ -86,6 +87,19 @@ export class AnySwarm {
 
   volume(name: string): Volume {
     return new Volume(this, name);
+  }
+
+  proxy(): HttpsProxy {
+    return new HttpsProxy(this);
+  }
+
+  /** Verifies a registry credential and stores it for all nodes. No task restarts. */
+  async login(registry: string, username: string, password: string): Promise<void> {
+    await this.request('registry.login', { id: registry, username, password });
+  }
+
+  async logout(registry: string): Promise<void> {
+    await this.request('registry.logout', { id: registry });
   }
 
   /** Streams cluster events in order and without duplicates, until the signal aborts. */

@@ -20,7 +20,7 @@ export interface BackupOptions {
   readonly keep?: string;
 }
 
-interface Requester {
+export interface Requester {
   request(operation: string, body: object): Promise<unknown>;
 }
 

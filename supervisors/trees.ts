@@ -56,6 +56,7 @@ export const trees = {
       { id: 'tunnels' },
       { id: 'tree' },
       { id: 'usage' },
+      { id: 'proxy' },
     ],
   },
 } as const satisfies Readonly<Record<string, Tree>>;

@@ -19,12 +19,14 @@ import { receive } from '../mailboxes.ts';
 import { engineLogic } from './engine.machine.ts';
 import { feedHandlerLogic } from './feed-handler.ts';
 import { LocalNetworksHook } from './hooks/local-networks.ts';
+import { ProxyHook } from './hooks/proxy.ts';
 import { type HookPorts, TaskHooks, taskHooks } from './hooks/task-hooks.ts';
 import { logHandler } from './log-handler.ts';
 import { NetworkTables } from './network-tables.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { Executor } from './ports/executor.ts';
 import type { ContainerPlace, ServiceClients } from './ports/networks.ts';
+import type { ProxyHost } from './ports/proxy.ts';
 import { Reporter } from './reporter.ts';
 import { sessionLogic } from './session.machine.ts';
 import { shortErrorText } from './task-status.ts';
@@ -67,6 +69,8 @@ export interface AgentOptions
   readonly clients?: ServiceClients;
   /** Without them other nodes get no images from this one. */
   readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
+  /** Loaded when the node gets a task of the HTTPS proxy. */
+  readonly proxyHost?: (() => Promise<ProxyHost>) | undefined;
   /** The tree gave up: its actors have ended, the containers run on. */
   readonly onEscalate?: (reason: unknown) => void;
 }
@@ -125,6 +129,7 @@ export class Agent {
   #hasSession = false;
   #tables: NetworkTables | undefined;
   readonly #localNetworks: LocalNetworksHook | undefined;
+  readonly #proxy: ProxyHook | undefined;
   readonly #tablesGiven: Set<string>;
 
   constructor(options: AgentOptions) {
@@ -132,6 +137,7 @@ export class Agent {
     const { localNetworks } = options.executor;
     this.#options = options;
     this.#localNetworks = localNetworks && new LocalNetworksHook(options, localNetworks);
+    this.#proxy = options.proxyHost && new ProxyHook(options, options.proxyHost);
     this.#tablesGiven = new Set(options.netplane?.networks());
     this.#gate = new TermGate(epochStore, log, (epoch) => options.onLeaderTerm?.(epoch));
     this.#reporter = new Reporter(options);
@@ -158,6 +164,7 @@ export class Agent {
       tunnels: this.#tunnelsPart(),
       tree: this.#treePart(),
       usage: this.#usagePart(),
+      proxy: this.#proxy && asyncChild(this.#proxy.run.bind(this.#proxy)),
     });
     this.#supervisor.startAll(parts);
     for (const part of ['logs', 'tunnels', 'tree'])
@@ -332,7 +339,13 @@ export class Agent {
         message: 'preparing',
         err,
       });
-    const ports = { ...this.#options, localNetworks: this.#localNetworks, hasSession, note };
+    const ports = {
+      ...this.#options,
+      localNetworks: this.#localNetworks,
+      proxy: this.#proxy,
+      hasSession,
+      note,
+    };
     const hooks = new TaskHooks(taskHooks(ports), this.#options.log);
     return {
       logic: workerLogic,

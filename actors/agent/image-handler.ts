@@ -62,6 +62,7 @@ export class ImageHandler {
     if ('list' in ask) return firstOf(await this.#images.list(), ask.list);
     if ('names' in ask) return this.#names(ask.names);
     if ('fetched' in ask) return firstOf(await this.#images.fetched(), ask.fetched);
+    if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };
     if ('remove' in ask) return { removed: await this.#remove(ask.remove) };
     const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? []);
     return offer === undefined ? {} : { offer, more };

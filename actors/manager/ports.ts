@@ -3,9 +3,11 @@ import type { SecretRequest } from '../../domain/assign/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/commands/command.ts';
 import type { Room } from '../../domain/disk-room.ts';
 import type { LogForm, Network } from '../../domain/model/objects.ts';
+import type { AcmeAccount, AcmeSettings } from '../../domain/model/proxy.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { StepResult, VolumeStep } from '../../domain/orchestrate/volume-steps.ts';
+import type { OrderResult } from '../../domain/proxy/certificates.ts';
 import type { Registry } from '../../supervisors/registry.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import type { CaPorts } from './leader/reconcile/ca.ts';
@@ -56,6 +58,8 @@ export interface ManagerOptions extends Runtime {
   readonly newUnlockKey: CommandContext['newUnlockKey'];
   /** Without it the CA stays as it is. */
   readonly ca?: CaPorts;
+  /** Loaded when the HTTPS proxy is enabled. */
+  readonly siteCertificates?: () => Promise<SiteCertificates>;
   /** Without it secrets have no drivers. */
   readonly secretDrivers?: SecretDrivers;
   /** Without it there are no networks of Docker plugins. */
@@ -87,3 +91,16 @@ export type ManagerEvent =
   | { readonly type: 'closed' }
   /** The log's servers are lost, and no other manager has counted yet: this one must continue alone. Sent once. */
   | { readonly type: 'stranded' };
+
+/** Certificates for the sites of the HTTPS proxy. Failures are results. */
+export interface SiteCertificates {
+  newAccount(): AcmeAccount;
+  /** @param canStore asked before the CA issues the certificate, which counts against its rate limits */
+  order(
+    host: string,
+    acme: AcmeSettings & AcmeAccount,
+    canStore: () => boolean,
+  ): Promise<OrderResult>;
+  /** Validates a user's own chain and key. */
+  read(host: string, pem: string, now: number): OrderResult;
+}

@@ -62,6 +62,11 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return clusterEvent(change, isCommanded);
     case 'home':
       return volumeEvent(change, isCommanded);
+    case 'domain':
+      return domainEvent(change, isCommanded);
+    case 'proxy':
+    case 'registry':
+      return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
     case 'actor':
     case 'request':
     case 'volume':
@@ -166,16 +171,39 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
   return { kind: 'node', action, name: id, data };
 }
 
+/** For objects whose name is their ID. */
+const namedEvent = (
+  kind: BusEvent['kind'],
+  id: string,
+  action: string,
+  data: object = {},
+): BusEvent => ({
+  kind,
+  action,
+  name: id.replaceAll('.', '+'),
+  data: { id, name: id, ...data },
+});
+
+function domainEvent(
+  { id, before, after }: AppliedTo<'domain'>,
+  isCommanded: boolean,
+): BusEvent | undefined {
+  const { certificate, attempts } = after ?? {};
+  if (certificate && certificate.chainPem !== before?.certificate?.chainPem)
+    return namedEvent('domain', id, 'issued');
+  if (attempts?.error && attempts.error !== before?.attempts?.error)
+    return namedEvent('domain', id, 'failed', {
+      error: attempts.error.slice(0, limits.clientEventTextMax),
+    });
+  return isCommanded ? namedEvent('domain', id, 'updated') : undefined;
+}
+
 function volumeEvent(
   { id, before, after }: AppliedTo<'home'>,
   isCommanded: boolean,
 ): BusEvent | undefined {
-  const event = (action: string, data: object = {}): BusEvent => ({
-    kind: 'volume',
-    action,
-    name: id.replaceAll('.', '+'),
-    data: { id, name: id, ...data },
-  });
+  const event = (action: string, data: object = {}): BusEvent =>
+    namedEvent('volume', id, action, data);
   const left = after?.copies.find(
     ({ nodeId, leftBy }) => leftBy && copyOn(before, nodeId)?.leftBy !== leftBy,
   );

@@ -57,6 +57,13 @@ const fields = {
   command: { type: 'string', description: 'the shell command that prints the dump' },
   service: { type: 'string', description: 'the service in whose container the dump runs' },
   keep: { type: 'string', description: 'the retention, such as daily=7,weekly=4' },
+  email: { type: 'string', description: 'the contact address for the certificate authority' },
+  directory: { type: 'string', description: 'the URL of an ACME directory' },
+  roots: { type: 'string', description: 'PEM roots for the connection to a private ACME server' },
+  image: { type: 'string', description: 'an image of Traefik 3' },
+  constraints: { type: 'array', items: { type: 'string' }, description: 'placement constraints' },
+  username: { type: 'string', description: 'the user of the registry' },
+  password: { type: 'string', description: 'the password or access token' },
   idempotencyKey: {
     type: 'string',
     description: 'a request with the same key and the same other fields is carried out once a day',

@@ -17,6 +17,8 @@ import {
 } from '../routes/local-volume.ts';
 import { networkActions } from '../routes/network.ts';
 import { nodeActions } from '../routes/node.ts';
+import { changeProxy, listDomains, type ProxyVerb, proxyVerbs } from '../routes/proxy.ts';
+import { listRegistries, logIn, loginFields, logOut } from '../routes/registry.ts';
 import { serviceActions } from '../routes/service.ts';
 import { patchService, rollBackService } from '../routes/service-patch.ts';
 import { taskActions } from '../routes/task.ts';
@@ -35,12 +37,13 @@ export interface Operation extends Described {
 }
 type Operations = Readonly<Record<string, Operation>>;
 
-const looks = (
+const listing = (
   noun: Question['noun'],
-  actions: Pick<ObjectActions, 'list' | 'show'>,
+  list: ObjectActions['list'],
+  plural = `${noun}s`,
 ): Operations => ({
   [`${noun}.list`]: {
-    summary: `all ${noun}s, or those that match the filters`,
+    summary: `all ${plural}, or those that match the filters`,
     noun,
     isChange: false,
     about: 'all',
@@ -51,7 +54,7 @@ const looks = (
       const { limit = 0, next: after = '' } = asked;
       // commands of other clients go first
       await deps.turns.next();
-      return actions.list(deps, {
+      return list(deps, {
         filters: filtersOf(noun, asked),
         limit,
         after,
@@ -59,6 +62,13 @@ const looks = (
       });
     },
   },
+});
+
+const looks = (
+  noun: Question['noun'],
+  actions: Pick<ObjectActions, 'list' | 'show'>,
+): Operations => ({
+  ...listing(noun, (deps, asked) => actions.list(deps, asked)),
   [`${noun}.get`]: {
     summary: `one ${noun}, as Docker’s API shows it`,
     noun,
@@ -160,6 +170,16 @@ const volumeChange = (verb: VolumeVerb): Operation => ({
   run: (deps, asked, caller) => changeVolume(deps, verb, asked, caller),
 });
 
+const proxyChange = (verb: ProxyVerb): Operation => ({
+  ...proxyVerbs[verb],
+  noun: 'proxy',
+  isChange: true,
+  about: 'one',
+  run: (deps, asked, caller) => changeProxy(deps, verb, asked, caller),
+});
+
+const registryChange = { noun: 'registry', isChange: true, about: 'one' } as const;
+
 /** The operations on the cluster's objects, by the end of their subject. */
 export const operations: ReadonlyMap<string, Operation> = new Map(
   Object.entries<Operation>({
@@ -205,6 +225,23 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
         volumeChange(verb),
       ]),
     ),
+    ...listing('proxy', listDomains, 'domains of the HTTPS proxy'),
+    'proxy.enable': proxyChange('enable'),
+    'proxy.disable': proxyChange('disable'),
+    'proxy.retry': proxyChange('retry'),
+    ...listing('registry', listRegistries, 'registry logins'),
+    'registry.login': {
+      ...registryChange,
+      summary: 'verify and store the swarm’s credential for the registry `id`',
+      needs: loginFields,
+      run: logIn,
+    },
+    'registry.logout': {
+      ...registryChange,
+      summary: 'remove the credential for the registry `id`',
+      needs: ['id'],
+      run: logOut,
+    },
   }),
 );
 

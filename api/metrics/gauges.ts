@@ -141,6 +141,15 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
         { volume: ID },
       ]),
   },
+  natswarm_domain_expiry_seconds: {
+    help: 'When the certificate of a domain expires, as Unix time; 0 without one. The label error has its current problem',
+    of: ({ state }) =>
+      (state?.domains ?? []).map(({ ID, ExpiresAt, Error: error = '' }) => [
+        ExpiresAt ? Date.parse(ExpiresAt) / 1_000 : 0,
+        // the CA's own text, in parentheses, differs between attempts
+        { domain: ID, error: error.replace(/ \(.*/, '') },
+      ]),
+  },
   swarm_manager_networks_total: {
     help: 'Networks',
     of: ({ state }) => one(state?.networks),

@@ -1,4 +1,5 @@
 import { isJob } from '../../domain/model/mode.ts';
+import { domainsOf } from '../../domain/proxy/status.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
 import { troubleKinds } from '../../domain/troubles/trouble.ts';
@@ -63,6 +64,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
       ),
     ),
     volumes: listedHomes(view).map((home) => localVolumeView(view, home)),
+    domains: domainsOf(view, now),
     networks: view.count('network'),
     secrets: view.count('secret'),
     configs: view.count('config'),

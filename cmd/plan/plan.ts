@@ -1,6 +1,9 @@
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
+import { proxyNetworkNames } from '../../domain/proxy/service.ts';
 import { sameData } from '../../domain/same-data.ts';
+import { envSecretsOf } from '../../domain/spec/env-secrets.ts';
+import { checkHttpLabels, httpSettingsOf } from '../../domain/spec/http-labels.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { RehearsedCall } from './rehearsal.ts';
@@ -41,8 +44,10 @@ export function planRow(
       const spec = specOf(body, step.apiVersion, networks);
       checkServiceSpec(spec, before);
       checkServiceLabelNames(spec, before);
+      checkHttpLabels(spec.Labels);
+      envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
       if (before === undefined) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`);
-      const change = serviceChange(before, spec);
+      const change = serviceChange(before, withProxyNetwork(spec, before, networks));
       return change && row('~', `: ${change.effect}`, change.fields);
     } catch (error) {
       return row('!', `: ${userMessage(error)}`);
@@ -55,6 +60,22 @@ export function planRow(
       ? row('~', ': new content; the tasks that use it are replaced')
       : row('!', `: content is immutable; rename it, or use natswarm ${noun} update`);
   return sameData(Labels ?? {}, found?.Spec?.Labels ?? {}) ? undefined : row('~', ': labels');
+}
+
+/** The daemon attaches a service with routes to a proxy network. */
+function withProxyNetwork(
+  spec: ServiceSpec,
+  before: ServiceSpec,
+  networks: ReadonlyMap<string, string>,
+): ServiceSpec {
+  if (httpSettingsOf(spec.Labels) === undefined) return spec;
+  const ids = Object.values(proxyNetworkNames).map((name) => networks.get(name));
+  const attached = before.TaskTemplate.Networks?.find(({ Target }) => ids.includes(Target));
+  const Networks = [
+    ...(spec.TaskTemplate.Networks ?? []),
+    attached ?? { Target: proxyNetworkNames.plain },
+  ];
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } };
 }
 
 /** Throws the daemon's error. */

@@ -54,6 +54,7 @@ export function managerPorts(
     leading: (report) => ({
       newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),
       newUnlockKey: () => formatUnlockKey(newKey()),
+      siteCertificates: () => import('../../pki/adapters/acme.ts'),
       secretDrivers: secretPlugins(() => options.api().engine),
       networkDrivers: networkPlugins(() => options.api().engine),
       volumeControllers: volumeControllers(() => options.api().engine),

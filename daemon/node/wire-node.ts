@@ -16,7 +16,7 @@ import { connectHere } from '../connect-here.ts';
 import { actorLog } from '../log.ts';
 import { probeTask } from '../probe-task.ts';
 import { storedList } from '../../storage/stored-list.ts';
-import { taskFileStore } from '../task-file-store.ts';
+import { taskDirIn, taskFileStore } from '../task-file-store.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
 import { nodeImages } from '../wire-images.ts';
@@ -148,6 +148,10 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       engineGraceMs: config.engineGraceMs,
       featureLevel: config.featureLevel,
       isShuttingDown,
+      proxyHost: async () => {
+        const { TraefikHost } = await import('../proxy-host.ts');
+        return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId));
+      },
       // nodes in containers share the kernel's ID
       boot: `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/net')}`,
     },

@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: '{{ $value }} backups have failed or are overdue.'
           todo: Run natswarm doctor on a manager for details and recovery steps.
+      - alert: SwarmDomainFailing
+        expr: max by (domain, error) (natswarm_domain_expiry_seconds{error!=""}) and on () max(natswarm_troubles{kind="domain-failing"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.domain }}: {{ $labels.error }}.{{ if $value }} Its certificate is valid until {{ $value | humanizeTimestamp }}.{{ end }}'
+          todo: natswarm proxy ls shows the details. After a fix, run natswarm proxy retry DOMAIN.
       - alert: SwarmJobFailed
         expr: max(natswarm_troubles{kind="job-failed"}) > 0
         labels: { severity: warning }

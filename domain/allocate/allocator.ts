@@ -113,6 +113,9 @@ export class Allocator {
       case 'config':
       case 'request':
       case 'secret':
+      case 'domain':
+      case 'proxy':
+      case 'registry':
       case 'home':
       case 'volume':
         return false;

@@ -36,20 +36,28 @@ interface Taken extends Range {
 const vnis = { ingress: 4_096, first: 4_097, last: 2 ** 24 - 1 } as const;
 /** Longest prefix that is used; earlier versions accepted longer ones. */
 const prefixLengthMax = 29;
-/** Size of the ingress network if the pool is large enough, addresses. */
-const ingressSizeMax = 2 ** 16;
-/** The fraction of a smaller pool that it uses. */
-const ingressShare = 1 / 16;
+/** Networks that many services share: their addresses, and in how many blocks of that size at the pool's end they are preferred. */
+const large = {
+  ingress: { sizeMax: 2 ** 16, blocks: 1 },
+  proxy: { sizeMax: 2 ** 13, blocks: 16 },
+} as const;
+/** The fraction of a smaller pool that each uses. */
+const largeShare = 1 / 16;
+type Use = keyof typeof large | 'user';
 
 /** With the requested subnets, and free ones for those that are missing. Throws a Fault if one overlaps another, or none is free. */
-export function overlayFor(view: View, spec: NetworkSpec): OverlayConfig {
+export function overlayFor(
+  view: View,
+  spec: NetworkSpec,
+  use: Use = spec.Ingress ? 'ingress' : 'user',
+): OverlayConfig {
   const all = spec.IPAM.Config;
   const [ofIpv4, ofIpv6] = [all.filter((config) => !isIpv6(config)), all.filter(isIpv6)];
   const taken = [...takenRanges(view)];
   const own: IpBlock[] = [];
   const subnets = vnisFor(view, spec, subnetCount(all)).map((vni, i): SubnetConfig => {
     const config = ofIpv4[i] ?? {};
-    const block = requestedSubnet(config.Subnet, taken) ?? chosenSubnet(view, spec.Ingress, taken);
+    const block = requestedSubnet(config.Subnet, taken) ?? chosenSubnet(view, use, taken);
     taken.push({ ...block, by: 'the same network' });
     const subnet = subnetWith(block, config, vni);
     return spec.EnableIPv6 === true
@@ -114,13 +122,13 @@ const rangeSizesMax = [2 ** 20, 2 ** 16, 0];
  * Finds a free subnet to which no node has another route, because an engine refuses the subnet of another network. If there is none,
  * for example because a VPN routes all private addresses, only small local networks are avoided, and at last none.
  */
-function chosenSubnet(view: View, isIngress: boolean, taken: readonly Taken[]): Range {
+function chosenSubnet(view: View, use: Use, taken: readonly Taken[]): Range {
   const ranges = new Set([...view.list('node')].flatMap(rangesOf));
   const ofNodes = [...ranges].flatMap((cidr) => ipv4Block(cidr) ?? []);
   for (const sizeMax of rangeSizesMax) {
     const avoided = ofNodes.filter((range) => sizeOf(range) <= sizeMax);
     const all = [...taken, ...avoided].toSorted((a, b) => a.first - b.first);
-    const found = freeSubnet(view.cluster(), isIngress, all);
+    const found = freeSubnet(view.cluster(), use, all);
     if (found !== undefined) return found;
   }
   throw new Fault(
@@ -144,10 +152,10 @@ function requireFree(subnet: Range, taken: readonly Taken[]): void {
   );
 }
 
-/** Searches from the beginning of the pools, for the ingress network from the end. */
+/** Searches from the beginning of the pools, for large networks from the end. */
 function freeSubnet(
   cluster: Pick<Cluster, 'defaultAddrPool' | 'subnetSize'> | undefined,
-  isIngress: boolean,
+  use: Use,
   taken: readonly Range[],
 ): Range | undefined {
   const pools = (cluster?.defaultAddrPool ?? []).flatMap((cidr) => ipv4Block(cidr) ?? []);
@@ -156,19 +164,23 @@ function freeSubnet(
   if (first === undefined) return undefined;
   // the first subnet is used last, since in Swarm it belongs to the ingress network
   const places = [{ first: first.first + size, last: first.last }, ...others, first];
-  return (isIngress ? ingressSubnet(pools, size, taken) : undefined) ?? freeIn(places, size, taken);
+  return (
+    (use === 'user' ? undefined : largeSubnet(pools, size, taken, use)) ??
+    freeIn(places, size, taken)
+  );
 }
 
-/** The ingress network is as large as possible: every node, and every service with a port on the mesh and its tasks, have an address there. */
-function ingressSubnet(
+function largeSubnet(
   pools: readonly Range[],
   sizeMin: number,
   taken: readonly Range[],
+  use: keyof typeof large,
 ): Range | undefined {
   const [pool] = pools.toSorted((a, b) => sizeOf(b) - sizeOf(a));
   if (pool === undefined) return undefined;
-  const size = Math.max(sizeMin, Math.min(ingressSizeMax, sizeOf(pool) * ingressShare));
-  return freeIn([{ first: pool.last - size + 1, last: pool.last }, pool], size, taken);
+  const size = Math.max(sizeMin, Math.min(large[use].sizeMax, sizeOf(pool) * largeShare));
+  const first = Math.max(pool.first, pool.last - large[use].blocks * size + 1);
+  return freeIn([{ first, last: pool.last }, pool], size, taken);
 }
 
 /** Finds the first free block of the size. Every range begins at a possible block. */

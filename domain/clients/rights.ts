@@ -5,7 +5,7 @@ import { didYouMean } from '../nearest.ts';
 
 /**
  * Rights of clients of the bus:
- * - `read`: view services, tasks, nodes and volumes, and receive all events;
+ * - `read`: view services, tasks, nodes, volumes and domains, and receive all events;
  * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
  * - `services`: all operations on all services, and `read`;
  * - `logs`: read the logs of all services;
@@ -42,6 +42,8 @@ export const operationNames: ReadonlySet<string> = new Set([
   ...verbsOf('secret', 'list get create update remove'),
   ...verbsOf('config', 'list get create update remove'),
   ...verbsOf('volume', 'list get move restore cancel adopt release prune backup'),
+  ...verbsOf('proxy', 'list enable disable retry'),
+  ...verbsOf('registry', 'list login logout'),
 ]);
 
 function verbsOf(noun: string, verbs: string): readonly string[] {
@@ -53,7 +55,7 @@ const words: ReadonlySet<string> = new Set([
   actors,
   logs,
   ...operationNames,
-  ...'service task node network secret config client cluster volume'
+  ...'service task node network secret config client cluster volume proxy domain registry'
     .split(' ')
     .map((kind) => `events:${kind}`),
 ]);
@@ -81,7 +83,9 @@ export interface Question {
     | 'secret'
     | 'config'
     | 'cluster'
-    | 'volume';
+    | 'volume'
+    | 'proxy'
+    | 'registry';
   /** Whether it changes something. */
   readonly isChange: boolean;
   /** Whether it reads logs, for which the right to view a service is not enough. */
@@ -90,7 +94,7 @@ export interface Question {
   readonly service?: Pick<ServiceSpec, 'Name' | 'Labels'>;
 }
 
-const readable: ReadonlySet<string> = new Set(['service', 'task', 'node', 'volume']);
+const readable: ReadonlySet<string> = new Set(['service', 'task', 'node', 'volume', 'proxy']);
 
 /** Throws `PermissionDenied` with the missing right. */
 export function requireRight({ spec: { Name, Allow } }: Client, asked: Question): void {

@@ -1,7 +1,7 @@
 import { daemonFault } from '../errors.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { backupLabels, backupPlanOf } from '../spec/backup-labels.ts';
-import { never } from '../spec/schedule-labels.ts';
+import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
@@ -44,7 +44,7 @@ function newJob(view: View, volume: string, ctx: Context): ServiceSpec {
   const name = `${volume.replaceAll('.', '-').slice(0, 48)}-backup`;
   return {
     Name: view.serviceByName(name) ? `${name}-${ctx.newId().slice(0, 6)}` : name,
-    Labels: { 'natswarm.schedule': never },
+    Labels: { [scheduleLabel]: never },
     Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
     TaskTemplate: {
       // shown in lists, and never pulled
@@ -90,7 +90,7 @@ function withSettings(view: View, spec: ServiceSpec, body: Body): ServiceSpec {
   };
   return {
     ...spec,
-    Labels: { ...spec.Labels, ...(schedule && { 'natswarm.schedule': schedule }) },
+    Labels: { ...spec.Labels, ...(schedule && { [scheduleLabel]: schedule }) },
     TaskTemplate: { ...task, ContainerSpec, ForceUpdate: task.ForceUpdate + (schedule ? 0 : 1) },
   };
 }

@@ -19,6 +19,8 @@ import { managerEnroll, managerSeated, managerStarted } from './manager.ts';
 import { networkCreate, networkRemove } from './network.ts';
 import { renewOf } from './new-version.ts';
 import { nodeRemove, nodeUpdate } from './node.ts';
+import { proxyDisable, proxyEnable, proxyRetry } from './proxy.ts';
+import { registryLogin, registryLogout } from './registry.ts';
 import {
   serviceCreate,
   serviceLoad,
@@ -58,6 +60,11 @@ export const commands: Readonly<Record<string, Command>> = Object.assign(
     'home.release': homeRelease,
     'home.prune': homePrune,
     'home.backup': homeBackup,
+    'proxy.enable': proxyEnable,
+    'proxy.disable': proxyDisable,
+    'proxy.retry': proxyRetry,
+    'registry.login': registryLogin,
+    'registry.logout': registryLogout,
     'node.join': nodeJoin,
     'node.pin': nodePin,
     'node.rejoin': nodeRejoin,

@@ -5,6 +5,7 @@ import {
   jobsLevel,
   movesLevel,
   pluginsLevel,
+  proxyLevel,
   releaseLevel,
   scaleLevel,
   sentLoadLevel,
@@ -18,6 +19,7 @@ import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orch
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
+import { envSecretsOf } from '../spec/env-secrets.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
@@ -37,6 +39,7 @@ import { checkSpecVersion, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withLocalImages } from './local-images.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
+import { checkRoutes, routeWarnings, withProxyNetwork } from './service-routes.ts';
 
 /** Registry credentials are part of the spec, so that nodes can pull images. */
 function withAuth(spec: ServiceSpec, registryAuth: string): ServiceSpec {
@@ -79,6 +82,8 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
       homesLevel,
       'labels for volumes, backups, sidecars, restarts and single ports',
     );
+  if (envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels).size > 0)
+    requireFeature(view, proxyLevel, 'secrets as environment variables');
   if (runsPlugin(spec.TaskTemplate))
     requireFeature(view, pluginsLevel, 'services of runtime "plugin"');
   if (checkScaleLabels(spec)) requireFeature(view, scaleLevel, 'autoscaled services');
@@ -89,7 +94,7 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
 }
 
 function warningsOf(view: View, spec: ServiceSpec): readonly string[] | null {
-  const warnings = startFirstWarnings(view, { spec });
+  const warnings = [...startFirstWarnings(view, { spec }), ...routeWarnings(view, spec)];
   return warnings.length > 0 ? warnings : null;
 }
 
@@ -107,11 +112,13 @@ export const serviceCreate: Command = {
       newName: () => newServiceName(ctx.random, isTaken),
       networkId: (word) => networkIdOf(view, word),
     });
-    const whole = withAuth(bare, body.text('registryAuth'));
+    const id = ctx.newId();
+    const whole = withAuth(withProxyNetwork(view, id, bare), body.text('registryAuth'));
     const spec = withLocalImages(view, whole, undefined, body.raw('images'));
     checkServiceSpec(spec);
     checkServiceLabelNames(spec);
     checkConnections(view, spec, undefined);
+    checkRoutes(view, spec);
     checkDependencies(view, spec);
     if (isJob({ spec })) requireFeature(view, jobsLevel, 'jobs');
     checkFeatures(view, spec);
@@ -122,7 +129,6 @@ export const serviceCreate: Command = {
         'AlreadyExists',
         `name conflicts with an existing object: service ${spec.Name} already exists`,
       );
-    const id = ctx.newId();
     const object = { id, spec, specVersion: 1, ...runFields(spec, undefined, ctx.now) };
     const change: Change = { op: 'put', kind: 'service', object };
     return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
@@ -164,6 +170,7 @@ function rolledBack(view: View, service: Service, now: number): ServiceFields {
   if (spec === undefined)
     throw new Fault('FailedPrecondition', `service ${service.id} does not have a previous spec`);
   checkConnections(view, spec, service);
+  checkRoutes(view, spec, service.spec);
   checkDependencies(view, spec);
   return {
     spec,
@@ -218,12 +225,13 @@ export const serviceUpdate: Command = {
     const id = body.id();
     const service = view.service(id);
     if (service === undefined) throw objectNotFound('service', id);
-    const whole = withAuth(bare, authFor(service, body));
+    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, body));
     const spec = withLocalImages(view, whole, service.spec, body.raw('images'));
     const rollback = isRollback(body);
     checkServiceSpec(spec, service.spec);
     checkServiceLabelNames(spec, service.spec, service.previousSpec);
     checkConnections(view, spec, service);
+    checkRoutes(view, spec, service.spec);
     checkDependencies(view, spec);
     checkFeatures(view, spec);
     checkSchedule(spec, ctx.now, ctx.nextRun);

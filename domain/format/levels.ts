@@ -22,6 +22,7 @@ export const otherNetworksLevel = 18;
 export const imageNamesLevel = 19;
 export const sentLoadLevel = 20;
 export const homesLevel = 21;
+export const proxyLevel = 22;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -29,34 +30,38 @@ export const homesLevel = 21;
  */
 export const featureLevels: readonly { readonly level: number; readonly adds: string }[] = [
   { level: 1, adds: 'managers and nodes report the levels that they support' },
-  { level: networksLevel, adds: 'networks of the cluster' },
+  { level: networksLevel, adds: 'swarm networks' },
   { level: dependenciesLevel, adds: 'secrets and configs' },
   { level: jobsLevel, adds: 'jobs' },
-  { level: versionsLevel, adds: 'new versions of secrets and configs under their names' },
-  { level: clientsLevel, adds: 'clients of the bus, and idempotency keys' },
-  { level: movesLevel, adds: 'tasks that move to other nodes' },
-  { level: actorsLevel, adds: 'states of programs’ actors' },
+  { level: versionsLevel, adds: 'versioned secrets and configs' },
+  { level: clientsLevel, adds: 'bus clients and idempotency keys' },
+  { level: movesLevel, adds: 'task rebalancing' },
+  { level: actorsLevel, adds: 'stored actor state' },
   {
     level: asksLevel,
-    adds: 'programs that ask actors by way of managers, and are kept out when they send too much',
+    adds: 'relayed actor requests and client rate limits',
   },
-  { level: imagesLevel, adds: 'images that nodes get from each other' },
-  { level: scaleLevel, adds: 'services that scale by their load' },
+  { level: imagesLevel, adds: 'node-to-node image distribution' },
+  { level: scaleLevel, adds: 'autoscaling' },
   { level: subnetsLevel, adds: 'networks with several subnets or with IPv6' },
   { level: pluginsLevel, adds: 'secrets from drivers, and Docker plugins as services' },
-  { level: releaseLevel, adds: 'updates that wait for a job or an address' },
-  { level: localImagesLevel, adds: 'services that name the image of a node' },
-  { level: volumesLevel, adds: 'volumes of the cluster' },
-  { level: connectionsLevel, adds: 'services that scale by their connections, and to none' },
+  { level: releaseLevel, adds: 'pre-update jobs and update checks' },
+  { level: localImagesLevel, adds: 'pinned local images' },
+  { level: volumesLevel, adds: 'CSI volumes' },
+  { level: connectionsLevel, adds: 'autoscaling on connections, and scale to zero' },
   {
     level: otherNetworksLevel,
     adds: 'networks of Docker plugins, containers outside of services on networks of all drivers, and more networks with several subnets',
   },
-  { level: imageNamesLevel, adds: 'nodes that give notice when their images change' },
-  { level: sentLoadLevel, adds: 'services that scale by a figure that a program sends' },
+  { level: imageNamesLevel, adds: 'image change notifications' },
+  { level: sentLoadLevel, adds: 'autoscaling on a pushed metric' },
   {
     level: homesLevel,
     adds: 'homes, moves and backups of local volumes, sidecars, and an address for each published port',
+  },
+  {
+    level: proxyLevel,
+    adds: 'the HTTPS proxy, registry logins, image cleanup, and secrets as environment variables',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

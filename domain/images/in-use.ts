@@ -1,22 +1,40 @@
-import type { ServiceSpec } from '../model/spec.ts';
-import { shortImageName } from '../spec/image.ts';
+import type { ContainerSpec } from '../model/spec.ts';
+import { isImageReference, shortImageName } from '../spec/image.ts';
 import type { View } from '../store/view.ts';
 import { aliasOf } from './offer.ts';
 
-/** The images that services run, or would run after a rollback, by the names that engines show. */
-export function imagesInUse(view: Pick<View, 'list'>): ReadonlySet<string> {
-  const used = new Set<string>();
-  const note = (template: ServiceSpec['TaskTemplate'] | undefined): void => {
-    const image = template?.ContainerSpec?.Image;
-    if (typeof image !== 'string') return;
-    used.add(shortImageName(image));
-    for (const { key } of template?.ContainerSpec.LocalImages ?? [])
-      used.add(shortImageName(aliasOf(image, key)));
+/** What services run, or would run after a rollback. */
+function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
+  const templates = new Set([
+    ...[...view.list('service')].flatMap(({ spec, previousSpec }) => [
+      spec.TaskTemplate,
+      previousSpec?.TaskTemplate,
+    ]),
+    ...Array.from(view.list('task'), ({ spec }) => spec),
+  ]);
+  return [...templates].flatMap((one) =>
+    typeof one?.ContainerSpec?.Image === 'string' ? one.ContainerSpec : [],
+  );
+}
+
+/** Their images, by the names that engines show. */
+export const imagesInUse = (view: Pick<View, 'list'>): ReadonlySet<string> =>
+  new Set(
+    containersIn(view)
+      .flatMap(({ Image, LocalImages = [] }) => [
+        Image,
+        ...LocalImages.map(({ key }) => aliasOf(Image, key)),
+      ])
+      .map(shortImageName),
+  );
+
+/** The same as references for an engine, and the keys of pinned local builds, which may have lost their names. */
+export function imagesToKeep(view: Pick<View, 'list'>): Record<'references' | 'keys', string[]> {
+  const containers = containersIn(view);
+  return {
+    references: [...new Set(containers.map(({ Image }) => Image))].filter(isImageReference),
+    keys: [
+      ...new Set(containers.flatMap(({ LocalImages = [] }) => LocalImages.map(({ key }) => key))),
+    ],
   };
-  for (const { spec, previousSpec } of view.list('service')) {
-    note(spec.TaskTemplate);
-    note(previousSpec?.TaskTemplate);
-  }
-  for (const { spec } of view.list('task')) note(spec);
-  return used;
 }

@@ -30,6 +30,7 @@ export interface InspectedImage {
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
   readonly Created?: string;
+  readonly Metadata?: { readonly LastTagTime?: string };
   readonly Architecture: string;
   readonly Os: string;
   readonly Size: number;

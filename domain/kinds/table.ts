@@ -6,6 +6,8 @@ import { homeKind } from './home.ts';
 import type { KindRow } from './kind.ts';
 import { networkKind } from './network.ts';
 import { nodeKind } from './node.ts';
+import { domainKind, proxyKind } from './proxy.ts';
+import { registryKind } from './registry.ts';
 import { requestKind } from './request.ts';
 import { serviceKind } from './service.ts';
 import { taskKind } from './task.ts';
@@ -17,9 +19,12 @@ export const table = {
   client: clientKind,
   cluster: clusterKind,
   config: configKind,
+  domain: domainKind,
   home: homeKind,
   network: networkKind,
   node: nodeKind,
+  proxy: proxyKind,
+  registry: registryKind,
   request: requestKind,
   secret: secretKind,
   service: serviceKind,

@@ -209,6 +209,8 @@ export interface Network extends Stored {
   readonly overlay?: OverlayConfig;
   /** Absent unless its driver is a plugin that connects several nodes. */
   readonly plugin?: PluginNetwork;
+  /** It connects the HTTPS proxy to routed services, and those not to each other. */
+  readonly isProxied?: boolean;
 }
 
 export type UpdateState =
@@ -336,6 +338,9 @@ export interface Task extends Stored {
   readonly volumes?: readonly VolumeAttachment[];
   /** Local volumes that should exist on its node. Without a required one, the node rejects the task. */
   readonly localVolumes?: readonly { readonly name: string; readonly isRequired: boolean }[];
+  /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */
+  readonly registryAuth?: string;
+  readonly proxyRole?: 'proxy' | 'backend';
   /** Its node is down, and it stays there because of its volumes. */
   readonly isStranded?: boolean;
   /** For a sidecar: the task whose network namespace it joins. */

@@ -125,7 +125,7 @@ class NetworkNames {
   #suffix = '';
   name = '';
   isInternal = false;
-  /** The ingress network has no names. */
+  /** The ingress and proxy networks have no names. */
   hasNames = false;
   #overlay: OverlayConfig | undefined;
 
@@ -137,7 +137,7 @@ class NetworkNames {
       this.name = row.name;
       this.#suffix = `.${row.name.toLowerCase()}`;
       this.isInternal = row.isInternal;
-      this.hasNames = !row.isIngress;
+      this.hasNames = !row.isIngress && !row.isProxied;
       this.#overlay = row.overlay;
     }
     if (row.kind === 'task') add(this.#tasks, row.serviceId, key);

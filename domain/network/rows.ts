@@ -16,6 +16,8 @@ export interface NetworkRow {
   readonly isAttachable: boolean;
   readonly isIngress: boolean;
   readonly isEncrypted: boolean;
+  /** It has no names, and only the HTTPS proxy may open connections. */
+  readonly isProxied?: boolean;
   /** MTU in containers, bytes, if the user has set it. */
   readonly mtu?: number;
   /** UDP port of the VXLAN packets between nodes. */
@@ -73,6 +75,7 @@ export interface TaskRow {
   readonly address: string;
   /** Whether clients may be sent to it. */
   readonly isServing: boolean;
+  readonly isProxy?: boolean;
 }
 
 export type TableRow = NetworkRow | NodeRow | ServiceRow | TaskRow;

@@ -9,6 +9,7 @@ import {
   type Service,
   type Task,
 } from '../model/objects.ts';
+import { proxyId } from '../model/proxy.ts';
 import type { PortConfig } from '../model/spec.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
@@ -96,7 +97,7 @@ export function tableRowOf(view: View, networkId: string, key: string): TableRow
   }
 }
 
-function networkRow(view: View, { id, spec, overlay }: OverlayNetwork): NetworkRow {
+function networkRow(view: View, { id, spec, overlay, isProxied }: OverlayNetwork): NetworkRow {
   const mtu = Number(spec.Options[mtuOption]);
   return {
     kind: 'network',
@@ -107,6 +108,7 @@ function networkRow(view: View, { id, spec, overlay }: OverlayNetwork): NetworkR
     isAttachable: spec.Attachable,
     isIngress: spec.Ingress,
     isEncrypted: isEncrypted(spec),
+    ...(isProxied && { isProxied }),
     ...(Number.isSafeInteger(mtu) && mtu > 0 && { mtu }),
     dataPort: view.cluster()?.dataPathPort ?? 0,
   };
@@ -196,5 +198,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     ...namesOf(task, network),
     address,
     isServing: mayServe(task) && !isDown(view.node(task.nodeId)),
+    ...(network.isProxied &&
+      task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
   };
 }

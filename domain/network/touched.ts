@@ -26,6 +26,9 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'config':
     case 'request':
     case 'secret':
+    case 'domain':
+    case 'proxy':
+    case 'registry':
     case 'home':
     case 'volume':
     case 'cluster': // rows use only fields that never change

@@ -4,6 +4,7 @@ import {
   levelOf,
   networksLevel,
   pluginsLevel,
+  proxyLevel,
 } from '../format/levels.ts';
 import { isEncrypted } from '../model/network.ts';
 import type { Node, Task } from '../model/objects.ts';
@@ -11,10 +12,12 @@ import { runsPlugin } from '../model/plugin.ts';
 import type { Platform, TaskSpec } from '../model/spec.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
+import { isProxyNetwork } from '../proxy/service.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { referencesOf } from '../spec/dependency.ts';
+import { hasEnvSecrets } from '../spec/env-secrets.ts';
 import { clusterNetworks, localDrivers, localNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
 import { nodeMatches, parseConstraints } from './constraint.ts';
@@ -48,6 +51,7 @@ export function filtersOf(
     ...networks(task, view),
     ...dependencies(task.spec),
     ...sidecarsAndBackups(task.spec),
+    ...routesAndVariables(task, view),
     ...constraints(task.spec),
     ...platforms(task.spec),
     ...access(task.spec),
@@ -192,6 +196,18 @@ const sidecarsAndBackups = (spec: TaskSpec): readonly Filter[] =>
         onNode(
           ({ description }) => levelOf(description) >= homesLevel,
           'natswarm is too old for sidecars and backups on',
+        ),
+      ]
+    : [];
+
+/** Older nodes would neither isolate a routed task nor set the variables. */
+const routesAndVariables = ({ spec, addresses = [] }: Task, view: View): readonly Filter[] =>
+  hasEnvSecrets(spec.ContainerSpec) ||
+  addresses.some(({ networkId }) => isProxyNetwork(view, networkId))
+    ? [
+        onNode(
+          ({ description }) => levelOf(description) >= proxyLevel,
+          'natswarm is too old for HTTPS routes and secrets in variables on',
         ),
       ]
     : [];

@@ -10,6 +10,7 @@ const settings = {
   'natswarm.joins.rate': { least: 1, most: 100_000 },
   /** How long a node whose daemon was stopped keeps its tasks, s. */
   'natswarm.stops.grace': { least: 0, most: 86_400 },
+  'natswarm.images.cleanup': { least: 1, most: 99 },
 } as const;
 /** An upgrade of the daemon on a busy machine takes about ten seconds. */
 const stopGraceSDefault = 60;
@@ -28,6 +29,10 @@ export function checkClusterLabels(labels: Labels): void {
 /** Returns undefined without a limit. */
 export const nodesMax = (labels: Labels): number | undefined =>
   numberOf(labels, 'natswarm.nodes.max');
+
+/** The disk usage above which nodes remove unused images; undefined for never. */
+export const cleanupPercent = (labels: Labels): number | undefined =>
+  numberOf(labels, 'natswarm.images.cleanup');
 
 export const joinsPerS = (labels: Labels): number =>
   numberOf(labels, 'natswarm.joins.rate') ?? limits.joinsPerS;

@@ -28,6 +28,20 @@ function normalised(image: string): string {
 
 export const registryOf = (image: string): string => normalised(image).split('/', 1)[0] as string;
 
+/** The same in the form under which logins are stored. */
+export const registryHostOf = (image: string): string =>
+  registryOf(image)
+    .toLowerCase()
+    .replace(/^(?:index|registry-1)\.(?=docker\.io$)/, '');
+
+/** Accepts a host or a URL, like `docker login`. */
+export function registryHostFrom(server: string): string {
+  const [name = ''] = server.replace(/^https?:\/\//, '').split('/', 1);
+  if (!isHost(name) || !isImageReference(`${name}/image`))
+    throw invalid('the registry must be a host such as ghcr.io or registry.example.org:5000');
+  return registryHostOf(`${name}/image`);
+}
+
 /** The name as engines show it: `docker.io/library/nginx` is `nginx:latest`. */
 export function shortImageName(image: string): string {
   const short = image.replace(/^docker\.io\/(?:library\/)?/, '');

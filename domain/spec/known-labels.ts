@@ -6,7 +6,9 @@ import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
 import { clusterLabels } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
+import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
+import { httpLabels } from './http-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { publishLabels } from './publish-labels.ts';
@@ -30,11 +32,13 @@ export const knownLabels = {
     startLabel,
     restartLabel,
     ...Object.values(volumeLabels),
+    ...Object.values(httpLabels),
   ],
   container: [
     ...accessLabels,
     sidecarLabel,
     groupsLabel,
+    envSecretsLabel,
     noNewPrivilegesLabel,
     ...Object.values(backupLabels),
   ],

@@ -170,6 +170,32 @@ export const labelDescriptions = {
     value: 'full service name',
     description: "Service whose container runs the backup's dump command.",
   },
+  'natswarm.http.host': {
+    value: 'hostnames, separated by commas',
+    description: 'Routes [HTTPS](https.md) requests for these hostnames to the service.',
+  },
+  'natswarm.http.port': {
+    value: 'default 80',
+    description: 'Container port that serves plain HTTP.',
+  },
+  'natswarm.http.path': {
+    value: 'default `/`',
+    description: 'Routes only this path and the paths below it.',
+  },
+  'natswarm.http.certificate': {
+    value: 'secret name',
+    description: 'Uses the certificate chain and key in this secret instead of ACME.',
+  },
+  'natswarm.secrets.env': {
+    value: '`VARIABLE=SECRET`, separated by commas',
+    description:
+      'Sets [environment variables from secrets](security.md#secrets-as-environment-variables).',
+  },
+  'natswarm.images.cleanup': {
+    value: '1 to 99; default: off',
+    description:
+      'Disk usage, in percent, above which nodes [remove unused images](images.md#automatic-cleanup).',
+  },
   'natswarm.nodes.max': {
     value: '1 to 1,000,000; default: unlimited',
     description:

@@ -9,6 +9,7 @@ const names = {
   timezone: 'natswarm.schedule.timezone',
   overlap: 'natswarm.schedule.overlap',
 } as const;
+export const scheduleLabel = names.pattern;
 export const scheduleLabels = Object.values(names);
 
 /** What happens to a run that is due during the previous one: it waits, is skipped, or replaces that run. */

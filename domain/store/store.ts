@@ -107,6 +107,14 @@ export class Store implements View {
     return ofKinds((kind) => [...this.#all[kind].all()]);
   }
 
+  /** For decisions that build on their own changes. */
+  static copyOf(view: View): Store {
+    return Store.load(
+      view.index,
+      ofKinds<Objects>((kind) => [...view.list(kind)]),
+    );
+  }
+
   /** Kinds that the writer of the objects did not know are empty. */
   static load(index: number, objects: Partial<Objects>): Store {
     const store = new Store();

@@ -10,6 +10,7 @@ export const troubleKinds = [
   'certificate-ending',
   'volume-unavailable',
   'service-short',
+  'domain-failing',
   'update-stopped',
   'tasks-failing',
   'node-down',

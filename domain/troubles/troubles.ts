@@ -1,5 +1,6 @@
 import { errorText } from '../errors.ts';
 import { isJob } from '../model/mode.ts';
+import { domainsOf } from '../proxy/status.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { clusterTroubles } from './cluster.ts';
@@ -20,7 +21,12 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
   const { view } = state;
   const found = [...clusterTroubles(state, now)];
   if (view !== undefined)
-    found.push(...nodeTroubles(view, now), ...ofServices(view, now), ...volumeTroubles(view));
+    found.push(
+      ...nodeTroubles(view, now),
+      ...ofServices(view, now),
+      ...volumeTroubles(view),
+      ...domainTroubles(view, now),
+    );
   return found.sort(
     (a, b) =>
       troubleKinds.indexOf(a.kind) - troubleKinds.indexOf(b.kind) ||
@@ -28,6 +34,20 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
       (a.name < b.name ? -1 : 1),
   );
 }
+
+const domainTroubles = (view: View, now: number): readonly Trouble[] =>
+  domainsOf(view, now).flatMap(({ ID, Error: error }) =>
+    error
+      ? {
+          kind: 'domain-failing',
+          name: ID,
+          what: 'has an HTTPS problem',
+          why: `Cause: ${error}.`,
+          ids: [],
+          missing: 0,
+        }
+      : [],
+  );
 
 function ofServices(view: View, now: number): readonly Trouble[] {
   const places = new PlaceSearch(view);

@@ -1,4 +1,3 @@
-import { type Objects, ofKinds } from '../kinds/table.ts';
 import type { Task } from '../model/objects.ts';
 import { hostPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -27,10 +26,7 @@ export function forecastPlacement(
   inventories: Inventories,
   now: number,
 ): readonly Forecast[] {
-  const store = Store.load(
-    view.index,
-    ofKinds<Objects>((kind) => [...view.list(kind)]),
-  );
+  const store = Store.copyOf(view);
   const apply = (changes: readonly Change[]): unknown =>
     store.apply({ index: store.index + 1, at: now, changes });
   const ids = specs.map((given) => {

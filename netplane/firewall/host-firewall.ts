@@ -1,3 +1,4 @@
+import { challengePort } from '../../domain/model/proxy.ts';
 import type { DeviceNames } from '../links/names.ts';
 import { sealedPort } from '../links/overlay.ts';
 import { routingMarks } from '../links/routing.ts';
@@ -5,7 +6,7 @@ import { ifNoRules, type RunProgram } from '../run.ts';
 
 /*
  * Every firewall of the machine must accept a packet: the administrator's own, in nftables or iptables, and that of an engine
- * with the nftables backend. In chains that drop packets by default, natswarm inserts rules at the beginning: for DNS queries,
+ * with the nftables backend. In chains that drop packets by default, natswarm inserts rules at the beginning: for DNS queries, ACME challenges,
  * decrypted packets from the WireGuard tunnel, packets within the cluster's networks, and connections to published ports. An engine with iptables has its own chains for
  * that (engine-firewall.ts).
  */
@@ -38,23 +39,24 @@ const ofNftables = ({
     input: [
       `iifname "${bridges}" meta l4proto { tcp, udp } th dport 53 accept`,
       `iifname "${tunnel}" udp dport ${sealedPort} accept`,
+      `iifname "${bridges}" tcp dport ${challengePort} accept`,
     ],
     forward: [`iifname "${bridges}" oifname "${bridges}" accept`, ...translated],
     // the engine decides which networks reach each other, but not which subnets of one network
     engine: [...translated, `meta mark & ${toContainer} == ${toContainer} accept`],
   };
 };
-const fromTunnel = (tunnel: string): string =>
-  `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`;
-function ofIptables({
-  bridges,
-  tunnel,
-}: Devices): Readonly<Record<Gate['kind'], readonly string[]>> {
-  const all = bridges.replace('*', '+');
+/** Input rules that are needed with every engine. */
+const toDaemon = ({ bridges, tunnel }: Devices): readonly string[] => [
+  `-i ${tunnel} -p udp -m udp --dport ${sealedPort} -j ACCEPT`,
+  `-i ${bridges.replace('*', '+')} -p tcp -m tcp --dport ${challengePort} -j ACCEPT`,
+];
+function ofIptables(devices: Devices): Readonly<Record<Gate['kind'], readonly string[]>> {
+  const all = devices.bridges.replace('*', '+');
   return {
     input: [
       ...['udp', 'tcp'].map((name) => `-i ${all} -p ${name} -m ${name} --dport 53 -j ACCEPT`),
-      fromTunnel(tunnel),
+      ...toDaemon(devices),
     ],
     forward: [
       `-i ${all} -o ${all} -j ACCEPT`,
@@ -181,7 +183,7 @@ function iptablesGates(list: string, devices: Devices): readonly Gate[] {
     const inside = lines.flatMap((line) => (line.startsWith(head) ? line.slice(head.length) : []));
     const isEnd = /^-j (DROP|REJECT)\b/.test(inside.at(-1) ?? '');
     const isClosed = isEnd || lines.includes(`-P ${chain} DROP`);
-    const besideEngine = kind === 'input' ? [fromTunnel(devices.tunnel)] : [];
+    const besideEngine = kind === 'input' ? toDaemon(devices) : [];
     const wanted = !isClosed ? [] : isEngines ? besideEngine : ofIptables(devices)[kind];
     const own = inside.filter((rule) => ofIptables(devices)[kind].includes(rule));
     const isLeft = inside.some((rule) => /^-i ns-\S* -j ACCEPT$/.test(rule));

@@ -247,6 +247,16 @@ const strangers = ({ family, port }: Underlay): string => `table ${family} natsw
   }
 }`;
 
+/** On proxy networks, one end of each connection is a proxy. The original address covers virtual IPs, and exempts published ports. */
+const isolation = `
+  set proxied { type ipv4_addr; flags interval; }
+  set proxies { type ipv4_addr; }
+  chain isolated {
+    type filter hook forward priority filter - 10; policy accept;
+    ct original ip daddr @proxied ip daddr @proxied ip saddr != @proxies ip daddr != @proxies drop
+    ip saddr @proxied ip daddr 224.0.0.0/3 drop
+  }`;
+
 /** RFC 863, "discard". Nodes refuse it ahead of other firewalls, which shows `natswarm doctor` that packets pass both ways. */
 export const probePort = 9;
 
@@ -319,7 +329,7 @@ ${published('ip')}
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${routingRules(shape)}`;
+  }${routingRules(shape)}${isolation}`;
 };
 
 /**

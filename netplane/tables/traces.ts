@@ -44,9 +44,13 @@ export function tracesOf(table: Table, key: string, self: string, subnet = 0): T
     case 'service':
       if (network.isIngress) return subnet === 0 ? ofPublished(table, network, row, self) : none;
       return isOn(table, row.virtualIp, subnet) ? ofService(table, network, row) : none;
-    case 'task':
+    case 'task': {
       if (!isOn(table, row.address, subnet)) return none;
-      return row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
+      const traces = row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
+      return row.isProxy
+        ? { ...traces, elements: [...traces.elements, [`ip proxies ${row.address}`, '']] }
+        : traces;
+    }
   }
 }
 
@@ -99,13 +103,14 @@ function between(family: 'ip' | 'ip6', from: string | undefined, to: string | un
 
 /** @param whole the network with all of its subnets */
 const ofNetwork = (
-  { overlay, isEncrypted }: NetworkRow,
+  { overlay, isEncrypted, isProxied }: NetworkRow,
   gateway: string | undefined,
   whole: NetworkRow,
 ): Traces => ({
   peers: [],
   elements: [
     [`ip networks ${overlay.subnet}`, ''],
+    ...(isProxied ? [[`ip proxied ${overlay.subnet}`, ''] as const] : []),
     ...(whole.isIngress ? [overlay] : subnetsOf(whole.overlay)).flatMap(
       (other): Entries => [
         ...between('ip', overlay.subnet, other.subnet),

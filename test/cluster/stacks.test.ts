@@ -2,15 +2,15 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { BASH, run, until } from '../support/engine.ts';
+import { join } from 'node:path';
+import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { untilPage } from '../support/network-hosts.ts';
 import { projectRoot } from '../support/project-files.ts';
 import { join as joinSwarm, swarmOfManagers } from '../support/swarm-hosts.ts';
+import { loadTraefik, traefik } from '../support/https.ts';
 
 const dir = join(projectRoot, 'deploy/stacks');
-const traefik = '/usr/local/lib/natswarm/traefik/bin/traefik';
 let hosts: Hosts;
 let manager: Host;
 
@@ -74,14 +74,6 @@ async function tryTwice(stack: string, look?: () => Promise<void>): Promise<void
     expect(await tasksOf(stack)).toEqual(before);
   }
   await manager.mustDocker('stack', 'rm', stack);
-}
-
-/** Traefik's image: the program, and the loader that it names. */
-async function loadTraefik(host: Host): Promise<void> {
-  const files = `tar -ch -C ${dirname(traefik)} traefik -C / lib64/ld-linux-x86-64.so.2`;
-  const importIt = `docker -H unix://${host.engine.socket} import --change 'ENTRYPOINT ["/traefik"]' - traefik:v3`;
-  const { code, stderr } = await run([...BASH, `${files} | ${importIt}`]);
-  if (code !== 0) throw new Error(stderr);
 }
 
 beforeAll(async () => {

@@ -3,6 +3,7 @@ import { Fault } from '../../../domain/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import { pathOf, type Reference, referencesOf } from '../../../domain/spec/dependency.ts';
+import { envSecretsOf } from '../../../domain/spec/env-secrets.ts';
 import { expandFile } from '../../../domain/spec/expand-file.ts';
 import { templateDataOf, type TemplateNode } from '../../../domain/spec/template/data.ts';
 import { EngineError } from '../ports/executor.ts';
@@ -28,6 +29,11 @@ export const filesHook = (
         }),
       ),
     );
+    const env = Array.from(
+      envSecretsOf(task.spec.ContainerSpec, task.serviceLabels),
+      ([name, secret]) =>
+        `${name}=${variableFrom(secret.name, bytesOf(task, secret, answers, host.node))}`,
+    );
     const files = references.map(async (reference, i) => {
       // one secret may be two files with different owners
       const name = `${keyOf(reference)}-${i}`;
@@ -36,7 +42,7 @@ export const filesHook = (
       const source = await store.write(task.id, name, data, target, host.root);
       return { source, target: pathOf(reference) };
     });
-    return { files: await Promise.all(files) };
+    return { files: await Promise.all(files), env };
   },
   removed: (taskId) => store.remove(taskId),
 });
@@ -56,6 +62,20 @@ function bytesOf(task: Task, reference: Reference, answers: Answers, node: Templ
     if (!(error instanceof Fault)) throw error;
     throw new EngineError(`expanding ${kind} ${name}: ${error.message}`, false);
   }
+}
+
+/** Linux allows 128 KiB with the name. */
+const variableBytesMax = 127 * 1_024;
+
+/** Drops the final line break of a file. The engine's own errors would quote the value. */
+function variableFrom(secret: string, data: Buffer): string {
+  const text = data.toString();
+  if (data.includes(0) || data.length > variableBytesMax || !data.equals(Buffer.from(text)))
+    throw new EngineError(
+      `secret ${secret} cannot be an environment variable: it must be UTF-8 text of at most 127 KiB`,
+      false,
+    );
+  return text.replace(/\r?\n$/, '');
 }
 
 const keyOf = ({ kind, id }: Reference): string => `${kind}-${id}`;

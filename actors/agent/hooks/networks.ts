@@ -19,6 +19,8 @@ const startLimitMs = 5_000;
 const retryMs = 500;
 /** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
 const stopLimitMs = 4_000;
+/** Time for HTTPS proxies to drop a task, and for its last requests, ms. */
+const drainMs = 3_000;
 
 const hasAddresses = ({ addresses = [] }: Task): boolean => addresses.length > 0;
 
@@ -58,10 +60,11 @@ export class NetworksHook implements TaskHook {
     await this.#serve(task.id, scope);
   }
 
-  async stopping({ id }: Task): Promise<void> {
+  async stopping({ id, proxyRole }: Task, scope: AbortSignal): Promise<void> {
     if (this.#serving.get(id) !== true) return;
     this.#serving.set(id, false);
     await this.#request(id, false, stopLimitMs);
+    if (proxyRole === 'backend') await pause(this.#ports.clock, drainMs, scope);
   }
 
   async removed(taskId: string): Promise<void> {

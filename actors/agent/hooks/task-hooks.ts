@@ -21,6 +21,7 @@ import { volumesHook } from './volumes.ts';
 export interface HookPorts extends RequestPorts {
   /** Without it tasks are on overlay networks only. */
   readonly localNetworks?: TaskHook | undefined;
+  readonly proxy?: TaskHook | undefined;
   /** Without it tasks are on the engine's own networks only. */
   readonly netplane?: Netplane;
   /** Without it tasks get no secrets and configs. */
@@ -41,13 +42,14 @@ export const taskHooks = ({
   images,
   volumes,
   localNetworks,
+  proxy,
   ...ports
 }: HookPorts): TaskHook[] => [
   ...(fileStore === undefined ? [] : [filesHook(ports, fileStore)]),
   ...(netplane === undefined ? [] : [new NetworksHook(ports, netplane)]),
   ...(images === undefined ? [] : [new ImagesHook(ports, images)]),
   ...(volumes === undefined ? [] : [volumesHook(ports, volumes)]),
-  ...(localNetworks === undefined ? [] : [localNetworks]),
+  ...[localNetworks, proxy].filter((hook) => hook !== undefined),
 ];
 
 /** Runs each step of a task for all hooks at the same time. */
@@ -71,6 +73,7 @@ export class TaskHooks implements ControllerHooks {
     );
     return {
       files: parts.flatMap((part) => part?.files ?? []),
+      env: parts.flatMap((part) => part?.env ?? []),
       endpoints: Object.assign({}, ...parts.map((part) => part?.endpoints)),
     };
   }

@@ -38,6 +38,8 @@ export interface FileStore {
 /** What a hook adds to a container before it is created. */
 export interface ContainerParts {
   readonly files?: readonly ContainerFile[];
+  /** `NAME=VALUE`. */
+  readonly env?: readonly string[];
   /** By the engine's name of the network. The first one is the container's main network. */
   readonly endpoints?: Readonly<Record<string, ContainerEndpoint | LocalEndpoint>>;
 }

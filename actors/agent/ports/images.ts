@@ -1,4 +1,4 @@
-import type { ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
+import type { CleanupAsk, ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
 import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 
 export interface ImageProgress {
@@ -21,6 +21,8 @@ export interface ImageExchange {
   fetched(): Promise<ImageList['images']>;
   /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
   remove(image: string): Promise<void>;
+  /** Resolves with the IDs of the removed images. */
+  cleanUp?(ask: CleanupAsk): Promise<readonly string[]>;
   /** Whether the engine has this very image under the name. */
   has(image: string, key: string): Promise<boolean>;
   /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */

@@ -20,11 +20,14 @@ import { LeaderCommands, type LeaderCommandsPorts } from './commands.ts';
 import type { Committer } from './committer.ts';
 import { Dispatcher, type DispatcherPorts } from './dispatch/dispatcher.ts';
 import { networkFeedPart } from './network/network-feed.ts';
+import { proxyFeedPart } from './network/proxy-feed.ts';
 import type { TermPorts } from './ports.ts';
 import { allocatorOf } from './reconcile/allocator.ts';
 import { Autoscaler } from './reconcile/autoscaler.ts';
 import { CaReconciler } from './reconcile/ca.ts';
+import { Certificates } from './reconcile/certificates.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
+import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { Reconcilers } from './reconcile/reconciler.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
@@ -42,7 +45,7 @@ export interface LeaderPorts
       'command' | 'newJoinToken' | 'newUnlockKey' | 'secretDrivers' | 'networkDrivers'
     >,
     Pick<LeasePorts, 'managers' | 'ownFrom' | 'diskRoom'>,
-    Pick<ManagerOptions, 'ca' | 'generation' | 'group' | 'volumeControllers'> {
+    Pick<ManagerOptions, 'ca' | 'generation' | 'group' | 'volumeControllers' | 'siteCertificates'> {
   readonly replica: Replica;
   readonly committer: Committer;
   readonly realUse: RealUse;
@@ -90,14 +93,9 @@ export class Leader {
     const ca = ports.ca && new CaReconciler({ ...shared, ...ports.ca });
     this.commands = new LeaderCommands(shared, ca, (sent) => this.#autoscaler.takeLoad(sent));
     this.#logServers = new LogServersReconciler(shared);
-    this.#autoscaler = new Autoscaler({
-      ...shared,
-      wake: () => this.#reconcilers.wake(this.#autoscaler.name),
-    });
-    this.#volumes = new VolumeReconciler({
-      ...shared,
-      wake: () => this.#reconcilers.wake(this.#volumes.name),
-    });
+    const wake = (name: string): void => this.#reconcilers.wake(name);
+    this.#autoscaler = new Autoscaler({ ...shared, wake: () => wake(this.#autoscaler.name) });
+    this.#volumes = new VolumeReconciler({ ...shared, wake: () => wake(this.#volumes.name) });
     this.#reconcilers = new Reconcilers({
       ...shared,
       objects: objectReconcilers,
@@ -114,6 +112,8 @@ export class Leader {
         volumeHomesOf(shared),
         volumeSizesOf(shared),
         new VolumeTransfers(shared),
+        new Certificates({ ...shared, wake }),
+        imageCleanupOf(shared),
       ],
       supervision: (name) => this.#supervision(name, 'transient'),
       actor: (name) => this.#parts.get(name),
@@ -129,7 +129,12 @@ export class Leader {
       waiting: () => this.#dispatcher?.waiting ?? 0,
       ...asyncChild((scope) => this.#dispatch(dispatch, scope)),
     };
-    this.#children = [...this.#reconcilers.children(), dispatcher, networkFeedPart(shared)];
+    this.#children = [
+      ...this.#reconcilers.children(),
+      dispatcher,
+      networkFeedPart(shared),
+      proxyFeedPart(shared),
+    ];
     const onEscalate = (error: unknown): void => emit({ type: 'crashed', error });
     this.#parts = new Supervisor({
       ...ports,

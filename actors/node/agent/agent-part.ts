@@ -84,7 +84,7 @@ export interface AgentPorts {
   readonly load?: () => Promise<NodeLoad>;
   readonly settings: Pick<
     AgentOptions,
-    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot'
+    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot' | 'proxyHost'
   >;
 }
 

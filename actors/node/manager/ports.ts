@@ -145,6 +145,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'newUnlockKey'
     | 'ca'
     | 'secretDrivers'
+    | 'siteCertificates'
     | 'networkDrivers'
     | 'volumeControllers'
   >;

@@ -82,7 +82,10 @@ export class AcknowledgedCheck {
         kind === 'task' ||
         kind === 'request' ||
         kind === 'actor' ||
-        kind === 'home'
+        kind === 'home' ||
+        kind === 'domain' ||
+        kind === 'proxy' ||
+        kind === 'registry'
       )
         continue;
       const op = after.spec.Labels[opLabel];

@@ -329,6 +329,9 @@ function changeText({ kind, id, before, after }: Applied): string {
       return `network ${after.spec.Name} ${after.overlay?.subnet ?? ''}`;
     case 'home':
       return `volume ${id} ${after.transfer?.step ?? ''} ${after.copies.map(({ nodeId, state }) => `${short(nodeId)} ${state}`).join()}`;
+    case 'domain':
+    case 'proxy':
+    case 'registry':
     case 'actor':
     case 'cluster':
     case 'request':

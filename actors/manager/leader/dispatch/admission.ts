@@ -23,6 +23,7 @@ const costs: { readonly [Verb in AgentVerb]?: number } = {
   hello: limits.nodeHelloMessages,
   leave: limits.nodeHelloMessages,
   tables: limits.nodeTablesMessages,
+  sites: limits.nodeTablesMessages,
 };
 /** Time until a node that keeps exceeding its budget is barred again, ms: the first attempt may have failed. */
 const againMs = 5_000;

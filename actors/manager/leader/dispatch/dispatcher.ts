@@ -11,6 +11,7 @@ import { TokenBucket } from '../../../../domain/assign/bucket.ts';
 import { CloneCheck } from '../../../../domain/assign/clones.ts';
 import { heartbeatPeriodOf } from '../../../../domain/assign/heartbeat.ts';
 import { knownAt } from '../../../../domain/assign/known-fields.ts';
+import { withNodeFields } from '../../../../domain/assign/node-fields.ts';
 import { nodePhase, nodesSilent } from '../../../../domain/assign/node-status.ts';
 import { Outbox } from '../../../../domain/assign/outbox.ts';
 import { WholeTasks } from '../../../../domain/assign/whole-tasks.ts';
@@ -232,7 +233,7 @@ export class Dispatcher {
     const ids = assignmentsOf(replica.store, nodeId);
     const task = (id: string): Task | undefined => {
       const found = assignmentOf(replica.store, nodeId, id);
-      return found && knownAt(featureLevel, found);
+      return found && knownAt(featureLevel, withNodeFields(replica.store, found));
     };
     if (wire === undefined) return new WholeTasks(ids, task, packedBytes);
     const kept = has?.generation === term.generation ? has.templates : [];

@@ -65,5 +65,5 @@ test('a leader that cannot be reached delays no stop', async () => {
   const addresses = [{ networkId: 'net', address: '10.0.9.7' }];
   const task = { ...buildTask('t1'), addresses, isServing: true };
   await hook.assigned(task, new AbortController().signal);
-  await hook.stopping(task);
+  await hook.stopping(task, new AbortController().signal);
 });

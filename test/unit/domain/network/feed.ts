@@ -242,7 +242,7 @@ export class FedNode {
     void hook.assigned(task, new AbortController().signal);
     return {
       serve: (isServing: boolean, scope: AbortSignal): Promise<void> =>
-        isServing ? hook.started(task, scope) : hook.stopping(task),
+        isServing ? hook.started(task, scope) : hook.stopping(task, scope),
     };
   }
 }

@@ -1,0 +1,99 @@
+import type { BusMessage } from '../../../../bus/ports.ts';
+import { type SitesAsk, sitesAskFrom, type SitesReply } from '../../../../bus/proxy-bodies.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { wireFault } from '../../../../bus/wire-fault.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { proxyId } from '../../../../domain/model/proxy.ts';
+import { isHere } from '../../../../domain/network/table.ts';
+import { affectsSites, sitesOf } from '../../../../domain/proxy/routes.ts';
+import { proxyNetworkNamed, proxyNetworkNames } from '../../../../domain/proxy/service.ts';
+import { SiteLog } from '../../../../domain/proxy/site-log.ts';
+import { isWanted } from '../../../../domain/task-state.ts';
+import { ChangeSignal } from '../../../../lib/async.ts';
+import { pause } from '../../../../lib/clock.ts';
+import type { ActorSpec } from '../../../../supervisors/child.ts';
+import { asyncChild } from '../../../../supervisors/run.ts';
+import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
+import type { TermPorts } from '../ports.ts';
+
+type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term'>;
+
+/** Changes and requests within this time are handled together, ms. */
+const settleMs = 20;
+
+export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
+  id: 'proxy-feed',
+  ...asyncChild((scope) => new ProxyFeed(ports).run(scope)),
+});
+
+/** Serves routes and certificates to the nodes that run a proxy, by long polling. */
+class ProxyFeed {
+  readonly #ports: ProxyFeedPorts;
+  readonly #id: string;
+  readonly #sites = new SiteLog();
+  /** The newest request of each node. */
+  readonly #waiting = new Map<string, SitesAsk & Pick<BusMessage, 'reply'>>();
+  readonly #changes = new ChangeSignal();
+  #isStale = true;
+
+  constructor(ports: ProxyFeedPorts) {
+    this.#ports = ports;
+    this.#id = [ports.term.generation, ports.term.epoch, ports.clock.now()].join('/');
+  }
+
+  async run(scope: AbortSignal): Promise<void> {
+    const { clock, replica, mayServe } = this.#ports;
+    const subscriptions = [
+      new Admission(this.#ports).listen('sites', ({ subject, body, reply }) => {
+        const ask = sitesAskFrom(body);
+        if (ask === undefined || reply === undefined) return;
+        this.#waiting.set(subjects.agentOf(subject), { ...ask, reply });
+        this.#changes.notify();
+      }),
+      replica.watch((applied) => {
+        if (replica.store.count('proxy') === 0 || !applied.some(affectsSites)) return;
+        this.#isStale = true;
+        this.#changes.notify();
+      }),
+    ];
+    try {
+      while (!scope.aborted) {
+        if (mayServe()) this.#respond();
+        await this.#changes.next(scope);
+        await pause(clock, settleMs, scope);
+      }
+    } finally {
+      for (const unsubscribe of subscriptions) unsubscribe();
+    }
+  }
+
+  #respond(): void {
+    for (const [nodeId, { reply, ...ask }] of this.#waiting) {
+      const response = this.#runsProxy(nodeId)
+        ? this.#pageFor(ask)
+        : { ok: false, error: wireFault(new Fault('NotFound', 'this node runs no proxy')) };
+      if (response === undefined) continue;
+      this.#waiting.delete(nodeId);
+      reply?.(response);
+    }
+  }
+
+  #runsProxy(nodeId: string): boolean {
+    const { store } = this.#ports.replica;
+    const tasks = store.tasksOfService(store.get('proxy', proxyId)?.serviceId ?? '');
+    return [...tasks].some(
+      (task) => task.nodeId === nodeId && isHere(task) && isWanted(task.desired),
+    );
+  }
+
+  #pageFor({ feed, version }: SitesAsk): SitesReply | undefined {
+    const { store } = this.#ports.replica;
+    const thumbprint = store.get('proxy', proxyId)?.account?.thumbprint;
+    const gateway = proxyNetworkNamed(store, proxyNetworkNames.plain)?.overlay?.gateway;
+    if (thumbprint === undefined || gateway === undefined) return undefined;
+    if (this.#isStale) this.#sites.update(sitesOf(store));
+    this.#isStale = false;
+    const page = this.#sites.pageAfter(feed === this.#id ? version : 0);
+    return page && { ok: true, feed: this.#id, ...page, gateway, thumbprint };
+  }
+}

@@ -1,0 +1,96 @@
+import {
+  type AcmeAccount,
+  type AcmeSettings,
+  proxyId,
+  type ProxySettings,
+} from '../../../../domain/model/proxy.ts';
+import { type Order, orderEnded, planCertificates } from '../../../../domain/proxy/certificates.ts';
+import { affectsSites } from '../../../../domain/proxy/routes.ts';
+import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import { background } from '../../../../lib/report.ts';
+import type { SiteCertificates } from '../../ports.ts';
+import type { PlanOutcome } from './reconciler.machine.ts';
+import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
+
+export interface CertificatesPorts extends ReconcilerPorts {
+  readonly siteCertificates?: (() => Promise<SiteCertificates>) | undefined;
+  readonly mayServe: () => boolean;
+  /** The log's time, ms. */
+  readonly now: () => number;
+  readonly wake: (name: string) => void;
+}
+
+/** Obtains and renews the certificates of the proxy's sites. Orders run beside the plans, so a slow one delays no other. */
+export class Certificates implements ClusterReconciler {
+  readonly name = 'certificates';
+  readonly #ports: CertificatesPorts;
+  readonly #running = new Set<string>();
+
+  constructor(ports: CertificatesPorts) {
+    this.#ports = ports;
+  }
+
+  readonly observe = (applied: readonly Applied[]): boolean => {
+    const proxy = this.#ports.view.get('proxy', proxyId);
+    return (
+      proxy !== undefined &&
+      applied.some((change) =>
+        change.kind === 'task'
+          ? change.after?.serviceId === proxy.serviceId
+          : change.kind === 'secret' || affectsSites(change),
+      )
+    );
+  };
+
+  readonly plan = async (): Promise<PlanOutcome> => {
+    const { view, propose, report, siteCertificates } = this.#ports;
+    if (view.count('proxy') === 0 || siteCertificates === undefined)
+      return { gone: false, idle: true };
+    const issuer = await siteCertificates().catch((error: unknown) => {
+      report('plan_failed', { part: this.name, error }, 'warn');
+      throw error;
+    });
+    const fresh = view.get('proxy', proxyId)?.account ?? issuer.newAccount();
+    const { result } = await propose((state, { now }) => {
+      const { spec, account } = state.get('proxy', proxyId) as ProxySettings;
+      const { changes, ...plan } = planCertificates(state, this.#running, now);
+      const register: Change = {
+        op: 'patch',
+        kind: 'proxy',
+        id: proxyId,
+        fields: { account: fresh },
+      };
+      return {
+        changes: account ? changes : [register, ...changes],
+        result: { ...plan, acme: { ...spec, ...(account ?? fresh) } },
+      };
+    });
+    for (const order of result.orders)
+      background(this.#obtain(issuer, order, result.acme), report, 'certificate_not_stored');
+    return { gone: false, idle: result.orders.length === 0, wakeAt: result.wakeAt };
+  };
+
+  async #obtain(
+    issuer: SiteCertificates,
+    order: Order,
+    acme: AcmeSettings & AcmeAccount,
+  ): Promise<void> {
+    const { propose, report, mayServe, now, wake } = this.#ports;
+    const { host, secret } = order;
+    this.#running.add(host);
+    try {
+      const result = secret
+        ? issuer.read(host, atob(secret.spec.Data), now())
+        : await issuer.order(host, acme, mayServe);
+      await propose((state, ctx) => ({
+        changes: orderEnded(state, order, result, ctx.now),
+        result: undefined,
+      }));
+      if ('error' in result) report('certificate_failed', { host, error: result.error }, 'warn');
+      else report('certificate_obtained', { host });
+    } finally {
+      this.#running.delete(host);
+      wake(this.name);
+    }
+  }
+}

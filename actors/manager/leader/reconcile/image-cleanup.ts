@@ -1,0 +1,54 @@
+import { type CleanupAsk, removedImagesFrom } from '../../../../bus/image-bodies.ts';
+import type { Bus } from '../../../../bus/ports.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { levelOf, proxyLevel } from '../../../../domain/format/levels.ts';
+import { imagesToKeep } from '../../../../domain/images/in-use.ts';
+import { isDown } from '../../../../domain/network/table.ts';
+import { cleanupPercent } from '../../../../domain/spec/cluster-labels.ts';
+import { inTurn } from '../../remote/trees.ts';
+import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
+
+interface ImageCleanupPorts extends ReconcilerPorts {
+  readonly bus: Pick<Bus, 'request'>;
+  readonly mayServe: () => boolean;
+  /** The log's time, ms. */
+  readonly now: () => number;
+}
+
+const checkEveryMs = 15_000;
+const answerMs = 60_000;
+
+/** Asks nodes to remove an unused image if their disks are full. Each request removes one, so the list of used images is never old. */
+export function imageCleanupOf({ view, bus, mayServe, now }: ImageCleanupPorts): ClusterReconciler {
+  let known: { readonly index: number; readonly keep: CleanupAsk['keep'] } | undefined;
+  const removesOne = async (nodeId: string, cleanup: number): Promise<boolean> => {
+    if (!mayServe()) return false;
+    if (known?.index !== view.index) known = { index: view.index, keep: imagesToKeep(view) };
+    const ask: CleanupAsk = { cleanup, keep: known.keep };
+    // the node logs its own errors
+    const removed = await bus
+      .request(subjects.node(nodeId, 'image'), ask, answerMs)
+      .then(removedImagesFrom, () => undefined);
+    return removed?.[0] !== undefined;
+  };
+  return {
+    name: 'image-cleanup',
+    observe: (applied) => applied.some(({ kind }) => kind === 'cluster'),
+    async plan() {
+      const percent = cleanupPercent(view.cluster()?.spec.Labels ?? {});
+      if (percent === undefined) return { gone: false, idle: true };
+      const nodes = [...view.list('node')].filter(
+        (node) => !isDown(node) && levelOf(node.description) >= proxyLevel,
+      );
+      const results = await inTurn(
+        nodes.map(({ id }) => id),
+        (id) => removesOne(id, percent),
+      );
+      return {
+        gone: false,
+        idle: true,
+        wakeAt: now() + (results.includes(true) ? 500 : checkEveryMs),
+      };
+    },
+  };
+}

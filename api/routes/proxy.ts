@@ -1,0 +1,71 @@
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { proxyLevel } from '../../domain/format/levels.ts';
+import { domainsOf } from '../../domain/proxy/status.ts';
+import {
+  type Caller,
+  type Deps,
+  type Handler,
+  listRequest,
+  type ObjectActions,
+  ok,
+  okObjects,
+  type RouteReply,
+  type Routes,
+} from '../call.ts';
+import { type AskedFields, requireFields } from '../clients/fields.ts';
+import { readJson } from '../http/body.ts';
+import { fieldsOrNone } from '../view/readable.ts';
+
+/** What clients do with the HTTPS proxy, over HTTP and on the bus (docs/https.md). */
+export const proxyVerbs = {
+  enable: {
+    summary: 'start the HTTPS proxy, or change its settings; `ID` is its service',
+    needs: [],
+    takes: ['email', 'directory', 'roots', 'image', 'constraints'],
+  },
+  disable: { summary: 'stop the HTTPS proxy', needs: [], takes: [] },
+  retry: {
+    summary: 'repeat the failed certificate order of the hostname `id` now',
+    needs: ['id'],
+    takes: [],
+  },
+} as const;
+export type ProxyVerb = keyof typeof proxyVerbs;
+
+export const listDomains: ObjectActions['list'] = async ({ swarm, wallNow }, asked) => {
+  asked.filters.allow('name');
+  const domains = domainsOf(await swarm.read(), wallNow()).filter(({ ID }) =>
+    asked.filters.prefix('name', ID),
+  );
+  return okObjects(
+    domains.map((shown) => ({ id: shown.ID, shown })),
+    asked,
+    ({ shown }) => shown,
+  );
+};
+
+export async function changeProxy(
+  { swarm }: Deps,
+  verb: ProxyVerb,
+  asked: AskedFields,
+  caller: Caller,
+): Promise<RouteReply> {
+  const { needs, takes } = proxyVerbs[verb];
+  requireFields(`proxy.${verb}`, { needs, takes }, asked);
+  requireFeature(await swarm.read(), proxyLevel, 'HTTPS routes');
+  const fields = Object.fromEntries([...needs, ...takes].map((name) => [name, asked[name]]));
+  const { id } = (await swarm.command(`proxy.${verb}`, { ...fields, ...caller })) as {
+    readonly id: string;
+  };
+  return ok({ ID: id });
+}
+
+export const proxyRoutes = (deps: Deps): Routes => ({
+  'GET /natswarm/proxy/domains': ({ query }) => listDomains(deps, listRequest(query)),
+  ...Object.fromEntries(
+    (Object.keys(proxyVerbs) as ProxyVerb[]).map((verb): [string, Handler] => [
+      `POST /natswarm/proxy/${verb}`,
+      async ({ req, caller }) => changeProxy(deps, verb, fieldsOrNone(await readJson(req)), caller),
+    ]),
+  ),
+});

@@ -1,0 +1,92 @@
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { daemonFault, errorText } from '../../domain/errors.ts';
+import { proxyLevel } from '../../domain/format/levels.ts';
+import { registryHostFrom } from '../../domain/spec/image.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import {
+  type Caller,
+  type Deps,
+  listRequest,
+  type ObjectActions,
+  ok,
+  okObjects,
+  type RouteReply,
+  type Routes,
+} from '../call.ts';
+import { type AskedFields, requireFields } from '../clients/fields.ts';
+import { readJson } from '../http/body.ts';
+import { fieldsOrNone } from '../view/readable.ts';
+
+export interface ApiRegistry {
+  /** The registry's host. */
+  readonly ID: string;
+  readonly Username: string;
+  readonly UpdatedAt: string;
+}
+
+export const loginFields = ['id', 'username', 'password'] as const;
+const loginLimitMs = 60_000;
+
+export const listRegistries: ObjectActions['list'] = async ({ swarm }, asked) => {
+  asked.filters.allow();
+  return okObjects(
+    (await swarm.read()).list('registry'),
+    asked,
+    ({ id, username, meta }): ApiRegistry => ({
+      ID: id,
+      Username: username,
+      UpdatedAt: new Date(meta.updatedAt).toISOString(),
+    }),
+  );
+};
+
+/** The engine verifies the credential first, so that a wrong one never replaces one that works. */
+export async function logIn(
+  { swarm, engine }: Deps,
+  asked: AskedFields,
+  caller: Caller,
+): Promise<RouteReply> {
+  requireFields('registry.login', { needs: loginFields }, asked);
+  const { username, password } = asked;
+  const id = registryHostFrom(asked.id ?? '');
+  requireFeature(await swarm.read(), proxyLevel, 'registry logins');
+  const body = {
+    username,
+    password,
+    serveraddress: id === 'docker.io' ? 'https://index.docker.io/v1/' : id,
+  };
+  await engine
+    .send({ method: 'POST', path: '/auth', body, signal: timeoutSignal(loginLimitMs) })
+    .catch((error: unknown) => {
+      throw daemonFault(
+        'InvalidArgument',
+        `login to ${id} failed, and nothing was changed: ${errorText(error)}`,
+      );
+    });
+  // the engine needs the padding that Node.js omits from base64url
+  const auth = Buffer.from(JSON.stringify(body))
+    .toString('base64')
+    .replaceAll('+', '-')
+    .replaceAll('/', '_');
+  await swarm.command('registry.login', { id, username, auth, ...caller });
+  return ok({ ID: id });
+}
+
+export async function logOut(
+  { swarm }: Deps,
+  asked: AskedFields,
+  caller: Caller,
+): Promise<RouteReply> {
+  const { id } = (await swarm.command('registry.logout', { id: asked.id, ...caller })) as {
+    readonly id: string;
+  };
+  return ok({ ID: id });
+}
+
+export const registryRoutes = (deps: Deps): Routes => ({
+  'GET /natswarm/registries': ({ query }) => listRegistries(deps, listRequest(query)),
+  'POST /natswarm/registries/login': async ({ req, caller }) =>
+    logIn(deps, fieldsOrNone(await readJson(req)), caller),
+  'POST /natswarm/registries/logout': async ({ req, caller }) =>
+    logOut(deps, fieldsOrNone(await readJson(req)), caller),
+});

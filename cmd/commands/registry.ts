@@ -1,0 +1,85 @@
+import { createInterface } from 'node:readline/promises';
+import { text } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import type { ApiRegistry } from '../../api/routes/registry.ts';
+import { askDaemonJson } from '../client/ask-daemon.ts';
+import { hostFlag } from '../client/host.ts';
+import { columns } from '../columns.ts';
+import { formatOption } from '../docker-compat.ts';
+import { reporting } from '../reporting.ts';
+
+interface Options {
+  readonly host?: string;
+  readonly username?: string;
+  readonly passwordStdin?: boolean;
+  readonly format?: string;
+}
+
+const path = '/natswarm/registries';
+const server = ['[REGISTRY]', 'the registry’s host', 'docker.io'] as const;
+
+export function addRegistryCommands(program: Command): void {
+  const registry = program
+    .command('registry')
+    .description('manage the swarm’s registry credentials');
+  const add = (name: string, description: string): Command =>
+    registry
+      .command(name)
+      .description(description)
+      .option(...hostFlag);
+  add('login', 'store or replace the credential that all nodes pull with')
+    .argument(...server)
+    .requiredOption('-u, --username <NAME>', 'username')
+    .option('--password-stdin', 'read the password or token from standard input')
+    .action((id: string, { host, username, passwordStdin }: Options) =>
+      reporting(async () => {
+        const password = passwordStdin
+          ? (await text(process.stdin)).replace(/\r?\n$/, '')
+          : await promptPassword();
+        if (password === '') throw new Error('the password is empty');
+        process.stderr.write('Verifying the credential\n');
+        const { ID } = await askDaemonJson<ApiRegistry>(host, `${path}/login`, 'POST', {
+          id,
+          username,
+          password,
+        });
+        return `All nodes now pull from ${ID} as ${username}.`;
+      }),
+    );
+  add('ls', 'list the registries that have a credential')
+    .addOption(formatOption())
+    .action(({ host, format }: Options) =>
+      reporting(async () => {
+        const all = await askDaemonJson<readonly ApiRegistry[]>(host, path, 'GET');
+        const rows = all.map(({ ID, Username, UpdatedAt }) => [
+          ID,
+          Username,
+          UpdatedAt.slice(0, 10),
+        ]);
+        return format === 'json'
+          ? JSON.stringify(all)
+          : columns([['REGISTRY', 'USERNAME', 'UPDATED'], ...rows]).join('\n');
+      }),
+    );
+  add('logout', 'remove the credential for a registry')
+    .argument(...server)
+    .action((id: string, { host }: Options) =>
+      reporting(async () => {
+        const { ID } = await askDaemonJson<ApiRegistry>(host, `${path}/logout`, 'POST', { id });
+        return `Removed the credential for ${ID}.`;
+      }),
+    );
+}
+
+async function promptPassword(): Promise<string> {
+  if (!process.stdin.isTTY) throw new Error('without a terminal, use --password-stdin');
+  // without an output, nothing is echoed
+  const terminal = createInterface({ input: process.stdin, terminal: true }).on('SIGINT', () =>
+    process.exit(130),
+  );
+  process.stderr.write('Password: ');
+  const password = await terminal.question('');
+  terminal.close();
+  process.stderr.write('\n');
+  return password;
+}

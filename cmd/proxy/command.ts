@@ -1,0 +1,42 @@
+import type { Command } from 'commander';
+import { hostFlag } from '../client/host.ts';
+import { formatOption } from '../docker-compat.ts';
+import { reporting } from '../reporting.ts';
+import type { ProxyOptions } from './run.ts';
+
+const load = () => import('./run.ts');
+
+export function addProxyCommands(program: Command): void {
+  const proxy = program
+    .command('proxy')
+    .description('serve services over HTTPS, with automatic certificates');
+  const add = (name: string, description: string): Command =>
+    proxy
+      .command(name)
+      .description(description)
+      .option(...hostFlag);
+  add('enable', 'start the proxy on ports 80 and 443, or change its settings')
+    .option(
+      '--email <ADDRESS>',
+      'contact for the certificate authority, whose terms of service you accept',
+    )
+    .option('--acme-directory <URL>', 'ACME server (default: Let’s Encrypt)')
+    .option('--acme-ca <FILE>', 'root certificate of a private ACME server')
+    .option('--image <IMAGE>', 'Traefik image (default: traefik:v3.7)')
+    .option(
+      '--constraint <EXPRESSION...>',
+      'nodes that run the proxy (default: node.role==manager)',
+    )
+    .option('-d, --detach', 'do not wait until the proxy runs')
+    .action((options: ProxyOptions) => reporting(async () => (await load()).enable(options)));
+  add('ls', 'list domains with their services, expiry and last error')
+    .addOption(formatOption())
+    .action((options: ProxyOptions) => reporting(async () => (await load()).list(options)));
+  add('retry <DOMAIN>', 'repeat a failed certificate order now').action(
+    (domain: string, options: ProxyOptions) =>
+      reporting(async () => (await load()).retry(domain, options)),
+  );
+  add('disable', 'stop the proxy; settings and certificates are kept')
+    .option('-f, --force', 'do not prompt for confirmation')
+    .action((options: ProxyOptions) => reporting(async () => (await load()).disable(options)));
+}

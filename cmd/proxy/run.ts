@@ -1,0 +1,100 @@
+import { readFileSync } from 'node:fs';
+import { duration } from '../../dashboard/model/words.ts';
+import { filtered } from '../../domain/model/docker-api.ts';
+import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
+import { columns } from '../columns.ts';
+import { converged } from '../compose/convergence.ts';
+import { StackApi } from '../compose/stack-api.ts';
+import { isConfirmed } from '../confirm.ts';
+import { domainsPath, settledDomains } from './domains.ts';
+
+export interface ProxyOptions {
+  readonly host?: string;
+  readonly email?: string;
+  readonly acmeDirectory?: string;
+  readonly acmeCa?: string;
+  readonly image?: string;
+  readonly constraint?: readonly string[];
+  readonly detach?: boolean;
+  readonly force?: boolean;
+  readonly format?: string;
+}
+
+const startLimitMs = 300_000;
+
+const send = async ({ host }: ProxyOptions, verb: string, body: object): Promise<string> =>
+  (await askDaemonJson<{ ID: string }>(host, `/natswarm/proxy/${verb}`, 'POST', body)).ID;
+
+const domainsAt = ({ host }: ProxyOptions): Promise<readonly ApiDomain[]> =>
+  askDaemonJson(host, domainsPath, 'GET');
+
+export async function enable(options: ProxyOptions): Promise<string> {
+  const { email, acmeDirectory: directory, acmeCa, image, constraint: constraints } = options;
+  const id = await send(options, 'enable', {
+    email,
+    directory,
+    roots: acmeCa && readFileSync(acmeCa, 'utf8'),
+    image,
+    constraints,
+  });
+  if (options.detach) return 'Run "docker service ps natswarm-proxy" to check progress.';
+  const api = new (class extends StackApi {
+    override list<T>(noun: string): Promise<readonly T[]> {
+      return this.get(
+        filtered(`/${noun}`, { [noun === 'tasks' ? 'service' : 'id']: [id] }) + '&status=true',
+      );
+    }
+  })(await findHost(options.host), 'the proxy');
+  await converged(api, startLimitMs, (line) => process.stdout.write(`${line}\n`), {});
+  return 'The proxy is running on ports 80 and 443. To publish a service, give it the label natswarm.http.host=DOMAIN.';
+}
+
+export async function disable(options: ProxyOptions): Promise<string> {
+  const isSure =
+    options.force ||
+    (await domainsAt(options)).length === 0 ||
+    (await isConfirmed('All sites will go offline.', 'take all sites offline'));
+  if (!isSure) return 'Nothing was changed.';
+  await send(options, 'disable', {});
+  return 'The proxy is disabled.';
+}
+
+export async function retry(name: string, options: ProxyOptions): Promise<string> {
+  const id = await send(options, 'retry', { id: name });
+  const [domain] = await settledDomains(async () =>
+    (await domainsAt(options)).filter(({ ID }) => ID === id),
+  );
+  if (domain === undefined || domain.Error)
+    throw new Error(`${id}: ${domain?.Error ?? 'no service has a route for it'}`);
+  return `The certificate of ${id} expires on ${expiryOf(domain)}.`;
+}
+
+const timeUntil = (time: string): string => duration(Math.max(0, Date.parse(time) - Date.now()));
+
+function expiryOf({ ExpiresAt: end }: ApiDomain): string {
+  if (end === undefined) return '-';
+  return `${end.slice(0, 10)} (${Date.parse(end) < Date.now() ? 'expired' : `in ${timeUntil(end)}`})`;
+}
+
+export async function list(options: ProxyOptions): Promise<string> {
+  const domains = await domainsAt(options);
+  if (options.format === 'json') return JSON.stringify(domains);
+  const rows = domains.flatMap((domain) =>
+    domain.Routes.map(({ Path, Service, Port }) => [
+      domain.ID,
+      Path,
+      `${Service}:${Port}`,
+      domain.Secret ? `secret ${domain.Secret}` : 'ACME',
+      expiryOf(domain),
+      domain.Error ? 'error' : domain.Pending ? 'pending' : 'ok',
+    ]),
+  );
+  const errors = domains.flatMap(({ ID, Error: error, RetryAt }) =>
+    error ? `\n${ID}: ${error}.${RetryAt ? ` Next attempt in ${timeUntil(RetryAt)}.` : ''}` : [],
+  );
+  return [
+    ...columns([['DOMAIN', 'PATH', 'SERVICE', 'CERTIFICATE', 'EXPIRES', 'STATUS'], ...rows]),
+    ...errors,
+  ].join('\n');
+}

@@ -1,0 +1,33 @@
+import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { useAnswer } from './answer.ts';
+import { isPast, minute } from './model.ts';
+import { Columns } from './parts.tsx';
+
+export function Domains() {
+  const { answer = [] } = useAnswer<readonly ApiDomain[]>(
+    isPast.value ? undefined : 'domains',
+    `${minute.value}`,
+  );
+  if (answer.length === 0) return null;
+  return (
+    <table class="domains" aria-label="Domains">
+      <Columns names={['Domain', 'Services', 'Certificate']} />
+      <tbody>
+        {answer.map(({ ID, Routes, ExpiresAt, Error: error }) => (
+          <tr key={ID}>
+            <td>{ID}</td>
+            <td>
+              {Routes.map(({ Service, Path }) =>
+                Path === '/' ? Service : `${Service} (${Path})`,
+              ).join(', ')}
+            </td>
+            <td>
+              {ExpiresAt ? `valid until ${ExpiresAt.slice(0, 10)}` : 'none yet'}
+              {error && <div class="quiet">{error}</div>}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,123 @@
+import { overlayFor } from '../allocate/subnets.ts';
+import { Fault } from '../errors.ts';
+import { proxyLevel } from '../format/levels.ts';
+import { type AcmeSettings, proxyId } from '../model/proxy.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import {
+  defaultProxySpec,
+  proxyNetworkNames,
+  proxyNetworkSpec,
+  proxyServiceOf,
+} from '../proxy/service.ts';
+import { sameData } from '../same-data.ts';
+import { invalid } from '../spec/faults.ts';
+import { existsFault } from '../spec/network.ts';
+import type { Change } from '../store/changes.ts';
+import { Store } from '../store/store.ts';
+import { Body } from './body.ts';
+import type { Command } from './command.ts';
+import { objectNotFound } from './faults.ts';
+import { requireFeature } from './feature.ts';
+import { serviceCreate, serviceUpdate } from './service.ts';
+
+const letsEncrypt: AcmeSettings = {
+  Email: '',
+  Directory: 'https://acme-v02.api.letsencrypt.org/directory',
+  Roots: '',
+};
+
+/** `{email?, directory?, roots?, image?, constraints?}` → `{id}` of the proxy's service. Absent settings stay. */
+export const proxyEnable: Command = {
+  decide(view, ctx, input) {
+    const body = new Body('proxy.enable', input);
+    requireFeature(view, proxyLevel, 'HTTPS routes');
+    const [before, service] = [view.get('proxy', proxyId), proxyServiceOf(view)];
+    const id = service?.id ?? ctx.newId();
+    const draft = Store.copyOf(view);
+    const changes: Change[] = [];
+    const add = (...more: readonly Change[]): void => {
+      changes.push(...more);
+      draft.extend({ index: draft.index, at: ctx.now, changes: more });
+    };
+    const fields = { serviceId: id, spec: acmeSettings(before?.spec ?? letsEncrypt, body) };
+    add(
+      before
+        ? { op: 'patch', kind: 'proxy', id: proxyId, fields }
+        : { op: 'put', kind: 'proxy', object: { id: proxyId, ...fields } },
+    );
+    for (const spec of Object.values(proxyNetworkNames).map(proxyNetworkSpec)) {
+      const [existing] = view.where('network', 'name', spec.Name);
+      if (existing?.isProxied) continue;
+      if (existing) throw existsFault(spec.Name);
+      add({
+        op: 'put',
+        kind: 'network',
+        object: {
+          id: ctx.newId(),
+          spec,
+          isProxied: true,
+          overlay: overlayFor(draft, spec, 'proxy'),
+        },
+      });
+    }
+    const spec = serviceSpec(service?.spec ?? defaultProxySpec, body);
+    if (service === undefined)
+      add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
+    else if (!sameData(spec, service.spec))
+      add(...serviceUpdate.decide(draft, ctx, { id, version: service.meta.version, spec }).changes);
+    return { changes, result: { id } };
+  },
+};
+
+function acmeSettings(before: AcmeSettings, body: Body): AcmeSettings {
+  const Email = body.text('email') || before.Email;
+  const Directory = body.text('directory') || before.Directory;
+  const Roots = body.text('roots') || (Directory === before.Directory ? before.Roots : '');
+  if (!/^[\w.+'-]{1,64}@[\w.-]{1,253}$/.test(Email))
+    throw invalid('the certificate authority needs a valid contact address: set --email');
+  if (!/^https:\/\/[!-~]{1,500}$/.test(Directory) || !URL.canParse(Directory))
+    throw invalid('--acme-directory must be an https:// URL');
+  if (Roots && !Roots.includes('-----BEGIN CERTIFICATE-----'))
+    throw invalid('--acme-ca must contain certificates in PEM format');
+  return { Email, Directory, Roots };
+}
+
+function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  const [Image, Constraints] = [body.text('image'), body.texts('constraints')];
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...task,
+      ...(Image && { ContainerSpec: { ...task.ContainerSpec, Image } }),
+      ...(Constraints.length > 0 && { Placement: { ...task.Placement, Constraints } }),
+    },
+  };
+}
+
+/** `{}` → `{id}` of the removed service. Settings, certificates and networks stay. */
+export const proxyDisable: Command = {
+  decide(view) {
+    const { id } = proxyServiceOf(view) ?? {};
+    if (id === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
+    return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };
+  },
+};
+
+/** `{id}` → `{id}`: repeats the failed order of a hostname now, unless the CA has asked for a pause. */
+export const proxyRetry: Command = {
+  decide(view, { now }, input) {
+    const id = new Body('proxy.retry', input).id().toLowerCase();
+    const domain = view.get('domain', id);
+    if (domain === undefined) throw objectNotFound('domain', id);
+    if (domain.attempts === undefined) return { changes: [], result: { id } };
+    const { source, count, retryAt, isRateLimited } = domain.attempts;
+    if (isRateLimited && retryAt > now)
+      throw new Fault(
+        'FailedPrecondition',
+        `the CA’s rate limit for ${id} lasts until ${new Date(retryAt).toISOString()}`,
+      );
+    const fields = { attempts: { source, count, retryAt: now } };
+    return { changes: [{ op: 'patch', kind: 'domain', id, fields }], result: { id } };
+  },
+};

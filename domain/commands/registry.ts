@@ -1,0 +1,42 @@
+import { Fault } from '../errors.ts';
+import { proxyLevel } from '../format/levels.ts';
+import { limits } from '../limits.ts';
+import { invalid } from '../spec/faults.ts';
+import { registryHostFrom } from '../spec/image.ts';
+import { Body } from './body.ts';
+import type { Command } from './command.ts';
+import { objectNotFound } from './faults.ts';
+import { requireFeature } from './feature.ts';
+
+/** `{id, username, auth}` → `{id}`: stores or replaces the credential for a registry. No service changes. */
+export const registryLogin: Command = {
+  decide(view, _ctx, input) {
+    const body = new Body('registry.login', input);
+    const id = registryHostFrom(body.id());
+    const [username, auth] = [body.text('username'), body.text('auth')];
+    requireFeature(view, proxyLevel, 'registry logins');
+    if (!/^[ -~]{1,255}$/.test(username) || !/^[\w=-]{1,16384}$/.test(auth))
+      throw invalid('the username or the password is malformed or too long');
+    if (
+      view.get('registry', id) === undefined &&
+      view.count('registry') >= limits.registryLoginsMax
+    )
+      throw new Fault(
+        'ResourceExhausted',
+        `a swarm can log in to at most ${limits.registryLoginsMax} registries`,
+      );
+    return {
+      changes: [{ op: 'put', kind: 'registry', object: { id, username, auth } }],
+      result: { id },
+    };
+  },
+};
+
+/** `{id}` → `{id}` */
+export const registryLogout: Command = {
+  decide(view, _ctx, input) {
+    const id = registryHostFrom(new Body('registry.logout', input).id());
+    if (view.get('registry', id) === undefined) throw objectNotFound('registry', id);
+    return { changes: [{ op: 'delete', kind: 'registry', id }], result: { id } };
+  },
+};

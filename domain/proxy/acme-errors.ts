@@ -1,0 +1,53 @@
+import type { OrderResult } from './certificates.ts';
+
+/** An error document of RFC 8555. */
+export interface AcmeProblem {
+  readonly type?: string | undefined;
+  readonly detail?: string | undefined;
+  /** From the header Retry-After, ms. */
+  readonly waitMs?: number | undefined;
+}
+
+const rateLimitMs = 3_600_000;
+
+/** Explains a failed order: the cause, the remedy, and the CA's own text. */
+export function explainProblem(
+  host: string,
+  { type = '', detail = '', waitMs }: AcmeProblem,
+): OrderResult {
+  const explained = (text: string) => ({ error: `${text} (${detail.slice(0, 500)})` });
+  switch (type.split(':').at(-1)) {
+    case 'rateLimited':
+      return {
+        ...explained('the CA’s rate limit is reached; wait for the automatic retry'),
+        waitMs: waitMs || rateLimitMs,
+      };
+    case 'dns':
+      return explained(
+        `the CA cannot resolve ${host}; create DNS records that point to the swarm’s nodes`,
+      );
+    case 'connection':
+      return explained(
+        `the CA cannot connect to port 80 of ${host}; open that port to the internet, and check that the DNS records point to the swarm’s nodes`,
+      );
+    case 'unauthorized':
+    case 'incorrectResponse':
+      return explained(
+        `another server responds at ${host}; point all of its DNS records to the swarm’s nodes`,
+      );
+    case 'caa':
+      return explained(`a CAA record of ${host} excludes this CA; change that record`);
+    case 'rejectedIdentifier':
+      return explained(
+        `the CA does not issue certificates for ${host}; use a public domain, or the label natswarm.http.certificate`,
+      );
+    case 'invalidContact':
+      return explained(
+        'the CA rejects the email address; change it with "natswarm proxy enable --email"',
+      );
+    default:
+      return explained(
+        'the request to the CA failed; check that the managers can reach it, and the options --acme-directory and --acme-ca',
+      );
+  }
+}

@@ -1,0 +1,137 @@
+import { limits } from '../limits.ts';
+import type { Dependency } from '../model/dependency.ts';
+import { type Domain, proxyId, type SiteCertificate } from '../model/proxy.ts';
+import { printableLine } from '../printable.ts';
+import { compact } from '../spec/compact.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { certificateSecretOf, type Route, routesOf } from './routes.ts';
+
+/** Where a hostname's certificate should come from. */
+export interface Order {
+  readonly host: string;
+  readonly source: string;
+  /** Absent for ACME. */
+  readonly secret?: Dependency;
+}
+
+export type OrderResult =
+  | { readonly certificate: SiteCertificate }
+  /** `waitMs` is set if the CA has refused because of a rate limit. */
+  | { readonly error: string; readonly waitMs?: number };
+
+const hour = 3_600_000;
+const waitMsMax = 7 * 24 * hour;
+
+/** 15 s, 1 min, 4 min and so on. Let's Encrypt allows five failed validations of a hostname in an hour. */
+const backoffMs = (attempts: number): number => Math.min(6 * hour, 15_000 * 4 ** (attempts - 1));
+
+const renewalTime = ({ notBefore, notAfter }: SiteCertificate): number =>
+  notAfter - (notAfter - notBefore) / 3;
+
+/** Undefined if the secret does not exist. */
+export function orderFor(view: View, host: string, routes: readonly Route[]): Order | undefined {
+  const own = routes.find(({ secret }) => secret !== undefined);
+  if (own?.secret === undefined)
+    return { host, source: view.get('proxy', proxyId)?.spec.Directory ?? '' };
+  const secret = certificateSecretOf(view, own.service.spec, own.secret);
+  return secret && { host, source: secret.id, secret };
+}
+
+/** Attempts with another source do not count. */
+export function attemptsOf(view: View, { host, source }: Order): Domain['attempts'] {
+  const { attempts } = view.get('domain', host) ?? {};
+  return attempts?.source === source ? attempts : undefined;
+}
+
+function dueTime(view: View, order: Order): number {
+  const { certificate } = view.get('domain', order.host) ?? {};
+  const { retryAt = 0 } = attemptsOf(view, order) ?? {};
+  if (certificate?.source !== order.source) return retryAt;
+  return order.secret ? Infinity : Math.max(retryAt, renewalTime(certificate));
+}
+
+export interface CertificatePlan {
+  /** They begin when the changes are committed. */
+  readonly orders: readonly Order[];
+  readonly changes: readonly Change[];
+  readonly wakeAt: number;
+}
+
+/** @param running hostnames with an order in progress */
+export function planCertificates(
+  view: View,
+  running: ReadonlySet<string>,
+  now: number,
+): CertificatePlan {
+  const routes = routesOf(view);
+  const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')];
+  const canValidate = proxies.some(({ status }) => status.state === 'running');
+  const queue = [...routes]
+    .flatMap(([host, own]) => orderFor(view, host, own) ?? [])
+    .filter(({ host, secret }) => !running.has(host) && (canValidate || secret))
+    .map((order) => ({ order, at: Math.min(dueTime(view, order), now + hour) }))
+    .sort((a, b) => a.at - b.at);
+  const orders = queue
+    .filter(({ at }) => at <= now)
+    .slice(0, limits.certificateOrdersMax - running.size)
+    .map(({ order }) => order);
+  const unused = [...view.list('domain')].filter(({ id }) => !routes.has(id) && !running.has(id));
+  return {
+    orders,
+    changes: [...orders.map((order) => attempted(view, order, now)), ...forgotten(unused, now)],
+    wakeAt: queue.find(({ at }) => at > now)?.at ?? now + hour,
+  };
+}
+
+function attempted(view: View, order: Order, now: number): Change {
+  const { host: id, source } = order;
+  const { count = 0, error } = attemptsOf(view, order) ?? {};
+  const attempts = compact({
+    source,
+    count: count + 1,
+    retryAt: now + backoffMs(count + 1),
+    error,
+  });
+  return view.get('domain', id)
+    ? { op: 'patch', kind: 'domain', id, fields: { attempts } }
+    : { op: 'put', kind: 'domain', object: { id, attempts } };
+}
+
+/** A certificate and its back-off outlive the route, so that removing and deploying a stack orders nothing. */
+const forgotten = (unused: readonly Domain[], now: number): readonly Change[] =>
+  unused
+    .map(({ id, certificate, attempts }) => ({
+      id,
+      until: Math.max(certificate?.notAfter ?? 0, (attempts?.retryAt ?? 0) + hour),
+    }))
+    .sort((a, b) => b.until - a.until)
+    .filter(({ until }, i) => until < now || i >= limits.unusedDomainsMax)
+    .map(({ id }) => ({ op: 'delete', kind: 'domain', id }));
+
+/** A failure keeps the present certificate. */
+export function orderEnded(
+  view: View,
+  order: Order,
+  result: OrderResult,
+  now: number,
+): readonly Change[] {
+  const attempts = attemptsOf(view, order);
+  if (attempts === undefined) return [];
+  const patch = { op: 'patch', kind: 'domain', id: order.host } as const;
+  if ('error' in result) {
+    const waitMs = Math.max(backoffMs(attempts.count), Math.min(result.waitMs ?? 0, waitMsMax));
+    const error = printableLine(result.error.slice(0, limits.statusTextLengthMax));
+    const isRateLimited = result.waitMs !== undefined;
+    return [
+      {
+        ...patch,
+        fields: { attempts: { ...attempts, error, isRateLimited, retryAt: now + waitMs } },
+      },
+    ];
+  }
+  const certificate = { ...result.certificate, source: order.source };
+  // with a wrong clock a new certificate may be due at once, and would be ordered in a loop
+  const isDue = !order.secret && renewalTime(certificate) <= now;
+  return [{ ...patch, fields: { certificate, attempts: isDue ? attempts : undefined } }];
+}

@@ -1,0 +1,44 @@
+import { limits } from '../limits.ts';
+import type { Site } from '../model/proxy.ts';
+import { sameData } from '../same-data.ts';
+
+export interface SitePage {
+  /** Of the last change in this page. */
+  readonly version: number;
+  readonly changed: readonly Site[];
+  /** All hostnames, on the last page only. */
+  readonly hosts?: readonly string[];
+}
+
+/** Numbers the changes of sites, so that proxies fetch only those that they lack. It keeps one entry for each site. */
+export class SiteLog {
+  /** In the order of their versions. */
+  readonly #entries = new Map<string, { readonly site: Site; readonly version: number }>();
+  #version = 1;
+
+  update(sites: readonly Site[]): void {
+    const removed = new Set(this.#entries.keys());
+    for (const site of sites) {
+      removed.delete(site.host);
+      if (sameData(site, this.#entries.get(site.host)?.site)) continue;
+      this.#entries.delete(site.host);
+      this.#entries.set(site.host, { site, version: ++this.#version });
+    }
+    for (const host of removed) this.#entries.delete(host);
+    this.#version += removed.size;
+  }
+
+  /** Undefined if nothing has changed since that version. */
+  pageAfter(known: number): SitePage | undefined {
+    if (known === this.#version) return undefined;
+    const changed: Site[] = [];
+    let bytes = 0;
+    for (const { site, version } of this.#entries.values()) {
+      if (version <= known) continue;
+      if (bytes > limits.sitePageBytes) return { version: version - 1, changed };
+      changed.push(site);
+      bytes += JSON.stringify(site).length;
+    }
+    return { version: this.#version, changed, hosts: [...this.#entries.keys()] };
+  }
+}

@@ -1,0 +1,87 @@
+import { createHash, generateKeyPairSync } from 'node:crypto';
+import { Agent } from 'node:https';
+import acme from 'acme-client';
+import { errorText } from '../../domain/errors.ts';
+import type { AcmeAccount, AcmeSettings } from '../../domain/model/proxy.ts';
+import { type AcmeProblem, explainProblem } from '../../domain/proxy/acme-errors.ts';
+import type { OrderResult } from '../../domain/proxy/certificates.ts';
+import { readSiteCertificate } from '../site-certificate.ts';
+
+export { readSiteCertificate as read };
+
+class Refusal extends Error {
+  readonly problem: AcmeProblem;
+
+  constructor({ type, detail, waitMs }: AcmeProblem) {
+    super(String(detail));
+    this.problem = { type: String(type), detail: this.message, waitMs };
+  }
+}
+
+// The library would sleep through rate limits in memory, and drop the types of errors. Here the caller retries.
+Object.assign(acme.axios.defaults, { timeout: 20_000, maxContentLength: 2 ** 20 });
+acme.axios.interceptors.request.clear();
+acme.axios.interceptors.response.clear();
+acme.axios.interceptors.response.use((response) => {
+  const { status, headers, data } = response;
+  const { type = '', detail = `status ${status}` } = (data ?? {}) as AcmeProblem;
+  if (status < 400 || type.endsWith(':badNonce')) return response;
+  const after = String(headers['retry-after']);
+  const waitMs = Number(after) * 1_000 || Date.parse(after) - Date.now();
+  throw new Refusal({ type: status === 429 ? 'rateLimited' : type, detail, waitMs });
+});
+
+export function newAccount(): AcmeAccount {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const keyPem = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  const thumbprint = createHash('sha256')
+    .update(JSON.stringify(acme.crypto.getJwk(keyPem)))
+    .digest('base64url');
+  return { keyPem, thumbprint };
+}
+
+/** Orders a certificate by HTTP-01. Proxies compute the response from the token, so nothing is deployed for it. Never rejects. */
+export async function order(
+  host: string,
+  { Email, Directory, Roots, keyPem }: AcmeSettings & AcmeAccount,
+  canStore: () => boolean,
+): Promise<OrderResult> {
+  try {
+    acme.axios.defaults.httpsAgent = Roots ? new Agent({ ca: Roots }) : undefined;
+    const client = new acme.Client({
+      directoryUrl: Directory,
+      accountKey: keyPem,
+      backoffMin: 500,
+      backoffMax: 10_000,
+      backoffAttempts: 15,
+    });
+    await client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${Email}`] });
+    const placed = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] });
+    await authorize(client, placed);
+    const [key, request] = await acme.crypto.createCsr(
+      { altNames: [host] },
+      await acme.crypto.createPrivateEcdsaKey(),
+    );
+    if (!canStore()) return { error: 'the leader changed during the order' };
+    const chain = await client.getCertificate(await client.finalizeOrder(placed, request));
+    return readSiteCertificate(host, `${chain}\n${String(key)}`, Date.now());
+  } catch (error) {
+    return explainProblem(
+      host,
+      error instanceof Refusal ? error.problem : { detail: errorText(error) },
+    );
+  }
+}
+
+async function authorize(client: acme.Client, placed: acme.Order): Promise<void> {
+  const lookUp = async () => {
+    const [authorization] = await client.getAuthorizations(placed);
+    return authorization?.challenges.find(({ type }) => type === 'http-01');
+  };
+  const challenge = await lookUp();
+  if (challenge?.status === 'pending') await client.completeChallenge(challenge);
+  await client.waitForValidStatus(placed).catch(async (error: unknown) => {
+    const problem = (await lookUp())?.error;
+    throw problem ? new Refusal(problem) : error;
+  });
+}

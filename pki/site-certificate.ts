@@ -1,0 +1,36 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { OrderResult } from '../domain/proxy/certificates.ts';
+
+const pemLengthMax = 32_768;
+/** How far the issuer's clock may be ahead, ms. */
+const skewMs = 300_000;
+
+/** Reads a certificate chain and its private key, in any order. They are encoded again, so no other text reaches the proxy. */
+export function readSiteCertificate(host: string, pem: string, now: number): OrderResult {
+  if (pem.length > pemLengthMax)
+    return { error: `the certificate chain is larger than ${pemLengthMax} bytes` };
+  const blocks = (type: string): readonly string[] =>
+    pem.match(new RegExp(`-----BEGIN ${type}-----[^-]+-----END ${type}-----`, 'g')) ?? [];
+  try {
+    const key = createPrivateKey(blocks('(?:RSA |EC )?PRIVATE KEY')[0] ?? '');
+    const chain = blocks('CERTIFICATE').map((block) => new X509Certificate(block));
+    const leaf = chain.find((one) => one.checkPrivateKey(key));
+    if (leaf === undefined) return { error: 'no certificate matches the private key' };
+    if (leaf.checkHost(host, { subject: 'never' }) === undefined)
+      return { error: `the certificate is not valid for ${host}` };
+    const [notBefore, notAfter] = [Date.parse(leaf.validFrom), Date.parse(leaf.validTo)];
+    if (!(notBefore - skewMs <= now && now < notAfter))
+      return { error: `the certificate is only valid from ${leaf.validFrom} to ${leaf.validTo}` };
+    const chainPem = [...new Set([leaf, ...chain])].join('');
+    return {
+      certificate: {
+        chainPem,
+        keyPem: String(key.export({ type: 'pkcs8', format: 'pem' })),
+        notBefore,
+        notAfter,
+      },
+    };
+  } catch {
+    return { error: 'expected a certificate chain and its unencrypted private key in PEM format' };
+  }
+}
