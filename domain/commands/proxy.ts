@@ -9,6 +9,8 @@ import {
   proxyNetworkSpec,
   proxyServiceOf,
 } from '../proxy/service.ts';
+import { attemptsOf, orderFor } from '../proxy/certificates.ts';
+import { routesOf } from '../proxy/routes.ts';
 import { sameData } from '../same-data.ts';
 import { invalid } from '../spec/faults.ts';
 import { existsFault } from '../spec/network.ts';
@@ -108,10 +110,12 @@ export const proxyDisable: Command = {
 export const proxyRetry: Command = {
   decide(view, { now }, input) {
     const id = new Body('proxy.retry', input).id().toLowerCase();
-    const domain = view.get('domain', id);
-    if (domain === undefined) throw objectNotFound('domain', id);
-    if (domain.attempts === undefined) return { changes: [], result: { id } };
-    const { source, count, retryAt, isRateLimited } = domain.attempts;
+    const routes = routesOf(view).get(id);
+    if (routes === undefined) throw objectNotFound('domain', id);
+    const order = orderFor(view, id, routes);
+    const attempts = order && attemptsOf(view, order);
+    if (attempts === undefined) return { changes: [], result: { id } };
+    const { source, count, retryAt, isRateLimited } = attempts;
     if (isRateLimited && retryAt > now)
       throw new Fault(
         'FailedPrecondition',

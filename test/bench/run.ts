@@ -29,6 +29,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   network: () => import('./network.ts'),
   nodeloss: () => import('./nodeloss.ts'),
   scale: () => import('./scale.ts'),
+  proxy: () => import('./proxy.ts'),
   schedule: () => import('./schedule.ts'),
   stack: () => import('./stack.ts'),
   start: () => import('./start.ts'),

@@ -259,7 +259,7 @@ test('routed services reach each other only through the proxy', async () => {
 
 test('a request wakes a service that has scaled to zero', async () => {
   await update(
-    ...['min=0', 'max=2', 'idle=10s'].map((label) => `--label-add=natswarm.scale.${label}`),
+    ...['min=0', 'max=2', 'idle=30s'].map((label) => `--label-add=natswarm.scale.${label}`),
     'blog',
   );
   await untilShown('blog', '{{.Spec.Mode.Replicated.Replicas}}', '0');

@@ -22,6 +22,9 @@ require('node:http').createServer((req, res) => {
     const found = (type, data) => answer(200, {
       'content-type': type, 'content-length': data.length, 'docker-content-digest': digestOf(data),
     }, data);
+    const login = process.argv[3] && require('node:fs').readFileSync(process.argv[3], 'base64');
+    if (login && req.headers.authorization !== 'Basic ' + login)
+      return answer(401, { 'www-authenticate': 'Basic realm="test"' }, '{"errors":[]}');
     if (kind === undefined) return answer(200);
     if (kind === 'blobs/uploads') {
       const id = name || randomUUID();
@@ -47,11 +50,12 @@ require('node:http').createServer((req, res) => {
 }).listen(Number(process.argv[1]), process.argv[2], () => console.log('listens'));
 `;
 
-/** Runs until the engine's namespaces end. */
+/** Runs until the engine's namespaces end. With `loginFile`, it requires the `USER:PASSWORD` that is in it. */
 export async function startRegistry(
   engine: Engine,
   port: number,
   address = '127.0.0.1',
+  loginFile = '',
 ): Promise<void> {
   const [command, ...args] = [
     ...engine.enter,
@@ -60,6 +64,7 @@ export async function startRegistry(
     program,
     String(port),
     address,
+    loginFile,
   ];
   const child = spawn(command ?? '', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   await once(child.stdout, 'data');

@@ -1,8 +1,11 @@
 import { strict as assert } from 'node:assert';
 import { entryIn } from '../../../domain/maps.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
+import type { Site } from '../../../domain/model/proxy.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { affectsSites, sitesOf } from '../../../domain/proxy/routes.ts';
+import { envSecretsOf } from '../../../domain/spec/env-secrets.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';
 import { tookHealthy } from '../check/rolling.ts';
@@ -23,6 +26,8 @@ export class Guarantees {
   #isAutoscaled = false;
   /** The first node of each slot. */
   readonly #homes = new Map<number, string>();
+  /** What the proxies were last told. */
+  #sites: readonly Site[] | undefined;
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
@@ -47,6 +52,7 @@ export class Guarantees {
         this.#checkNew(service, after, applied);
     }
     this.#checkGates(live);
+    if (this.#scenario.features.isRouted) this.#checkRoute(service, live, applied);
     for (const { slot, nodeId } of this.#scenario.features.isPinned ? live : [])
       if (nodeId !== '')
         assert.equal(
@@ -55,6 +61,28 @@ export class Guarantees {
           'a pinned task has left its volume',
         );
     assert(replicasOf(service) <= replicasMax, 'scaled beyond the maximum');
+  }
+
+  #checkRoute({ endpoint }: Service, live: readonly Task[], applied: readonly Applied[]): void {
+    const { world, features } = this.#scenario;
+    if (this.#sites === undefined || applied.some(affectsSites)) this.#sites = sitesOf(world.store);
+    const healthy = live.filter(
+      ({ isServing, nodeId }) => isServing && world.store.node(nodeId)?.status.state !== 'down',
+    );
+    const wanted = healthy.filter(({ desired }) => isWanted(desired));
+    const targets = features.autoscales
+      ? [endpoint?.virtualIps]
+      : (wanted.length > 0 ? wanted : healthy).map(({ addresses }) => addresses);
+    assert.equal(
+      this.#sites[0]?.routes[0]?.backends.join(),
+      targets
+        .map((all) => `${all?.[1]?.address}:80`)
+        .sort()
+        .join(),
+      'the proxy has wrong backends',
+    );
+    for (const { spec } of live)
+      assert.equal(envSecretsOf(spec.ContainerSpec, {}).get('KEY')?.id, secretOf(spec));
   }
 
   #checkGates(live: readonly Task[]): void {

@@ -10,6 +10,7 @@ import {
   seconds,
   specOf,
 } from '../../unit/domain/orchestrate/world.ts';
+import { serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../world/random.ts';
 
 export const nodeIds = ['n1', 'n2', 'n3', 'n4'];
@@ -37,6 +38,7 @@ function drawFeatures(random: Random) {
     hasWindow: random.chance(0.25),
     autoscales: !isGlobal && random.chance(0.5),
     isPinned: !isGlobal && random.chance(0.3),
+    isRouted: random.chance(0.4),
   };
 }
 
@@ -64,6 +66,7 @@ export class Scenario {
       Labels: { 'natswarm.priority': '10' },
       task: { Resources: { Reservations: { NanoCPUs: 8e9 } } },
     });
+    if (this.features.isRouted) withProxy(world);
     this.#createWeb();
     this.run(10_000);
   }
@@ -89,6 +92,7 @@ export class Scenario {
           ...(features.isPinned && {
             Mounts: [{ Type: 'volume', Source: 'data-{{.Task.Slot}}', Target: '/data' }],
           }),
+          ...(features.isRouted && { Labels: { 'natswarm.secrets.env': 'KEY=key' } }),
           Secrets: [{ SecretID: secret.id, SecretName: 'key', File }],
         },
         Resources: { Reservations: { NanoCPUs: 1e9 } },
@@ -102,6 +106,7 @@ export class Scenario {
   #labels(): Record<string, string> {
     const { canaries, hasCheck, hasJob, hasWindow, autoscales, isPinned } = this.features;
     return {
+      ...(this.features.isRouted && { 'natswarm.http.host': 'web.example' }),
       ...(isPinned && { 'natswarm.volumes': 'pinned' }),
       ...(canaries > 0 && {
         'natswarm.update.canary': `${canaries}`,
@@ -126,6 +131,7 @@ export class Scenario {
     const { world } = this;
     for (let left = ms; left >= 0; left -= 5_000) {
       world.run(Math.min(left, 5_000));
+      serve(world, 'web');
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);
       const due = dueCheckOf(world.store, 'web');
       const [image] = due?.tasks.map(imageOf) ?? [];

@@ -27,7 +27,7 @@ export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
 });
 
 /** Serves routes and certificates to the nodes that run a proxy, by long polling. */
-class ProxyFeed {
+export class ProxyFeed {
   readonly #ports: ProxyFeedPorts;
   readonly #id: string;
   readonly #sites = new SiteLog();

@@ -1,0 +1,146 @@
+import { expect, test } from '@jest/globals';
+import { homesLevel } from '../../../../domain/format/levels.ts';
+import { limits } from '../../../../domain/limits.ts';
+import { sitesOf } from '../../../../domain/proxy/routes.ts';
+import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
+import { SiteLog } from '../../../../domain/proxy/site-log.ts';
+import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { checkHttpLabels, httpSettingsOf } from '../../../../domain/spec/http-labels.ts';
+import { range } from '../../../support/tier.ts';
+import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
+import { describeNode, http, publish, serve, withProxy } from './world.ts';
+
+const host = 'a.example';
+const networksOf = (world: World, id: string) =>
+  world
+    .service(id)
+    .spec.TaskTemplate.Networks?.map(({ Target }) => world.store.get('network', Target)?.spec.Name);
+const ports = (world: World) =>
+  sitesOf(world.store)[0]?.routes[0]?.backends.map((backend) => backend.split(':')[1]);
+
+test.each<Record<string, string>>([
+  ...[
+    '',
+    'a`) || Host(`b',
+    '{{ env "X" }}',
+    '*.example',
+    'https://a.example',
+    'a.example:80',
+    '192.0.2.1',
+    '-a.example',
+    'a..example',
+    'ü.example',
+    'a'.repeat(64),
+    range(0, 101)
+      .map((n) => `h${n}`)
+      .join(),
+  ].map((wrong) => ({ host: wrong })),
+  ...['api', '/a`)', '/{{.}}', '/a/../b', '//', '/a b', '/a\n/b', '/a%2f', '/a'.repeat(101)].map(
+    (path) => ({ path }),
+  ),
+  ...['', '0', '65536', '80@b', '8e1'].map((port) => ({ port })),
+  { certificate: '../key' },
+])('labels cannot inject rules or templates: %j', (wrong) => {
+  const labels = http({ host, ...wrong });
+  expect(() => checkHttpLabels(labels)).toThrow(`natswarm.http.${Object.keys(wrong).join()}`);
+  expect(httpSettingsOf(labels)).toBeUndefined();
+});
+
+test('a route has one owner, however it is spelled, also in a rollback', () => {
+  const world = withProxy();
+  publish(world, 'one', { host, path: '/api' });
+  expect(() => publish(world, 'two', { host: 'b.example, A.Example.', path: '/api/' })).toThrow(
+    'route a.example/api is already in use by service one',
+  );
+  world.request('one', { Labels: http({ host }) });
+  publish(world, 'two', { host, path: '/api', port: '81' }, replicas(1));
+  expect(() => world.request('one', {}, 'previous')).toThrow('in use by service two');
+  world.run(1_000);
+  serve(world, 'two');
+  world.rollback('one');
+  expect(ports(world)).toEqual(['81']);
+  expect(domainsOf(world.store, 0)[0]?.Error).toContain('one gets no requests');
+});
+
+test('the number of routes is bounded', () => {
+  const world = withProxy();
+  for (const n of range(0, limits.routesMax, 100))
+    publish(world, `s${n}`, {
+      host: range(n, n + 100)
+        .map((i) => `h${i}`)
+        .join(),
+    });
+  expect(() => publish(world, 'more', { host })).toThrow('at most 2000 routes');
+});
+
+test.each([
+  [{}, 'natswarm-proxy'],
+  [{ Options: { encrypted: '' } }, 'natswarm-proxy-private'],
+  [{ Internal: true }, 'natswarm-proxy-private'],
+])('a service on a network with %j joins %s as long as it has a route', (options, name) => {
+  const world = withProxy();
+  const proxy = proxyServiceOf(world.store);
+  world.send('network.create', { spec: { Name: 'back', Driver: 'overlay', ...options } });
+  publish(world, 'web', { host }, { task: { Networks: [{ Target: 'back' }] } });
+  world.request('web', {});
+  expect(networksOf(world, 'web')).toEqual(['back', name]);
+  world.request('web', { Labels: {} });
+  expect(networksOf(world, 'web')).toEqual(['back']);
+  expect(proxyServiceOf(world.store)).toBe(proxy);
+});
+
+test('backends are the serving tasks on live nodes, each at the port of its release', () => {
+  const world = withProxy();
+  publish(world, 'web', { host }, replicas(2));
+  world.run(1_000);
+  expect(ports(world)).toEqual([]);
+  serve(world, 'web');
+  world.request('web', { Labels: http({ host, port: '81' }) });
+  expect(ports(world)).toEqual(['81', '81']);
+  world.request('web', { Labels: http({ host, port: '82' }), image: 'other' });
+  world.lose('n2');
+  expect(ports(world)).toEqual(['81']);
+});
+
+test('older nodes, which would not isolate it, get no routed task', () => {
+  const world = withProxy();
+  describeNode(world, 'n2', homesLevel);
+  publish(world, 'web', { host }, replicas(2));
+  world.run(1_000);
+  expect(world.tasks('web').map(({ nodeId }) => nodeId)).toEqual(['n1', 'n1']);
+});
+
+test('enabling again keeps the settings and the tasks; disabling keeps the routes', () => {
+  expect(() => clusterOf(1).send('proxy.enable', {})).toThrow('set --email');
+  const world = withProxy();
+  const proxy = proxyServiceOf(world.store);
+  for (const wrong of [
+    { directory: 'http://ca.example' },
+    { email: 'a@b,c@d' },
+    { roots: 'text' },
+    { image: 'A B' },
+    { constraints: [1] },
+  ])
+    expect(() => world.send('proxy.enable', wrong)).toThrow(/must|valid/);
+  world.send('proxy.enable', { email: 'new@example.org' });
+  expect(proxyServiceOf(world.store)).toBe(proxy);
+  world.send('proxy.disable', {});
+  expect(publish(world, 'web', { host })).toMatchObject({
+    warnings: [expect.stringContaining('not enabled')],
+  });
+  world.send('proxy.enable', {});
+  expect(domainsOf(world.store, 0)).toMatchObject([{ ID: host, Pending: true }]);
+});
+
+test('proxies get sites in bounded pages, and afterwards only changes', () => {
+  const log = new SiteLog();
+  const tls = { chainPem: 'x'.repeat(limits.sitePageBytes / 2), keyPem: '' };
+  const sites = ['a', 'b', 'c'].map((name) => ({ host: name, tls, routes: [] }));
+  log.update(sites);
+  expect(log.pageAfter(0)).toEqual({ version: 3, changed: sites.slice(0, 2) });
+  expect(log.pageAfter(3)).toEqual({ version: 4, changed: sites.slice(2), hosts: ['a', 'b', 'c'] });
+  log.update(sites);
+  expect(log.pageAfter(4)).toBeUndefined();
+  log.update(sites.slice(1));
+  expect(log.pageAfter(4)).toEqual({ version: 5, changed: [], hosts: ['b', 'c'] });
+});
