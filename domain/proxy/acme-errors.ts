@@ -16,7 +16,8 @@ export function explainProblem(
   { type = '', detail = '', waitMs }: AcmeProblem,
 ): OrderResult {
   const explained = (text: string) => ({ error: `${text} (${detail.slice(0, 500)})` });
-  switch (type.split(':').at(-1)) {
+  // some CAs report a failed lookup as a connection error
+  switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.split(':').at(-1)) {
     case 'rateLimited':
       return {
         ...explained('the CA’s rate limit is reached; wait for the automatic retry'),

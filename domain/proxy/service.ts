@@ -75,6 +75,7 @@ export const defaultProxySpec: ServiceSpec = {
     Order: 'start-first',
     FailureAction: 'rollback',
     MaxFailureRatio: 0,
+    Monitor: 5 * second,
   },
   EndpointSpec: {
     Mode: 'vip',

@@ -1,4 +1,5 @@
 /** The routes of the HTTPS proxy. These values end up in Traefik's rules, so their character sets are narrow. */
+import { entryIn } from '../maps.ts';
 import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { quote } from './go-text.ts';
@@ -51,9 +52,13 @@ function parse(labels: Labels): HttpSettings | string | undefined {
   return { hosts, port: Number(port), path, secret };
 }
 
+/** Each change of a route reads the labels of all services with routes. */
+const known = new WeakMap<Labels, ReturnType<typeof parse>>();
+
 /** Undefined for a service without routes. Ignores invalid labels, which earlier versions may have stored. */
 export function httpSettingsOf(labels: Labels | undefined): HttpSettings | undefined {
-  const parsed = typeof labels?.[httpLabels.host] === 'string' ? parse(labels) : undefined;
+  if (typeof labels?.[httpLabels.host] !== 'string') return undefined;
+  const parsed = entryIn(known, labels, () => parse(labels));
   return typeof parsed === 'string' ? undefined : parsed;
 }
 

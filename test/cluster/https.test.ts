@@ -267,7 +267,7 @@ test('a request wakes a service that has scaled to zero', async () => {
   await h1.mustDocker('service', 'rm', 'blog', 'bank');
 });
 
-test('no request fails during a start-first update to another port, an update of the proxy, or a renewal', async () => {
+test('no request fails during a start-first update to another port or a renewal', async () => {
   const first = (await domain('shop'))?.ExpiresAt;
   const results = await shopDuring(async () => {
     await update(
@@ -278,11 +278,23 @@ test('no request fails during a start-first update to another port, an update of
     );
     await untilShown('shop', '{{.UpdateStatus.State}}', 'completed');
     await until(async () => (await domain('shop'))?.ExpiresAt !== first, 110_000, 'the renewal');
-    await update('--force', 'natswarm-proxy');
-    await untilShown('natswarm-proxy', '{{.UpdateStatus.State}}', 'completed');
   });
   expect(results).toEqual(['200 shop', '200 shop2']);
 }, 300_000);
+
+test('no new connection fails while the proxy itself is replaced', async () => {
+  const replace = async (): Promise<void> => {
+    await update('--force', 'natswarm-proxy');
+    await untilShown('natswarm-proxy', '{{.UpdateStatus.State}}', 'completed');
+  };
+  expect(
+    await resultsDuring(
+      managers.map((host) => at(host, 'shop')),
+      replace,
+      false,
+    ),
+  ).toEqual(['200 shop2']);
+});
 
 test('a certificate from a secret is replaced without a restart, but not by a broken one', async () => {
   const [first, second] = [

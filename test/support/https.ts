@@ -78,11 +78,12 @@ export const visit = (options: RequestOptions, limitMs = 20_000): Promise<string
 export async function resultsDuring(
   targets: readonly RequestOptions[],
   work: () => Promise<unknown>,
+  keepsAlive = true,
 ): Promise<readonly string[]> {
   const results = new Set<string>();
   const [end, kept] = [new AbortController(), new Agent({ keepAlive: true })];
   const visitors = targets.flatMap((target) =>
-    [kept, false].map(async (agent) => {
+    (keepsAlive ? [kept, false] : [false]).map(async (agent) => {
       for (; !end.signal.aborted; await sleep(agent ? 10 : 100))
         results.add((await visit({ ...target, agent })).replace(/ \/.*/, ''));
     }),

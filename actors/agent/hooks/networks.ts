@@ -64,7 +64,7 @@ export class NetworksHook implements TaskHook {
     if (this.#serving.get(id) !== true) return;
     this.#serving.set(id, false);
     await this.#request(id, false, stopLimitMs);
-    if (proxyRole === 'backend') await pause(this.#ports.clock, drainMs, scope);
+    if (proxyRole !== undefined) await pause(this.#ports.clock, drainMs, scope);
   }
 
   async removed(taskId: string): Promise<void> {
