@@ -108,7 +108,7 @@ describe('routes', () => {
   });
   test('of Docker: each is within a path that docs/internals/api.md names', () => {
     const table =
-      /^## What is answered here$([\s\S]*?)^## /m.exec(prose('docs/internals/api.md'))?.[1] ?? '';
+      /^## Routes$([\s\S]*?)^## /m.exec(prose('docs/internals/api.md'))?.[1] ?? '';
     const named = matchesOf(table, /`(?:[A-Z]+ )?(\/[^`?]+)/g);
     const isNamed = (path: string): boolean =>
       named.some((name) =>
