@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, constants, mkdirSync, openSync, statSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { getSystemErrorMap } from 'node:util';
 
 /** A daemon that was just killed may leave a child that still has its files open. */
 const heldSeconds = 1;
@@ -13,11 +14,21 @@ export function claimDirectory(setting: string, dir: string): () => void {
     makeDirectory(dir);
     requireWritable(dir);
   } catch (error) {
-    throw new Error(`cannot use --${setting} ${dir}: ${(error as Error).message}`, {
-      cause: error,
-    });
+    throw new Error(
+      `cannot use --${setting} ${dir}: ${whyUnusable(error as NodeJS.ErrnoException)}`,
+      {
+        cause: error,
+      },
+    );
   }
   return lock(dir, `--${setting} ${dir} is in use by another natswarm daemon`);
+}
+
+function whyUnusable({ code, errno = 0, path, message }: NodeJS.ErrnoException): string {
+  // parents are created first, so ENOENT comes from a pseudo file system such as /proc
+  if (code === 'ENOENT') return 'files cannot be created there';
+  if (code === 'EEXIST') return `${path} is not a directory`;
+  return getSystemErrorMap().get(errno)?.[1] ?? message;
 }
 
 /** Node's own recursive mkdir never returns on file systems without directories, such as /proc. */

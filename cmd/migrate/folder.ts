@@ -1,6 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { readText } from '../../daemon/read-text.ts';
 import { errorText } from '../../domain/errors.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
 import { writeSecrets } from './secret-files.ts';
 import type { Moved } from './translate.ts';
@@ -19,18 +21,22 @@ export function writeExport(dir: string, moved: Moved, secrets: ReadonlyMap<stri
   writeOwnFile(file(swarmFile), `${JSON.stringify(moved, undefined, 2)}\n`, true);
 }
 
+export function readJson(file: string): unknown {
+  const text = readText(file);
+  try {
+    return parseJson(text);
+  } catch (error) {
+    throw new Error(`${file} is not valid JSON: ${errorText(error)}`, { cause: error });
+  }
+}
+
 export function readExport(dir: string): Moved {
   const file = join(dir, swarmFile);
   if (!existsSync(file))
     throw new Error(`${dir} has no ${swarmFile}: natswarm migrate export ${dir} writes it`);
   requireOwn(file);
-  let moved: Partial<Moved>;
-  try {
-    moved = JSON.parse(readFileSync(file, 'utf8')) as Partial<Moved>;
-  } catch (error) {
-    throw new Error(`${file} is not valid JSON: ${errorText(error)}`, { cause: error });
-  }
-  if (moved.Format !== 1 || !Array.isArray(moved.Services) || !Array.isArray(moved.Nodes))
+  const moved = readJson(file) as Partial<Moved> | null;
+  if (moved?.Format !== 1 || !Array.isArray(moved.Services) || !Array.isArray(moved.Nodes))
     throw new Error(`${file} was not written by this version of natswarm migrate export`);
   return moved as Moved;
 }

@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { readText } from '../../daemon/read-text.ts';
 import { errorText } from '../../domain/errors.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../client/host.ts';
@@ -10,6 +9,7 @@ import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, asker, during, progress, waitFor } from './ask.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
+import { readJson } from './folder.ts';
 import { hostnameOf } from './hold.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
@@ -69,7 +69,7 @@ async function dataPathOf(ask: Ask): Promise<string> {
   const { DockerRootDir } = await ask<{ DockerRootDir: string }>('GET', '/info');
   const file = join(DockerRootDir, 'swarm/docker-state.json');
   if (!existsSync(file)) return '';
-  return (JSON.parse(readText(file)) as { DataPathAddr?: string }).DataPathAddr ?? '';
+  return (readJson(file) as { DataPathAddr?: string }).DataPathAddr ?? '';
 }
 
 async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {

@@ -77,7 +77,9 @@ describe('outside a swarm', () => {
       });
       await daemon.launch();
       await daemon.exited();
-      expect(daemon.log()).toContain(`natswarm: cannot use --${setting} /proc/natswarm: ENOENT`);
+      expect(daemon.log()).toContain(
+        `natswarm: cannot use --${setting} /proc/natswarm: files cannot be created there`,
+      );
     },
   );
 

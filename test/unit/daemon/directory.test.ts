@@ -37,18 +37,18 @@ test('what cannot be used is told with its setting', () => {
   const file = join(base, 'file');
   writeFileSync(file, '');
   expect(() => claimDirectory('run-dir', file)).toThrow(
-    new RegExp(`^cannot use --run-dir ${file}: EEXIST`),
+    new RegExp(`^cannot use --run-dir ${file}: ${file} is not a directory$`),
   );
 });
 
 test.each([
-  ['/proc/natswarm', 'ENOENT'],
-  ['/proc/natswarm/below', 'ENOENT'],
-  ['/proc', 'ENOENT'],
-  ['/sys/natswarm', 'EPERM'],
-])('%s cannot hold anything, and that is said at once', (dir, code) => {
+  ['/proc/natswarm', 'files cannot be created there'],
+  ['/proc/natswarm/below', 'files cannot be created there'],
+  ['/proc', 'files cannot be created there'],
+  ['/sys/natswarm', 'operation not permitted'],
+])('%s cannot hold anything, and that is said at once', (dir, why) => {
   expect(() => claimDirectory('state-dir', dir)).toThrow(
-    new RegExp(`^cannot use --state-dir ${dir}: (${code}|EACCES|EROFS)`),
+    new RegExp(`^cannot use --state-dir ${dir}: (${why}|permission denied|read-only file system)$`),
   );
 });
 
