@@ -143,7 +143,7 @@ export class NodeParts {
     const hold = this.#manager?.starts.hold;
     if (this.#manager === undefined || hold?.kind !== 'contradiction')
       throw daemonFault('FailedPrecondition', dockerTexts.noContradiction);
-    const why = `it contradicts the log of the others (${hold.why}), which it is to follow`;
+    const why = `it diverged from the other managers (${hold.why}), and "natswarm follow" was run`;
     await this.#manager.starts.setHold({ kind: 'older', why });
     this.#manager.restart();
   }

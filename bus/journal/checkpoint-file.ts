@@ -60,4 +60,5 @@ export async function readCheckpoint(
   return { seq: Number(head.readBigUInt64BE(0)), hash: head.subarray(16).toString(), data };
 }
 
-const notWhole = (file: string): JournalError => new JournalError(`${file} is damaged: not whole`);
+const notWhole = (file: string): JournalError =>
+  new JournalError(`${file} is damaged: incomplete checkpoint`);

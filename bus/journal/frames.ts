@@ -167,7 +167,9 @@ async function readHeader(handle: FileHandle, options: FileOptions): Promise<Fil
     throw new JournalError(`${file} cannot be opened with this key, or its header is damaged`);
   const generation = header.readBigUInt64BE(12);
   if (generation !== BigInt(options.generation))
-    throw new JournalError(`${file} is of generation ${generation}, not ${options.generation}`);
+    throw new JournalError(
+      `${file} belongs to generation ${generation}, not ${options.generation}`,
+    );
   if (header.readUInt16BE(10) !== kindNumbers[options.kind])
     throw new JournalError(`${file} is not a ${options.kind}`);
   return keys;

@@ -46,7 +46,7 @@ export class FileJournal implements Journal {
   #queue: Promise<void> = Promise.resolve();
 
   constructor(options: JournalOptions) {
-    assert(options.key.length === 32, 'the key of a journal has 32 bytes');
+    assert(options.key.length === 32, 'the journal key must be 32 bytes');
     this.#options = options;
   }
 
@@ -54,7 +54,7 @@ export class FileJournal implements Journal {
     readonly checkpoint?: Checkpoint;
     readonly records: readonly LogRecord[];
   }> {
-    assert(!this.#loaded, 'a journal is loaded once');
+    assert(!this.#loaded, 'the journal is already loaded');
     this.#loaded = true;
     const { dir, key, generation } = this.#options;
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -76,7 +76,7 @@ export class FileJournal implements Journal {
     if (this.#last !== undefined && record.seq !== this.#last + 1)
       throw new JournalError(`record ${record.seq} does not follow ${this.#last}`);
     if (this.#bufferBytes + recordBytes(record) > limits.journalBufferBytesMax)
-      throw new JournalError('the disk does not keep up with the journal');
+      throw new JournalError('the journal write buffer is full: the disk is too slow');
     this.#last = record.seq;
     this.#buffer.push(record);
     this.#bufferBytes += recordBytes(record);
@@ -144,7 +144,7 @@ export class FileJournal implements Journal {
     await this.#writer.sync();
     if (isNew) await syncDir(this.#options.dir);
     const segment = this.#segments.at(-1);
-    assert(segment, 'a journal writes into a segment');
+    assert(segment, 'the journal has no open segment');
     segment.last = records.at(-1)?.seq ?? segment.last;
   }
 
@@ -209,4 +209,4 @@ export class FileJournal implements Journal {
 }
 
 const advice = (dir: string): string =>
-  `move ${dir} away and start again: the manager then reads the state from the log or from another manager; if neither has all of it, restore a backup`;
+  `move ${dir} elsewhere and restart the daemon to recover from the state log or another manager; if neither has the complete state, restore a backup`;

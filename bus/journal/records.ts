@@ -20,7 +20,7 @@ export function* decodeRecords(payload: Buffer, file: string): Generator<LogReco
   for (let at = 0; at < payload.length; ) {
     const end = at + headBytes > payload.length ? 0 : at + headBytes + payload.readUInt32BE(at + 8);
     if (end === 0 || end > payload.length)
-      throw new JournalError(`${file} holds a malformed frame`);
+      throw new JournalError(`${file} contains a malformed frame`);
     yield {
       seq: Number(payload.readBigUInt64BE(at)),
       data: payload.subarray(at + headBytes, end),

@@ -138,7 +138,7 @@ export function accelerateElections(
         if (found !== '' && found !== untested)
           report('elections_not_accelerated', {
             reason: `not tested with nats-server ${found}`,
-            effect: 'when the log loses its leader, commands wait for 4 s to 9 s',
+            effect: 'state log failover delays commands by 4 s to 9 s',
           });
         untested = found;
       }

@@ -17,11 +17,11 @@ interface Question {
 const queue = 'natswarm-asks';
 const refusal = (code: FaultCode, message: string): string =>
   JSON.stringify({ ok: false, error: { code, message } });
-const noActors = refusal('Unavailable', 'the program is not connected, or runs no actors');
+const noActors = refusal('Unavailable', 'the client is not connected, or runs no actors');
 const messages = { burst: limits.clientMessagesBurst, perS: limits.clientMessagesPerS } as const;
 const tooMany = refusal(
   'ResourceExhausted',
-  `this client asks actors more than ${messages.perS} times a second`,
+  `rate limit exceeded: more than ${messages.perS} actor requests per second`,
 );
 
 /**

@@ -114,17 +114,17 @@ function decide(request: AuthRequest, options: Judge, nowMs: number): Decision {
   const pem = proved ?? request.token;
   if (pem === undefined) return { error: 'no certificate', nodeId: '' };
   if (proved === undefined && !options.tries.take(1, nowMs))
-    return { error: 'too many browsers at once', nodeId: '' };
+    return { error: 'too many WebSocket authentication attempts', nodeId: '' };
   const verified = verifyNodeCertificate(pem, options.roots(), options.clusterId, nowMs);
   if (!verified.ok) return { error: `certificate: ${verified.reason}`, nodeId: '' };
   const { nodeId, role } = verified;
   if (proved === undefined && !isBrowserOf(verified, request))
-    return { error: 'a certificate without its key', nodeId };
+    return { error: 'no valid signature for the certificate', nodeId };
   const ofClient = role === 'client' ? options.ofClient?.(nodeId) : noSubjects;
   if (ofClient === undefined || (role !== 'client' && options.isRevoked(nodeId, role)))
     return { error: 'revoked', nodeId };
   if (options.isBarred?.(nodeId) === true)
-    return { error: 'sent too much; kept out for a while', nodeId };
+    return { error: 'temporarily blocked: rate limit exceeded', nodeId };
   const permissions = permissionsOf(role, nodeId, ofClient);
   return {
     nodeId,

@@ -160,7 +160,7 @@ function requireAnswerable(message: Msg, answersTo: SubscribeOptions['answersTo'
   const { subject, reply = '' } = message;
   const isInbox = subjects.mayAnswer(subject, reply);
   if (isRequest(message) && !(isInbox && answersTo?.(subjects.inboxOwner(reply)) !== false))
-    throw new BusError('refused', `an answer is wanted at ${reply.slice(0, 100)}`);
+    throw new BusError('refused', `reply subject not allowed: ${reply.slice(0, 100)}`);
 }
 
 /** Senders of unreadable requests get a response in JSON, which all of them read. */
@@ -184,7 +184,7 @@ function decodeMessage(message: Msg): unknown {
 }
 
 const tooLarge = (bytesMax: number): CodecError =>
-  new CodecError('too-large', `with its headers it may have ${bytesMax} bytes at most`);
+  new CodecError('too-large', `the message exceeds ${bytesMax} bytes, including headers`);
 
 const encodingOfMessage = (message: Msg): Encoding =>
   encodingOf(message.headers?.get(encodingHeader));

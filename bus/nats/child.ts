@@ -55,14 +55,14 @@ export async function clearStale(recordFile: string, configFile: string): Promis
   if (record.daemon.pid !== process.pid && (await isAlive(record.daemon)))
     throw new ServerError(
       'in-use',
-      `another natswarm daemon (process ${record.daemon.pid}) runs with the same run directory`,
+      `another natswarm daemon (process ${record.daemon.pid}) is using the same run directory`,
     );
   kill(record.server.pid);
   for (const deadline = Date.now() + 5_000; await isOurs(record.server, configFile); ) {
     if (Date.now() > deadline)
       throw new ServerError(
         'in-use',
-        `nats-server ${record.server.pid} of an earlier run does not end`,
+        `nats-server ${record.server.pid} from a previous run did not exit`,
       );
     await sleep(10);
   }

@@ -142,7 +142,7 @@ const webSocketConfig = (
 /** `insecure` skips the host name, which our certificates lack: the dialling server identifies the other by its key. */
 function clusterConfig({ tlsFiles }: ConfigOptions, cluster: ClusterOptions): object {
   // without pins nats-server would accept any server
-  assert(cluster.pinnedCerts.length > 0, 'the routes of a cluster have pinned keys');
+  assert(cluster.pinnedCerts.length > 0, 'cluster routes require pinned keys');
   return {
     name: cluster.name,
     host: cluster.host,

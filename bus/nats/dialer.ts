@@ -133,7 +133,7 @@ export class Dialer {
         this.#pace.start();
         return greeter;
       }
-      this.#onError(new Error(`no manager's bus answers at ${this.#servers.join(', ')}`));
+      this.#onError(new Error(`cannot reach a manager's bus at ${this.#servers.join(', ')}`));
     }
     return inTurn()[0];
   }

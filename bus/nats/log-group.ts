@@ -40,7 +40,7 @@ export class NatsLogGroup implements LogGroup {
     const { metaLeader, metaPeers } = await this.#health();
     const own = this.#options.system.connection().info?.server_name;
     if (metaLeader === undefined || own === undefined)
-      throw new BusError('no-responder', 'the servers have no leader');
+      throw new BusError('no-responder', 'the JetStream cluster has no leader');
     const peer = peerIdOf(own);
     return metaLeader === own || metaPeers.some((member) => member.peer === peer);
   }
@@ -63,7 +63,7 @@ export class NatsLogGroup implements LogGroup {
     );
     if (next !== undefined) await stepDownStream(link, next.name);
     else if (to !== undefined)
-      throw new BusError('refused', `node ${to} has no copy of the log that is current`);
+      throw new BusError('refused', `node ${to} has no up-to-date state log replica`);
   }
 
   answers(route: string): Promise<boolean> {
@@ -91,7 +91,7 @@ export class NatsLogGroup implements LogGroup {
 /** Throws `BusError` while the servers have no leader. */
 function surveyOf(health: ClusterHealth): LogSurvey {
   if (health.metaLeader === undefined)
-    throw new BusError('no-responder', 'the servers have no leader');
+    throw new BusError('no-responder', 'the JetStream cluster has no leader');
   const unsettled = unsettledReason(health, health.metaSize, behindMax);
   const up = withoutAway(health);
   const unsettledUp = unsettledReason(up, up.metaSize, behindMax);

@@ -31,11 +31,11 @@ export async function readBatch(
   });
   // the package does not end a batch whose connection is lost, and has one time limit for all of it
   const timer = setTimeout(
-    () => end(new BusError('timeout', 'the log does not respond')),
+    () => end(new BusError('timeout', 'the state log is not responding')),
     options.timeoutMs,
   );
   const unsubscribe = link.onConnection(() =>
-    end(new BusError('disconnected', 'the connection to the log was lost')),
+    end(new BusError('disconnected', 'the connection to the state log was lost')),
   );
   try {
     const batch = await direct.getBatch(options.stream, {

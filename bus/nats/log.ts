@@ -164,7 +164,7 @@ export class NatsLog implements StateLog {
     if (messages === 0) return { first: last_seq + 1, last: last_seq };
     if (messages !== last_seq - first_seq + 1 || num_deleted > 0)
       throw new LogError(
-        `the log is damaged: ${messages} records between ${first_seq} and ${last_seq}`,
+        `the state log is damaged: ${messages} records between ${first_seq} and ${last_seq}`,
       );
     return { first: first_seq, last: last_seq };
   }
@@ -204,7 +204,7 @@ function requireSettings(config: StreamConfig): void {
   for (const name of settingsThatMatter) {
     const found = JSON.stringify(config[name] ?? false);
     if (found !== JSON.stringify(wanted[name] ?? false))
-      throw new LogError(`the stream of the log has ${name} ${found}`);
+      throw new LogError(`the state log stream has an unexpected setting: ${name} ${found}`);
   }
 }
 const settingsThatMatter = [
@@ -225,7 +225,8 @@ const settingsThatMatter = [
 
 function sequenceOf(message: Msg): number {
   const seq = Number(message.headers?.get('Nats-Sequence'));
-  if (!Number.isSafeInteger(seq) || seq < 1) throw new LogError('a record without sequence');
+  if (!Number.isSafeInteger(seq) || seq < 1)
+    throw new LogError('a state log record has no valid sequence number');
   return seq;
 }
 

@@ -123,18 +123,18 @@ function metaTrouble(
   expectedServers: number,
   behindMax: number,
 ): string | undefined {
-  if (health.metaLeader === undefined) return 'the servers have no leader';
+  if (health.metaLeader === undefined) return 'the JetStream cluster has no leader';
   if (health.metaSize !== expectedServers)
-    return `the servers' group has ${health.metaSize} members, not ${expectedServers}`;
+    return `the JetStream cluster has ${health.metaSize} members, not ${expectedServers}`;
   return peerTrouble('server', health.metaPeers, behindMax);
 }
 
 function streamTrouble(health: ClusterHealth, behindMax: number): string | undefined {
-  if (health.streamLeader === undefined) return 'the log has no leader';
-  if (health.isMigrating) return 'the log is being moved';
+  if (health.streamLeader === undefined) return 'the state log has no leader';
+  if (health.isMigrating) return 'the state log is migrating';
   const found = health.streamReplicas.length + 1;
   if (found !== copiesExpected(health))
-    return `the log has ${found} of ${health.replicas} replicas`;
+    return `the state log has ${found} of ${health.replicas} replicas`;
   return peerTrouble('replica', health.streamReplicas, behindMax);
 }
 
@@ -156,18 +156,18 @@ function peerTrouble(
 function copyTrouble(health: ClusterHealth, behindMax: number): string | undefined {
   const { copies, replicas } = health;
   if (copies.length !== copiesExpected(health))
-    return `${copies.length} servers have a copy of the log, not ${replicas}`;
+    return `${copies.length} servers have a state log replica, expected ${replicas}`;
   const damaged = copies.find(
     ({ messages, first, last, deleted }) => deleted > 0 || messages !== last - first + 1,
   );
-  if (damaged !== undefined) return `the copy of ${damaged.server} is damaged`;
+  if (damaged !== undefined) return `the replica on ${damaged.server} is damaged`;
   const [one] = copies;
   const other = copies.find(
     ({ first, last }) => first !== one?.first || Math.abs(last - one.last) > behindMax,
   );
   return other === undefined || one === undefined
     ? undefined
-    : `the copies of ${one.server} and ${other.server} differ`;
+    : `the replicas on ${one.server} and ${other.server} differ`;
 }
 
 interface ApiError {

@@ -82,7 +82,7 @@ export class NodeConnections {
       this.#options.report('connections_refused', {
         member: node,
         connections: old.length,
-        todo: 'look after this node: its agent needs one connection. If it is no longer yours: docker node rm --force',
+        todo: 'check this node: its agent needs only one connection. If it is compromised, run docker node rm --force',
       });
     await kick(system, old);
     return cids.length - old.length;

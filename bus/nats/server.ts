@@ -183,7 +183,7 @@ export class NatsServer {
   async #hangUp(): Promise<void> {
     const reloaded = new Promise<void>((resolve, reject) => {
       const fail = (message: string): void => reject(new ServerError('failed', message));
-      const timer = setTimeout(() => fail('nats-server does not reload'), reloadTimeoutMs);
+      const timer = setTimeout(() => fail('nats-server reload timed out'), reloadTimeoutMs);
       this.#onReload = (text) => {
         clearTimeout(timer);
         if (text.startsWith(reloadFailed)) fail(text);
@@ -248,7 +248,7 @@ async function waitUntilServing(
   const link = await connectLink(linkOptions, () => {}, signal);
   try {
     if (link.connection().info?.server_name !== name)
-      throw new ServerError('failed', `another server answers at ${localAddress(options)}`);
+      throw new ServerError('failed', `another server is listening on ${localAddress(options)}`);
     if (options.cluster === undefined) await waitForJetStream(link, signal);
   } finally {
     await link.close();
@@ -328,7 +328,7 @@ async function incarnation(storeDir: string, storeKey: Uint8Array): Promise<stri
     createHmac('sha256', storeKey).update(text).digest('hex').slice(0, 32);
   if (/^[0-9a-f]{8}$/.test(name)) {
     if (proof !== proofOf(name))
-      throw new ServerError('failed', `the store ${storeDir} was made with another key`);
+      throw new ServerError('failed', `the store ${storeDir} is encrypted with a different key`);
     return name;
   }
   const drawn = randomBytes(4).toString('hex');

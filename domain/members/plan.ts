@@ -167,13 +167,13 @@ const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
 /** Explains why the node's server does not have the log yet; returns '' if it has. */
 export function lacksCopy(survey: LogSurvey, nodeId: string): string {
   const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
-  if (own === undefined) return "its server is not in the group of the log's servers yet";
+  if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
   if (own.copy === 'current') return '';
   const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
   if (own.copy === 'none' && copies >= replicasMax) return '';
   return own.copy === 'behind'
-    ? 'the log is being copied to it'
-    : `it waits for its copy of the log${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;
+    ? 'its state log replica is catching up'
+    : `it is waiting for a state log replica${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;
 }
 
 const isGone = (view: View, nodeId: string): boolean => view.node(nodeId)?.manager === undefined;

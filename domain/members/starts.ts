@@ -29,12 +29,14 @@ export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | und
   const last = own.starts.at(-1);
   if (seen === undefined || last === undefined) return undefined;
   if (seen.number > last.number)
-    return older(`start ${seen.number} of its server, and it knows of ${last.number - 1}`);
+    return older(
+      `they saw server start ${seen.number}, but the disk ends at start ${last.number - 1}`,
+    );
   const known = own.starts.find(({ number }) => number === seen.number);
   if (known !== undefined && known.id !== seen.id)
-    return older(`start ${seen.number} of its server, and it knows of another one`);
+    return older(`they saw server start ${seen.number} with a different ID`);
   if (own.kept !== undefined && own.kept < seen.kept && !hasGoneOver(own, seen))
-    return older(`record ${seen.kept} of the state on it, and it ends at ${own.kept}`);
+    return older(`they saw record ${seen.kept}, but the journal ends at ${own.kept}`);
   return undefined;
 }
 
@@ -43,7 +45,7 @@ const hasGoneOver = ({ generation }: OwnDisk, seen: DiskMark): boolean =>
   seen.generation !== undefined && generation > seen.generation;
 
 const older = (seen: string): string =>
-  `the disk is older than what other managers have seen of it (${seen})`;
+  `other managers have seen a newer state of this disk (${seen})`;
 
 /** Merges a new report about a disk with the known one. A newer start replaces it. */
 export function laterMark(seen: DiskMark | undefined, told: DiskMark): DiskMark {

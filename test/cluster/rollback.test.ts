@@ -83,7 +83,8 @@ test.each<[string, '' | 'store', () => Host]>([
   await expectAll();
   expect(asideOf(victim)).toHaveLength(1);
   expect(victim.daemon.log()).toContain('"rolled_back_disk_set_aside"');
-  const isTold = async (): Promise<boolean> => (await noticeOf(victim, a)).includes('was not used');
+  const isTold = async (): Promise<boolean> =>
+    (await noticeOf(victim, a)).includes('state was archived');
   await until(isTold, patienceMs, 'a notice');
   expect(await infoError(victim)).toBe('');
 });
@@ -99,7 +100,7 @@ test('another one is off and behind: together they are no quorum, and the third 
   rollBack(a, '');
   await Promise.all([a.startDaemon(), b.startDaemon()]);
   await until(
-    async () => (await infoError(a)).includes('was not used'),
+    async () => (await infoError(a)).includes('state was archived'),
     patienceMs,
     'it to say so',
   );
@@ -146,22 +147,22 @@ test('nobody who is there has seen more: the third stands aside, says so, and ta
     patienceMs,
     'it to say what to do',
   );
-  expect(await infoError(c)).toContain('contradict each other');
+  expect(await infoError(c)).toContain('state has diverged');
   expect(await infoError(c)).toContain('docker swarm init --force-new-cluster');
-  expect(said(await c.docker('service', 'ls'))).toContain('contradict each other');
+  expect(said(await c.docker('service', 'ls'))).toContain('state has diverged');
   await until(
     async () => (await managersSeenBy(a))[c.name] === 'Unreachable',
     patienceMs,
     'it to be away',
   );
-  expect(await noticeOf(c, a)).toContain('contradict');
+  expect(await noticeOf(c, a)).toContain('diverged');
   await writeMany(b, 'they-go-on', 5);
   expect(await serviceNames(a)).toEqual(acked.toSorted());
   expect(await serviceNames(b)).toEqual(acked.toSorted());
   // neither a restart of it nor of the others changes that
   await c.stopDaemon();
   await c.startDaemon();
-  await until(async () => (await infoError(c)).includes('contradict'), patienceMs, 'it to say so');
+  await until(async () => (await infoError(c)).includes('diverged'), patienceMs, 'it to say so');
   await writeMany(a, 'they-still-do', 1);
   const { status, text } = await c.daemon.api('POST', '/natswarm/log/follow');
   expect([status, text]).toEqual([200, '']);

@@ -101,6 +101,6 @@ test('the list of services that managers answer with comes to inboxes of clients
   for (const reply of [`_INBOX_${node}.x`, 'natswarm.v1.leader', `_INBOX_${mallory.id}.list`])
     mallory.bus.publish('$SRV.PING', '', { reply });
   for await (const message of answers) expect(message.json()).toMatchObject({ name: 'natswarm' });
-  const refused = () => manager.daemon.log().split('an answer is wanted at').length - 1;
+  const refused = () => manager.daemon.log().split('reply subject not allowed:').length - 1;
   await until(() => refused() >= 2, 10_000, 'the log to tell of it');
 });

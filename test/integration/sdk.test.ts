@@ -213,5 +213,5 @@ withDeno('neither a certificate with another key gets in, nor that of a node', a
     stdout: 'in\nAuthorizationError\nAuthorizationError\n',
     stderr: '',
   });
-  expect(daemon.log()).toContain('a certificate without its key');
+  expect(daemon.log()).toContain('no valid signature for the certificate');
 });

@@ -15,7 +15,7 @@ import { rolledBack, type SeenDisks } from './start-check/starts.ts';
 /** Pause before a failed write is repeated, ms. */
 const againMs = 2_000;
 const filesTodo =
-  'free some space on the disk of the state directory, or check the disk; the file is written again by itself';
+  'free some space in the state directory, or check the disk; the write is retried automatically';
 
 type Following = Pick<OwnManager, 'membership' | 'applyLock'> & {
   readonly seen: Pick<SeenDisks, 'noteStarts'>;

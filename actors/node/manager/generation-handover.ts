@@ -185,7 +185,7 @@ export class GenerationHandover {
     report('generation_given_up', { generation });
     const { checkpoint } = await files.journal(generation).load();
     if (checkpoint === undefined)
-      throw new Error('the journal of this generation has no beginning');
+      throw new Error('the journal of this generation has no checkpoint');
     await files.beginGeneration(generation + 1, checkpoint);
     own.moveTo({ ...own.membership, generation: generation + 1, form: 'alone' });
   }

@@ -20,7 +20,7 @@ import type { ManagerLinks } from './ports.ts';
 /** A founder gives up a generation of several managers that has not begun by then, ms. */
 const foundingPatienceMs = 30_000;
 const aloneToDo =
-  'restore the store, or continue from the journal: docker swarm init --force-new-cluster';
+  'restore the store, or recover from the journal: docker swarm init --force-new-cluster';
 
 /** One run of this node's manager in one generation of the log, with its connections to its own server. */
 export class LogRun {
@@ -250,7 +250,7 @@ export class LogRun {
   #standAside(why: string): void {
     const { identity, starts, emit } = this.#own;
     if (identity.form !== 'several') {
-      const text = `the journal and the log contradict each other: ${why}; ${aloneToDo}`;
+      const text = `the journal has diverged from the state log: ${why}; ${aloneToDo}`;
       return emit({ type: 'part.failed', part: 'manager', error: new Error(text) });
     }
     starts

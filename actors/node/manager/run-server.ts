@@ -71,7 +71,7 @@ async function untilReleased(
 ): Promise<ServerEnd | undefined> {
   await pause(ports.clock, releaseMs, scope);
   if (scope.aborted) return undefined;
-  const why = "this manager's server was removed from the log's group and starts again";
+  const why = 'nats-server was removed from the JetStream cluster and is restarting';
   return { why, isRemoved: true };
 }
 

@@ -14,7 +14,7 @@ export const dockerTexts = {
   inSwarm:
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.',
   notInSwarm: 'This node is not part of a swarm',
-  noContradiction: 'the state of this manager and the log do not contradict each other',
+  noContradiction: "this manager's state has not diverged from the state log",
   tooManyChanges:
     'Too many swarm membership operations are pending on this node. Wait for one to finish, and try again.',
   locked:

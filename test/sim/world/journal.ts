@@ -51,7 +51,7 @@ export class JournalDisk {
           `record ${record.seq} does not follow ${last}`,
         );
         if (this.failureRate > 0 && this.#buffered.length >= bufferedMax)
-          throw new JournalError('the disk does not keep up with the journal');
+          throw new JournalError('the journal write buffer is full: the disk is too slow');
         last = record.seq;
         this.#buffered.push(record);
       },

@@ -93,13 +93,13 @@ export interface Aside {
 
 /** The explanation for users. */
 export const contradicted = (why: string): string =>
-  `This manager's state and the log of the other managers contradict each other: ${why}. ` +
-  'It does not take part until you decide: either it follows the others, and its own state is set aside ' +
-  '("natswarm follow" on its host), or its state becomes the swarm\'s ("docker swarm init --force-new-cluster" there).';
+  `This manager's state has diverged from the other managers: ${why}. ` +
+  'It stays inactive until you run one of these on its host: "natswarm follow" to archive its state and adopt theirs, ' +
+  'or "docker swarm init --force-new-cluster" to recover the swarm from its state.';
 export const rolledBack = ({ why, dir }: Aside): string =>
-  `The state on this manager's disk was not used: ${why}. It is in ${dir} of the state directory now.`;
+  `This manager's local state was archived: ${why}. It was moved to ${dir} in the state directory.`;
 export const beingMadeAnew =
-  'The manager gets the state from the others; that needs more than half of all managers.';
+  'The manager is resynchronizing from its peers, which requires a quorum.';
 
 /**
  * What lies beside the store. `step` tells two states of the store within one start apart. It is written into the store
@@ -134,7 +134,7 @@ export interface StartDisk {
 }
 
 const none: KeptStarts = { starts: [], count: 0, step: 0 };
-const storeIsOlder = 'the store of its server is older than the rest of its disk';
+const storeIsOlder = 'the JetStream store is older than the rest of the state directory';
 
 /** How often this manager's server was started, on its disk twice: in its store, and beside it. */
 export class Starts {

@@ -158,7 +158,7 @@ describe('files', () => {
       await flip(file, at);
       await expect(seqsOf()).rejects.toBeInstanceOf(JournalError);
       await expect(seqsOf()).rejects.toThrow(
-        `${file} is damaged at byte ${headerBytes + frame * frameBytes}; move ${dir} away and start again`,
+        `${file} is damaged at byte ${headerBytes + frame * frameBytes}; move ${dir} elsewhere and restart the daemon`,
       );
       await flip(file, at);
     }
@@ -188,7 +188,9 @@ describe('files', () => {
     await expect(seqsOf(journalOf({ key: Buffer.alloc(32, 8) }))).rejects.toThrow(
       'cannot be opened with this key',
     );
-    await expect(seqsOf(journalOf({ generation: 2 }))).rejects.toThrow('is of generation 1, not 2');
+    await expect(seqsOf(journalOf({ generation: 2 }))).rejects.toThrow(
+      'belongs to generation 1, not 2',
+    );
     await flip(file, 30);
     await expect(seqsOf()).rejects.toThrow(
       'cannot be opened with this key, or its header is damaged',
@@ -214,7 +216,7 @@ describe('files', () => {
     await expect(seqsOf()).rejects.toThrow(`${file} is damaged at byte`);
     await flip(file, 1_500_000);
     await truncate(file, 2_000_000);
-    await expect(seqsOf()).rejects.toThrow(`${file} is damaged: not whole`);
+    await expect(seqsOf()).rejects.toThrow(`${file} is damaged: incomplete checkpoint`);
   });
 
   test('old files go when their records are in the checkpoint', async () => {
@@ -252,7 +254,7 @@ describe('files', () => {
     expect(() => journal.append(record(5))).toThrow(JournalError);
     const large = Math.floor(limits.journalBufferBytesMax / 20);
     for (let seq = 6; seq < 25; seq++) journal.append(record(seq, large));
-    expect(() => journal.append(record(25, 2 * large))).toThrow('does not keep up');
+    expect(() => journal.append(record(25, 2 * large))).toThrow('write buffer is full');
     await journal.flush();
     journal.append(record(25, 2 * large));
     await journal.close();

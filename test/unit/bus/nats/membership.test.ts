@@ -59,24 +59,24 @@ test('a server was removed, and the log is still to have as many replicas as bef
 });
 
 const troubles: readonly (readonly [Partial<ClusterHealth>, string])[] = [
-  [{ metaLeader: undefined }, 'the servers have no leader'],
-  [{ metaSize: 4 }, "the servers' group has 4 members, not 3"],
+  [{ metaLeader: undefined }, 'the JetStream cluster has no leader'],
+  [{ metaSize: 4 }, 'the JetStream cluster has 4 members, not 3'],
   [{ metaPeers: [peer('b'), peer('c', { current: false })] }, 'server c is behind'],
   [{ metaPeers: [peer('', { offline: true }), peer('c')] }, 'server peer- is offline'],
-  [{ streamLeader: undefined }, 'the log has no leader'],
-  [{ isMigrating: true }, 'the log is being moved'],
-  [{ streamReplicas: [peer('a')] }, 'the log has 2 of 3 replicas'],
+  [{ streamLeader: undefined }, 'the state log has no leader'],
+  [{ isMigrating: true }, 'the state log is migrating'],
+  [{ streamReplicas: [peer('a')] }, 'the state log has 2 of 3 replicas'],
   [{ streamReplicas: [peer('a'), peer('c', { lag: 1 })] }, 'replica c is behind'],
-  [{ copies: [copy('a'), copy('b')] }, '2 servers have a copy of the log, not 3'],
-  [{ copies: [copy('a'), copy('b', { messages: 9 }), copy('c')] }, 'the copy of b is damaged'],
-  [{ copies: [copy('a'), copy('b', { deleted: 1 }), copy('c')] }, 'the copy of b is damaged'],
+  [{ copies: [copy('a'), copy('b')] }, '2 servers have a state log replica, expected 3'],
+  [{ copies: [copy('a'), copy('b', { messages: 9 }), copy('c')] }, 'the replica on b is damaged'],
+  [{ copies: [copy('a'), copy('b', { deleted: 1 }), copy('c')] }, 'the replica on b is damaged'],
   [
     { copies: [copy('a'), copy('b'), copy('c', { messages: 11, last: 111 })] },
-    'the copies of a and c differ',
+    'the replicas on a and c differ',
   ],
   [
     { copies: [copy('a'), copy('b', { messages: 11, first: 100 }), copy('c')] },
-    'the copies of a and b differ',
+    'the replicas on a and b differ',
   ],
 ];
 
@@ -89,7 +89,7 @@ test('while the log goes on, some records behind are not behind', () => {
   const copies = [copy('a'), copy('b', { messages: 15, last: 115 }), copy('c')];
   expect(unsettledReason({ ...well, ...replicas, copies }, 3, 5)).toBeUndefined();
   expect(unsettledReason({ ...well, ...replicas, copies }, 3, 4)).toBe('replica a is behind');
-  expect(unsettledReason({ ...well, copies }, 3, 4)).toBe('the copies of a and b differ');
+  expect(unsettledReason({ ...well, copies }, 3, 4)).toBe('the replicas on a and b differ');
 });
 
 test("JetStream's name of a server", () => {

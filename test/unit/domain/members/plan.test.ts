@@ -131,16 +131,19 @@ test('a joiner that is away before it has a copy counts for nothing', () => {
 });
 
 test.each([
-  [[server('a'), server('b')], "its server is not in the group of the log's servers yet"],
+  [[server('a'), server('b')], 'its nats-server has not joined the JetStream cluster yet'],
   [
     [server('a'), server('b'), server('c', false)],
-    "its server is not in the group of the log's servers yet",
+    'its nats-server has not joined the JetStream cluster yet',
   ],
   [
     [server('a'), server('b'), without('c')],
-    'it waits for its copy of the log: server c is behind',
+    'it is waiting for a state log replica: server c is behind',
   ],
-  [[server('a'), server('b'), server('c', true, 'c-1', 'behind')], 'the log is being copied to it'],
+  [
+    [server('a'), server('b'), server('c', true, 'c-1', 'behind')],
+    'its state log replica is catching up',
+  ],
   [[server('a'), server('b'), server('c')], ''],
   // there are as many copies as there can be
   [['a', 'b', 'd', 'e', 'f'].map((id) => server(id)).concat(without('c')), ''],

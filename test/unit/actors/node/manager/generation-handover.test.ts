@@ -105,10 +105,13 @@ describe('a server that was taken out of the group while it was away', () => {
   });
   test.each<[string, (second: number) => Look]>([
     ['it is there', () => 'in'],
-    ['the servers have no leader', () => 'silent'],
+    ['the JetStream cluster has no leader', () => 'silent'],
     ['it comes in within the time', (second) => (second < 15 ? 'out' : 'in')],
     ['it is there now and then', (second) => (second % 20 < 15 ? 'out' : 'in')],
-    ['the servers have no leader now and then', (second) => (second % 20 < 15 ? 'out' : 'silent')],
+    [
+      'the JetStream cluster has no leader now and then',
+      (second) => (second % 20 < 15 ? 'out' : 'silent'),
+    ],
   ])('is none: %s', async (_, look) => {
     expect(await foundAfter(look)).toBeUndefined();
   });

@@ -255,7 +255,7 @@ test.each<[string, NodeIdentity | undefined, object, MembershipChange, string]>(
   ['leave of a manager', manager, {}, leave, 'removing the last manager'],
   ['leave of a locked manager', manager, { isLocked: true }, leave, 'unlock it first'],
   ['unlock outside', undefined, {}, unlock, 'not a swarm manager'],
-  ['follow outside', undefined, {}, { kind: 'follow' }, 'do not contradict'],
+  ['follow outside', undefined, {}, { kind: 'follow' }, 'has not diverged'],
 ])('refused with Docker’s text: %s', async (_, identity, facts, change, message) => {
   const { ask, effects } = daemon(identity, facts);
   await expect(ask(change)).rejects.toThrow(new RegExp(message));
