@@ -16,6 +16,7 @@ import {
   startEngine,
 } from '../support/engine.ts';
 import { hasCompose } from '../support/has-compose.ts';
+import { range } from '../support/tier.ts';
 
 let dir: string;
 /** In memory: contents of configs must not lie on a disk. */
@@ -156,6 +157,25 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     });
     expect(await specsOf('shop')).toEqual(before);
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
+  });
+
+  test('a failed deploy names the failing service and prints its last log lines', async () => {
+    const services = `
+services:
+  web: { image: "${SLEEP}", stop_grace_period: 0s, depends_on: { db: { condition: service_healthy } } }
+  db:
+    image: ${SLEEP}
+    entrypoint: [sh, -c, "(seq 20; echo no password) >&2; exit 3"]
+    healthcheck: { test: "false" }
+    deploy: { restart_policy: { delay: 1h } }
+`;
+    await writeFile(file(), services);
+    // the rollback removes the containers, so the logs must be read before it
+    const { code, stderr } = await deploy('--timeout', '15s', '--rollback-on-failure', 'broken');
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/^natswarm: broken_db /m);
+    const lines = [...range(12, 21), 'no password'].map((line) => `  ${line}\n`).join('');
+    expect(stderr).toContain(`Last log lines of broken_db:\n${lines}`);
   });
 
   test('a rollback restores contents and pruned services, and ends when the new tasks have stopped', async () => {
