@@ -12,15 +12,21 @@ export function Volumes() {
   if (answer.length === 0) return null;
   return (
     <table class="volumes" aria-label="Volumes">
-      <Columns names={['Volume', 'Node', 'Size', 'Used by', 'Last backup']} />
+      <Columns names={['Volume', 'Node', 'Size', 'Last backup']} />
       <tbody>
         {answer.flatMap(({ ID, Copies, LastBackupAt }) =>
           Copies.map(({ NodeID, Hostname, State, Size, Users }) => (
             <tr key={`${ID} ${NodeID}`} class={State === 'live' ? undefined : 'quiet'}>
-              <td>{ID}</td>
+              <td>
+                {ID}
+                <div class="quiet">
+                  {State === 'live'
+                    ? Users.length > 0 && `used by ${Users.join(', ')}`
+                    : `leftover copy (${State})`}
+                </div>
+              </td>
               <td>{Hostname}</td>
               <td>{Size === undefined ? '' : bytes(Size)}</td>
-              <td>{State === 'live' ? Users.join(', ') : `leftover copy (${State})`}</td>
               <td>
                 {State === 'live' &&
                   (LastBackupAt ? moment(Date.parse(LastBackupAt), minute.value) : 'never')}

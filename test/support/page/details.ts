@@ -268,4 +268,19 @@ export const volumes: readonly LocalVolume[] = [
       { ...copy, NodeID: 'b', Hostname: 'node-1', State: 'moved', Users: [] },
     ],
   },
+  {
+    ID: 'monitoring_prometheus-data',
+    Orphaned: false,
+    Warnings: [],
+    LastBackupAt: new Date(noon - 2 * DAY).toISOString(),
+    Copies: [
+      {
+        ...copy,
+        NodeID: 'c',
+        Hostname: 'ip-10-0-12-134.eu-west-1.internal',
+        State: 'live',
+        Users: ['monitoring_grafana'],
+      },
+    ],
+  },
 ];
