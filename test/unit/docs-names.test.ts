@@ -107,8 +107,7 @@ describe('routes', () => {
     expect(unknown(documents, pattern, isThere)).toEqual([]);
   });
   test('of Docker: each is within a path that docs/internals/api.md names', () => {
-    const table =
-      /^## Routes$([\s\S]*?)^## /m.exec(prose('docs/internals/api.md'))?.[1] ?? '';
+    const table = /^## Routes$([\s\S]*?)^## /m.exec(prose('docs/internals/api.md'))?.[1] ?? '';
     const named = matchesOf(table, /`(?:[A-Z]+ )?(\/[^`?]+)/g);
     const isNamed = (path: string): boolean =>
       named.some((name) =>
