@@ -34,6 +34,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'restore swarm.backup --key-file backup.key',
   ],
   'Manage the cluster': [
+    'node add root@server1 --init',
+    'node upgrade',
     'rebalance --dry-run',
     'swarm label env=production',
     'api-certificates ./certs --address manager1.example.com',

@@ -19,6 +19,7 @@ import { addHoldSocketCommand } from './install/hold-socket.ts';
 import { addInstallCommand } from './install/install.ts';
 import { addUninstallCommand } from './install/uninstall.ts';
 import { addMigrateCommand } from './migrate/command.ts';
+import { addNodeCommands } from './node/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
@@ -40,6 +41,7 @@ export function addCommands(): void {
   addTreeCommand(program);
   addImageCommands(program);
   addVolumeCommands(program);
+  addNodeCommands(program);
   addRebalanceCommand(program);
   addDoctorCommand(program);
   addDashboardCommand(program);

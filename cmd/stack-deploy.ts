@@ -29,9 +29,9 @@ export const resolveImageOption = (): Option =>
     });
 
 /** Variables that lead the docker CLI and Docker Compose to the daemon. */
-export const dockerAt = ({ url, tls }: Omit<DaemonHost, 'from'>): NodeJS.ProcessEnv => ({
+export const dockerAt = ({ url, tls, tunnel }: Omit<DaemonHost, 'from'>): NodeJS.ProcessEnv => ({
   DOCKER_CONTEXT: undefined,
-  DOCKER_HOST: url,
+  DOCKER_HOST: tunnel === undefined ? url : `unix://${tunnel}`,
   DOCKER_TLS: tls?.isUnchecked === true ? '1' : undefined,
   DOCKER_TLS_VERIFY: tls !== undefined && tls.isUnchecked !== true ? '1' : undefined,
   DOCKER_CERT_PATH: tls?.dir,

@@ -265,6 +265,27 @@ lts_node() {
   printf '%s\n' "$dir/bin/node"
 }
 
+# Puts a Node.js on the PATH: an installed one, apt's if it is new enough, or else the upstream release.
+install_node() {
+  PATH=$NATSWARM_BIN:$PATH
+  ! at_least "$(version_of node --version)" "$NODE_MIN" || return 0
+  say 'installing Node.js'
+  apt_get update
+  # an older one is left to the programs that use it
+  if ! have node && at_least "$(apt_candidate nodejs)" "$NODE_MIN"; then
+    apt_get install --no-install-recommends --no-remove nodejs ca-certificates
+  else (
+    [ -s /etc/ssl/certs/ca-certificates.crt ] || apt_get install --no-install-recommends ca-certificates
+    work=$(mktemp -d) cpu=$(dpkg --print-architecture)
+    trap 'rm -rf "$work"' EXIT
+    unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-${cpu/amd64/x64}.tar.gz" "$work" ||
+      die "could not download Node.js from $NODE_RELEASES; install Node.js >= $NODE_MIN yourself, then run this again"
+    install -D -m 755 "$work/bin/node" "$NATSWARM_BIN/.node.new"
+    mv -f "$NATSWARM_BIN"/{.node.new,node}
+  ) fi
+  hash -r
+}
+
 # Brings the machine to: Docker Engine, docker CLI, nats-server and the small tools.
 install_servers() {
   local packages=() binaries=()

@@ -16,13 +16,14 @@ has_tool() {
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
     musl) have musl-gcc ;;
+    ssh) have ssh && have sshd && have sudo ;;
     python) have python3 ;;
     debian) false ;; # bare-root.sh has its own cache
     *) have "$1" ;;
   esac >/dev/null
 }
 
-from_apt() { apt_get update && apt_get install --no-install-recommends "$1"; }
+from_apt() { apt_get update && apt_get install --no-install-recommends "$@"; }
 from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "$2"; }
 
 install_tool() (
@@ -38,6 +39,8 @@ install_tool() (
     postgres) with_no_service_start from_apt postgresql ;;
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;
+    ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
+    pebble) from_apt pebble ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus) apt_get update && unpack_binary prometheus prometheus ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;

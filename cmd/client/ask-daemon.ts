@@ -6,6 +6,7 @@ import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
+import { withTunnel } from './tunnel.ts';
 
 /** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
 const deadlineMs = 600_000;
@@ -68,6 +69,11 @@ const causes: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused; is natswarm running?',
   ABORT_ERR: 'request timed out',
 };
+const tunnelCauses: typeof causes = {
+  ...causes,
+  ECONNREFUSED: 'the SSH connection was lost; run the command again',
+  ECONNRESET: 'the connection was closed; is natswarm running?',
+};
 
 const sendUntil = (
   host: DaemonHost,
@@ -76,7 +82,8 @@ const sendUntil = (
 ): Promise<IncomingMessage> =>
   send(host, { ...asked, signal: firstToEnd([end, asked.signal ?? end]) }).catch(
     (error: NodeJS.ErrnoException) => {
-      throw unreachable(host, causes[error.code ?? ''] ?? errorText(error));
+      const known = host.tunnel === undefined ? causes : tunnelCauses;
+      throw unreachable(host, known[error.code ?? ''] ?? errorText(error));
     },
   );
 
@@ -129,7 +136,7 @@ const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
 
 /** Finds the daemon. Docker's context counts if natswarm is behind it; rejects if a variable leads to an engine without natswarm. */
 export async function findHost(flag: string | undefined): Promise<DaemonHost> {
-  const host = hostFrom(flag);
+  const host = await withTunnel(hostFrom(flag));
   if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
   const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;

@@ -8,13 +8,15 @@ import { errorText } from '../../domain/errors.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
 export interface DaemonHost {
-  /** `unix:///PATH` or `tcp://ADDRESS:PORT`. */
+  /** `unix:///PATH`, `tcp://ADDRESS:PORT` or `ssh://[USER@]HOST[:PORT][/PATH]`. */
   readonly url: string;
   /** Where the address comes from, for messages. */
   readonly from: string;
   /** Set for docker's context. If true, it may be this machine's plain engine, and natswarm's default socket is used instead. */
   readonly isGuess?: boolean;
   readonly tls?: Tls;
+  /** The local socket that leads to the daemon over SSH. */
+  readonly tunnel?: string;
 }
 interface Tls {
   /** Contains `ca.pem`, `cert.pem` and `key.pem`, as far as they are needed. */
@@ -23,12 +25,13 @@ interface Tls {
 }
 type Env = Readonly<Record<string, string | undefined>>;
 
-export const defaultHost = 'unix:///run/natswarm.sock';
+export const defaultSocket = '/run/natswarm.sock';
+export const defaultHost = `unix://${defaultSocket}`;
 
 /** For every command that sends requests to a daemon. */
 export const hostFlag = [
   '-H, --host <URL>',
-  'daemon to connect to: unix:///PATH or tcp://ADDRESS:PORT',
+  'daemon to connect to: unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST',
 ] as const;
 
 /** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
@@ -85,13 +88,14 @@ function contextHost(env: Env): DaemonHost | undefined {
 }
 
 /** Connects to the daemon, for `createConnection` of Node's requests. Throws for an address of another kind. */
-export function connectTo({ url, from, tls }: DaemonHost): Socket {
+export function connectTo({ url, from, tls, tunnel }: DaemonHost): Socket {
+  if (tunnel !== undefined) return connectPlain({ path: tunnel });
   if (url.startsWith('unix:///')) return connectPlain({ path: url.slice('unix://'.length) });
   const [, bracketed, name, port] = /^tcp:\/\/(?:\[(.+)\]|([^:/]+)):(\d+)\/?$/.exec(url) ?? [];
   const host = bracketed ?? name;
   if (host === undefined || port === undefined)
     throw new Error(
-      `"${url}" (${from}) is not a supported daemon address: use --host unix:///PATH or tcp://ADDRESS:PORT`,
+      `"${url}" (${from}) is not a supported daemon address: use --host unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST`,
     );
   if (tls === undefined) return connectPlain({ host, port: Number(port), allowHalfOpen: true });
   const file = (kind: string): object => {

@@ -5,6 +5,7 @@ import type { ApiNode, ApiObject, ApiService, ApiTask } from '../../domain/model
 import { volumePolicyIn } from '../../domain/spec/volume-labels.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
 import { HttpError } from '../../lib/http-error.ts';
+import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import type { StackApi } from './stack-api.ts';
@@ -22,6 +23,8 @@ export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | 
 export interface Adapting {
   readonly nodes: readonly ApiNode[];
   readonly isLocal: boolean;
+  /** Directories that only the client has. */
+  readonly clientDirs: readonly string[];
   readonly isCurrent: boolean;
   readonly allowUnsafe: boolean;
   readonly warn: (line: string) => void;
@@ -48,6 +51,11 @@ export async function adaptProject(
   const target = { stack, projectDir, here, hasDefaultPolicy, services, tasks };
   if (!isCurrent) warn('Services are not pinned to their volumes until all managers are upgraded.');
   const project = isCurrent ? withFieldsLabelled(withDataPlaced(given, target), stack) : given;
+  const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs);
+  if (missing.length > 0)
+    throw new Error(
+      `remote nodes cannot bind-mount paths from this machine:\n  ${missing.join('\n  ')}\nIf the same paths exist on the nodes, deploy with --allow-unsafe.`,
+    );
   const refused = names
     .filter((name) => !allowUnsafe && !deployedAs(target, name))
     .flatMap((name) => risksIn(project, name));

@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { findHost, whileResponsive } from '../client/ask-daemon.ts';
@@ -68,7 +68,15 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     host.url.startsWith('unix:'),
     (await trackedVolumes(api)) !== undefined,
   ];
-  const adapted = await adaptProject(api, read, { nodes, isLocal, isCurrent, allowUnsafe, warn });
+  const clientDirs = host.tunnel === undefined ? [] : [read.projectDir, homedir()].filter(Boolean);
+  const adapted = await adaptProject(api, read, {
+    nodes,
+    isLocal,
+    clientDirs,
+    isCurrent,
+    allowUnsafe,
+    warn,
+  });
   if (build && !dryRun) await buildImages(compose, read, envFile, host);
   else if (build)
     for (const [name] of builtServices(read.project))

@@ -91,7 +91,7 @@ function peersIn(
   return [...group].slice(1, limits.volumePeersMax + 1).sort();
 }
 
-const pathOfMount = ({ source = '' }: ComposeMount): string => source.replaceAll('$$', '$');
+export const pathOfMount = ({ source = '' }: ComposeMount): string => source.replaceAll('$$', '$');
 
 const isInProject = (mount: ComposeMount, { projectDir }: DeployTarget): boolean =>
   mount.type === 'bind' &&

@@ -34,10 +34,7 @@ export function addDashboardCommand(program: Command): void {
       'file that stores the access token, to keep the URL stable across restarts',
     )
     .option(...hostFlag)
-    .addHelpText(
-      'after',
-      `\nFrom another machine: ssh -L ${usual.port}:${usual.address}:${usual.port} MANAGER natswarm dashboard`,
-    )
+    .addHelpText('after', '\nFrom another machine: natswarm dashboard --host ssh://USER@MANAGER')
     .action(async (options: DashboardFlags) => {
       try {
         const { runDashboard } = await import('./run.ts');

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { connect } from 'nats';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { errorText } from '../../domain/errors.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import { Swarm } from '../../sdk/mod.ts';
 import type { Finding } from './finding.ts';
 import { portFinding } from './others.ts';
@@ -22,7 +23,7 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
   let files: Files;
   try {
     const file = (name: string): string => readFileSync(join(dir, name), 'utf8');
-    const known = JSON.parse(file('client.json')) as Pick<Files, 'id' | 'servers'>;
+    const known = parseJson(file('client.json')) as Pick<Files, 'id' | 'servers'>;
     files = { ...known, cert: file('cert.pem'), key: file('key.pem'), ca: file('ca.pem') };
   } catch (error) {
     const todo = 'specify the directory written by natswarm client create';

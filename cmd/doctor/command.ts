@@ -1,7 +1,18 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag, hostFrom } from '../client/host.ts';
+import { isSsh } from '../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
+import { examineRemote } from './remote.ts';
+
+function urlOf({ host }: DoctorOptions): string {
+  try {
+    return hostFrom(host).url;
+  } catch {
+    // reported as a finding
+    return '';
+  }
+}
 
 export function addDoctorCommand(program: Command): void {
   program
@@ -12,6 +23,10 @@ export function addDoctorCommand(program: Command): void {
     .option('--run-dir <DIR>', 'daemon runtime directory', '/run/natswarm')
     .option('--json', 'print the findings as JSON')
     .action((options: DoctorOptions) =>
-      reporting(async () => (await import('./examine.ts')).examine(options)),
+      reporting(async () => {
+        const url = urlOf(options);
+        if (isSsh(url)) return examineRemote(url, options);
+        return (await import('./examine.ts')).examine(options);
+      }),
     );
 }

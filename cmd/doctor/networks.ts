@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { errorText } from '../../domain/errors.ts';
 import { ifMissing } from '../../lib/missing.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
 import { sealedPort } from '../../netplane/links/overlay.ts';
@@ -196,7 +197,7 @@ async function ownAddress(stateDir: string): Promise<Finding> {
   const of = 'node address';
   const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(ifMissing(undefined));
   if (text === undefined) return { of, verdict: 'ok', said: 'none yet: not in a swarm' };
-  const { advertiseHost: host, advertisesOwn } = JSON.parse(text) as NodeIdentity;
+  const { advertiseHost: host, advertisesOwn } = parseJson(text) as NodeIdentity;
   if (isLocal(host, networkInterfaces())) return { of, verdict: 'ok', said: host };
   if (advertisesOwn !== true)
     return { of, verdict: 'ok', said: `${host}, which is forwarded to this machine` };

@@ -1,5 +1,6 @@
 import type { Whole } from '../../api/watch/rows.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import { Daemon } from '../client/daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 import type { Finding } from './finding.ts';
@@ -22,7 +23,7 @@ async function wholeState(host: DaemonHost): Promise<Whole> {
   const scope = timeoutSignal(patienceMs);
   try {
     for await (const line of new Daemon(host).watch(undefined, scope))
-      return JSON.parse(line) as Whole;
+      return parseJson(line) as Whole;
   } catch (error) {
     if (!scope.aborted) throw error;
   }

@@ -22,6 +22,7 @@ const programFiles = [
   '/usr/local/bin/natswarm',
   '/usr/local/lib/natswarm/cmd',
   '/usr/local/lib/natswarm/page',
+  '/usr/local/lib/natswarm/deploy',
 ];
 
 const stateDir = '/var/lib/natswarm';
@@ -120,7 +121,7 @@ const places = [
   [join(stateDir, 'node.json'), 'this host rejoins its swarm if natswarm is started again'],
   ['/etc/natswarm', 'settings'],
   ['/etc/default/natswarm', 'settings'],
-  ['/usr/local/lib/natswarm', 'nats-server'],
+  ['/usr/local/lib/natswarm', 'nats-server and other downloaded programs'],
   ['/usr/lib/natswarm', 'the Debian package: apt-get remove natswarm'],
 ] as const;
 

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { meant } from '../../domain/nearest.ts';
 import { findHost } from '../client/ask-daemon.ts';
+import { isSsh } from '../client/ssh-address.ts';
+import { withTunnel } from '../client/tunnel.ts';
 import { type Ask, asker, newHost, oldHost, progress } from './ask.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, hostnameOf, type ServiceHold } from './hold.ts';
@@ -33,7 +35,7 @@ export interface SwitchOptions {
 }
 
 async function look(from: string | undefined, once: readonly string[] = []) {
-  const host = oldHost(from);
+  const host = await withTunnel(oldHost(from), '/run/docker.sock');
   const info = await managerInfo(host);
   const found = await readSwarm(asker(host));
   const names = found.services.map(({ Spec }) => Spec.Name);
@@ -116,6 +118,8 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
     );
   const old = oldHost(from);
   const natswarm = newHost(host);
+  if (isSsh(old.url) || isSsh(natswarm.url))
+    throw new Error('migrate switch does not work over SSH; run it on the node');
   const node = { old, natswarm, advertiseAddr, dataPathAddr, isForced };
   if (dir === undefined || join !== undefined) {
     if (tokenFile === '-' && process.stdin.isTTY)

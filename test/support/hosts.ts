@@ -179,7 +179,7 @@ export async function startHosts(
 }
 
 /** Like Promise.all, but nothing still runs when it rejects: what was begun can be removed. */
-async function settled(works: readonly Promise<void>[]): Promise<void> {
+export async function settled(works: readonly Promise<void>[]): Promise<void> {
   const failed = (await Promise.allSettled(works)).filter(({ status }) => status === 'rejected');
   const [first] = failed as PromiseRejectedResult[];
   if (first !== undefined) throw first.reason;

@@ -14,10 +14,12 @@ if [ "${3:-}" != inside ]; then
     for file in cpuset.cpus cpuset.mems; do [ ! -e "$group$file" ] || cat "$group$file" >"$group$name/$file"; done
     echo $$ >"$group$name/cgroup.procs"
   done
-  ip link add eth0 type veth peer name wire0
-  ip address add 192.0.2.1/24 dev eth0
-  ip link set wire0 up
-  ip link set eth0 up
+  if [ ! -e /sys/class/net/eth0 ]; then
+    ip link add eth0 type veth peer name wire0
+    ip address add 192.0.2.1/24 dev eth0
+    ip link set wire0 up
+    ip link set eth0 up
+  fi
   exec unshare --mount --pid --cgroup --fork --kill-child=KILL "$0" "$name" "$dir" inside
 fi
 

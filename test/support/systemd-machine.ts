@@ -34,8 +34,10 @@ export class SystemdMachine {
     this.#host = host;
   }
 
-  async boot(): Promise<void> {
+  /** @param plug creates `eth0`; by default it leads nowhere */
+  async boot(plug?: () => Promise<void>): Promise<void> {
     await this.#host.boot();
+    await plug?.();
     const { netns, dir, enter } = this.#host;
     const [program = '', ...args] = enter;
     this.#systemd = spawn(program, [...args, script, netns, dir], { stdio: 'ignore' });

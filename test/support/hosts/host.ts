@@ -46,7 +46,7 @@ interface Place {
 }
 
 /** Like ufw with the ports of docs/operations.md. */
-const firewall = `*filter
+export const firewall = `*filter
 :INPUT DROP
 :FORWARD DROP
 -A INPUT -i lo -j ACCEPT

@@ -52,8 +52,8 @@ test('TLS is used as the docker CLI does', () => {
 });
 
 test('an address of another kind is refused, saying where it comes from', () => {
-  const host = hostFrom(undefined, { DOCKER_HOST: 'ssh://me@h' });
+  const host = hostFrom(undefined, { DOCKER_HOST: 'ftp://me@h' });
   expect(() => connectTo(host)).toThrow(
-    '"ssh://me@h" (DOCKER_HOST) is not a supported daemon address',
+    '"ftp://me@h" (DOCKER_HOST) is not a supported daemon address',
   );
 });

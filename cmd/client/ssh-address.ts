@@ -1,0 +1,55 @@
+import { isIPv6 } from 'node:net';
+
+export interface SshAddress {
+  readonly user: string | undefined;
+  readonly host: string;
+  readonly port: string | undefined;
+  /** The API socket on that host. */
+  readonly socket: string | undefined;
+}
+
+/** No part can be taken for an option, or for shell syntax in a `ProxyCommand`. */
+const form =
+  /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(\w[\w.-]*)|\[([\da-fA-F:.]+)\])(?::([1-9]\d*))?(?:\/|(\/[\w./-]+))?$/;
+
+export const isSsh = (url: string): boolean => url.startsWith('ssh://');
+
+/** Parses `[ssh://][USER@]HOST[:PORT][/SOCKET]`. */
+export function sshAddress(text: string): SshAddress {
+  const [, user, name, ip = '', port, socket] = form.exec(text) ?? [];
+  if ((name !== undefined || isIPv6(ip)) && Number(port ?? 22) <= 65_535)
+    return { user, host: name ?? ip, port, socket };
+  const shown = JSON.stringify(text.replace(/:(?!\/\/).*@/s, ':***@'));
+  throw new Error(
+    `invalid SSH destination ${shown}: use [USER@]HOST[:PORT] with IPv6 addresses in brackets, and put other settings in ~/.ssh/config`,
+  );
+}
+
+/** `[USER@]HOST[:PORT]` */
+export const destinationOf = ({ user, host, port }: SshAddress): string =>
+  `${user ? `${user}@` : ''}${isIPv6(host) ? `[${host}]` : host}${port ? `:${port}` : ''}`;
+
+export const sshArguments = ({ user, host, port }: SshAddress): readonly string[] => [
+  ...(port ? ['-p', port] : []),
+  user ? `${user}@${host}` : host,
+];
+
+/** A command for the remote login shell. Backslashes stay outside of the quotes, where fish treats them like sh. */
+export const shellCommand = (argv: readonly string[]): string =>
+  argv.map((word) => `'${word.replaceAll(/['\\]/g, "'\\$&'")}'`).join(' ');
+
+/** Remote output without terminal control characters. */
+export const printable = (text: string): string => text.replaceAll(/[^\P{Cc}\n\t]/gu, '');
+
+/** The cause and remedy of a failed login, from the output of ssh. */
+export function loginFailure(address: SshAddress, output: string): string {
+  const login = `"ssh ${sshArguments(address).join(' ')}"`;
+  if (/IDENTIFICATION HAS CHANGED|REVOKED HOST KEY/.test(output))
+    return `its host key has changed or was revoked, so the connection may be intercepted. Run ${login} for details, and replace the known key only if you expected this`;
+  if (output.includes('Host key verification failed'))
+    return `its host key is unknown. Run ${login}, verify the fingerprint and accept it, then try again`;
+  const cause = output.trim().split('\n').slice(-3).join('; ').replace(/\.$/, '');
+  return output.includes('Permission denied (')
+    ? `${cause}. Check the user name, and authorize your key with ssh-copy-id`
+    : `${cause || 'the login failed'}. Check that ${login} works`;
+}

@@ -1,0 +1,25 @@
+import { defaultSocket } from '../client/host.ts';
+import { outcomeOf, SshConnection } from '../client/ssh.ts';
+import { sshAddress } from '../client/ssh-address.ts';
+import type { DoctorOptions } from './examine.ts';
+
+const asRootIfPossible =
+  'if [ "$(id -u)" != 0 ] && sudo -n true 2>/dev/null; then exec sudo -n "$@"; else exec "$@"; fi';
+
+/** Runs `natswarm doctor` on an `ssh://` host: most checks examine the machine that they run on. */
+export async function examineRemote(
+  url: string,
+  { stateDir, runDir, json }: DoctorOptions,
+): Promise<string> {
+  const address = sshAddress(url);
+  const ssh = await SshConnection.to(address);
+  const doctor = ['natswarm', 'doctor', '--host', address.socket ?? defaultSocket];
+  doctor.push('--state-dir', stateDir, '--run-dir', runDir, ...(json === true ? ['--json'] : []));
+  const { code, stdout, stderr } = await outcomeOf(
+    ssh.start(['sh', '-c', asRootIfPossible, 'sh', ...doctor]),
+  );
+  if (code > 1 || stdout === '')
+    throw new Error(`cannot run natswarm doctor on ${url}: ${stderr.trim() || 'connection lost'}`);
+  process.exitCode = code;
+  return stdout.trimEnd();
+}

@@ -1,0 +1,165 @@
+import { version } from '../../daemon/version.ts';
+import { errorText } from '../../domain/errors.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
+import { findHost } from '../client/ask-daemon.ts';
+import { type Ask, asker, progress } from '../migrate/ask.ts';
+import { userMessage } from '../reporting.ts';
+import { prepareContext } from './context.ts';
+import { installObstacle } from './facts.ts';
+import {
+  destinationLabel,
+  isReachable,
+  type Member,
+  nameOfMember,
+  runsVersion,
+  serverAddress,
+} from './members.ts';
+import { Server } from './server.ts';
+import { untilReady } from './wait.ts';
+
+export interface AddOptions {
+  readonly host?: string;
+  readonly init?: boolean;
+  readonly manager?: boolean;
+  readonly advertiseAddr?: string;
+}
+
+const ListenAddr = '0.0.0.0:2377';
+const labelTriesMax = 10;
+const unchanged = 'No server was changed.';
+
+const membersAt = (manager: Ask): Promise<readonly Member[]> => manager('GET', '/nodes');
+
+/** `natswarm node add`. Checks all servers before it changes one, and skips the steps that an earlier run has completed. */
+export async function addNodes(
+  destinations: readonly string[],
+  options: AddOptions,
+): Promise<string> {
+  const { init = false, advertiseAddr = '' } = options;
+  const addresses = [...new Set(destinations)].map(serverAddress);
+  if (addresses.length > 1 && /^\d+\.|:.*:/.test(advertiseAddr))
+    throw new Error(
+      'servers cannot share an --advertise-addr; specify an interface name, or add them one at a time',
+    );
+  const useContext = init && addresses[0] ? await prepareContext(addresses[0]) : undefined;
+  const servers: Server[] = [];
+  for (const address of addresses) servers.push(await Server.connect(address));
+  const founder = init ? servers[0] : undefined;
+  const { manager, members } = await (founder ? swarmOf(founder) : currentSwarm(options.host));
+  for (const server of servers) {
+    const obstacle = joinObstacle(server, members, options);
+    if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
+  }
+
+  for (const server of servers)
+    try {
+      // only `node upgrade` restarts members, because it checks the quorum
+      if (server.facts.nodeId === undefined && !(await server.runsThisVersion().catch(() => false)))
+        await server.install();
+      const { NodeID, LocalNodeState } = await server.swarm();
+      if (NodeID === '' && LocalNodeState !== 'pending')
+        await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
+      const node = await register(server, manager);
+      server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
+      if (!runsVersion(node, version))
+        server.say(`it runs another version; "natswarm node upgrade" installs ${version}`);
+      if (server === founder) await server.grantAccess().then(useContext);
+      await server.doctor();
+    } catch (error) {
+      throw server.failure(error, 'Fix the cause and run the command again to continue.');
+    }
+  const nodes = await membersAt(manager);
+  const managers = nodes.filter(({ Spec }) => Spec.Role === 'manager').length;
+  if (managers === 2) progress('Warning: two managers tolerate no failure. Add a third one.');
+  return `The swarm has ${counted(managers, 'manager')} and ${counted(nodes.length - managers, 'worker')}.`;
+}
+
+interface Target {
+  readonly manager: Ask;
+  readonly members: readonly Member[];
+}
+
+async function currentSwarm(host: string | undefined): Promise<Target> {
+  try {
+    const manager = asker(await findHost(host));
+    return { manager, members: await membersAt(manager) };
+  } catch (error) {
+    throw new Error(
+      `${userMessage(error)}\nSelect a manager with --host or --context, or create a swarm with --init.`,
+      { cause: error },
+    );
+  }
+}
+
+async function swarmOf(founder: Server): Promise<Target> {
+  const { ask: manager, facts } = founder;
+  try {
+    return { manager, members: facts.nodeId === undefined ? [] : await membersAt(manager) };
+  } catch (error) {
+    throw founder.failure(`it is already in a swarm: ${errorText(error)}`, unchanged);
+  }
+}
+
+function joinObstacle(
+  { docker, facts }: Server,
+  members: readonly Member[],
+  { manager }: AddOptions,
+): string | undefined {
+  if (facts.nodeId === undefined) return installObstacle(facts, version);
+  const member = members.find(({ ID }) => ID === facts.nodeId);
+  if (member === undefined)
+    return `it belongs to another swarm, or was removed from this one. To move it, first run "${docker} swarm leave"`;
+  if (manager === true && member.Spec.Role === 'worker')
+    return `it is already a worker of this swarm. Run "docker node promote ${member.ID}"`;
+  return undefined;
+}
+
+/** Of several addresses, the one that SSH has reached is advertised. */
+async function create(server: Server, AdvertiseAddr: string): Promise<void> {
+  server.say(`creating the swarm${AdvertiseAddr && ` on ${AdvertiseAddr}`}`);
+  try {
+    await server.ask('POST', '/swarm/init', { ListenAddr, AdvertiseAddr });
+  } catch (error) {
+    const { sshAddress = '' } = server.facts;
+    const isAmbiguous = AdvertiseAddr === '' && errorText(error).includes('multiple addresses');
+    if (!isAmbiguous) throw error;
+    if (/^(?:$|127\.|::1$|fe80:)/.test(sshAddress))
+      throw new Error(`${errorText(error)}; select one with --advertise-addr`, { cause: error });
+    await create(server, sshAddress);
+  }
+}
+
+async function join(server: Server, manager: Ask, options: AddOptions): Promise<void> {
+  const role = options.manager === true ? 'Manager' : 'Worker';
+  const { JoinTokens } = await manager<{ JoinTokens: Record<typeof role, string> }>(
+    'GET',
+    '/swarm',
+  );
+  const RemoteAddrs = (await membersAt(manager))
+    .filter(isReachable)
+    .map(({ ManagerStatus }) => ManagerStatus?.Addr);
+  server.say(`joining the swarm at ${RemoteAddrs.join(', ')}`);
+  const request = { ListenAddr, AdvertiseAddr: options.advertiseAddr, RemoteAddrs };
+  await server
+    .ask('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
+    .catch((error: unknown) => {
+      throw new Error(
+        `${errorText(error)}\nNodes must reach each other on TCP ports 2377 and 7946-7948, and UDP ports 4789 and 7946.`,
+      );
+    });
+}
+
+/** Waits for the node, and records its destination. An existing one is kept, because a server could claim another node's ID. */
+async function register(server: Server, manager: Ask): Promise<Member> {
+  for (let tries = 1; ; tries++) {
+    const node = await untilReady(server, manager);
+    const { ID, Spec, Version } = node;
+    const Labels = { [destinationLabel]: server.name, ...Spec.Labels };
+    try {
+      await manager('POST', `/nodes/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
+      return node;
+    } catch (error) {
+      if (tries === labelTriesMax) throw error;
+    }
+  }
+}

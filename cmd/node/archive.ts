@@ -1,0 +1,24 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { createGzip } from 'node:zlib';
+import { pack } from 'tar-stream';
+
+const installer = ['install', 'lib.sh', 'systemd/natswarm.service', 'systemd/natswarm.socket'];
+
+const near = (path: string): URL => new URL(path, import.meta.url);
+
+/** The running program and its installer as a tar.gz. It contains no native code, so it suits every server. */
+export function programArchive(): Promise<Buffer> {
+  const tar = pack();
+  const add = (from: string, to: string, names = readdirSync(near(from))): void => {
+    for (const name of names)
+      tar.entry({ name: `${to}/${name}` }, readFileSync(near(`${from}/${name}`)));
+  };
+  const parts = readdirSync(near('.')).filter((name) => /^(?:cli|part-.*)\.js$/.test(name));
+  add('.', 'dist/cmd', parts);
+  add('../page', 'dist/page');
+  // installations have no dist/, unlike clones and the npm package
+  add(existsSync(near('../deploy/install')) ? '../deploy' : '../../deploy', 'deploy', installer);
+  tar.finalize();
+  return buffer(tar.pipe(createGzip()));
+}

@@ -1,0 +1,60 @@
+import { isOlder } from '../../domain/requirements.ts';
+
+/** Prints a server's facts, and changes nothing. */
+export const factsScript = `
+[ ! -r /etc/os-release ] || . /etc/os-release
+echo "os=\${ID:-$(uname -s)}"
+echo "release=$VERSION_ID"
+echo "cpu=$(uname -m)"
+[ ! -d /run/systemd/system ] || echo init=systemd
+[ ! -e /usr/lib/natswarm ] || echo "package=$(/usr/bin/natswarm --version)"
+[ ! -e /var/lib/docker/swarm/docker-state.json ] || echo dockerSwarm=active
+[ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
+
+/** Runs without sudo, which hides these. */
+export const loginScript =
+  'set -- $SSH_CONNECTION; echo "sshAddress=$3"; echo "uid=$(id -u)"; echo "user=$(id -un)"; echo "groups=$(id -Gn)"';
+
+export interface Facts {
+  readonly os?: string;
+  readonly release?: string;
+  readonly cpu?: string;
+  readonly init?: string;
+  /** The version of natswarm's Debian package. */
+  readonly package?: string;
+  readonly dockerSwarm?: string;
+  /** Set for a member of a swarm, even while its daemon is stopped. */
+  readonly nodeId?: string;
+  /** The server's end of the SSH connection. */
+  readonly sshAddress?: string;
+  readonly uid?: string;
+  readonly user?: string;
+  readonly groups?: string;
+}
+
+export const factsIn = (output: string): Facts =>
+  Object.fromEntries(Array.from(output.matchAll(/^(\w+)=(.*)$/gm), (match) => match.slice(1)));
+
+const oldestReleases = new Map([
+  ['debian', '12'],
+  ['ubuntu', '22.04'],
+]);
+
+/** Why this version cannot be installed on a server, with the remedy. */
+export function installObstacle(facts: Facts, version: string): string | undefined {
+  const { os = 'unknown', release = '', cpu = 'unknown' } = facts;
+  const oldest = oldestReleases.get(os);
+  const manually = 'or install natswarm manually (see docs/install.md)';
+  // Debian testing has no release number
+  if (oldest === undefined || (release !== '' && isOlder(release, oldest)))
+    return `unsupported operating system (${`${os} ${release}`.trim()}). Use Debian 12, Ubuntu 22.04 or later, ${manually}`;
+  if (!['x86_64', 'aarch64'].includes(cpu))
+    return `unsupported architecture (${cpu}). Use an amd64 or arm64 server, ${manually}`;
+  if (facts.init !== 'systemd')
+    return `systemd is not running. Use a server with systemd, ${manually}`;
+  if (facts.package !== undefined && facts.package !== version)
+    return `natswarm ${facts.package} is installed as a Debian package. Install the package of ${version} with apt-get, or run "apt-get remove natswarm" there, which keeps the node's state`;
+  if (facts.dockerSwarm !== undefined)
+    return 'its Docker Engine is in a Docker Swarm. Use "natswarm migrate", or run "docker swarm leave" there';
+  return undefined;
+}

@@ -1,0 +1,89 @@
+import { errorText } from '../../domain/errors.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
+import { isOlder } from '../../domain/requirements.ts';
+import { printable, type SshAddress, sshAddress } from '../client/ssh-address.ts';
+
+/** A node's SSH destination. Workers cannot set node labels. Older managers would reject a name that starts with `natswarm.`. */
+export const destinationLabel = 'ssh.destination';
+
+export type Member = ApiNode & {
+  readonly Description: { readonly Engine?: { readonly EngineVersion?: string } };
+  readonly ManagerStatus?: { readonly Reachability: string; readonly Addr: string };
+};
+
+export const nameOfMember = ({ ID, Description }: Member): string =>
+  printable(Description.Hostname || ID);
+
+export const isReachable = ({ ManagerStatus }: Member): boolean =>
+  ManagerStatus?.Reachability === 'reachable';
+
+export const isHealthy = (node: Member): boolean =>
+  node.Status.State === 'ready' && (node.Spec.Role === 'worker' || isReachable(node));
+
+/** The inverse of `versionShown`, except that the plus sign stays a dot. */
+const versionOf = ({ Description }: Member): string =>
+  Description.Engine?.EngineVersion?.split('natswarm-')[1] ?? '';
+
+export const runsVersion = (node: Member, version: string): boolean =>
+  versionOf(node) === version.replace('+', '.');
+
+export function serverAddress(destination: string): SshAddress {
+  const address = sshAddress(destination);
+  if (address.socket === undefined) return address;
+  throw new Error(`invalid SSH destination "${destination}": remove the path`);
+}
+
+export const labelCommand = ({ ID }: Member): string =>
+  `docker node update --label-add ${destinationLabel}=USER@HOST ${ID}`;
+
+function named(nodes: readonly Member[], name: string): Member {
+  const byId = nodes.find(({ ID }) => ID === name);
+  const [node, other] = byId ? [byId] : nodes.filter((one) => nameOfMember(one) === name);
+  if (node !== undefined && other === undefined) return node;
+  throw new Error(
+    `node ${name} ${node ? 'is ambiguous' : 'not found'}; use an ID from "docker node ls"`,
+  );
+}
+
+/** Managers first, because workers may be older than managers: unreachable ones, then followers, then the leader. */
+const rank = (node: Member): number =>
+  node.ManagerStatus === undefined ? 3 : node.ManagerStatus.Leader ? 2 : Number(isReachable(node));
+
+/** The nodes to upgrade, in order. Throws if one has no valid destination, or runs a later release. */
+export function planUpgrade(
+  nodes: readonly Member[],
+  names: readonly string[],
+  version: string,
+  reinstall = false,
+): readonly { readonly node: Member; readonly address: SshAddress }[] {
+  const selected = names.length === 0 ? nodes : new Set(names.map((name) => named(nodes, name)));
+  const release = (text: string): string => /^\d+\.\d+\.\d+/.exec(text)?.[0] ?? '0';
+  const problems: string[] = [];
+  const steps = [...selected]
+    .filter((node) => reinstall || !runsVersion(node, version) || !isHealthy(node))
+    .sort((a, b) => rank(a) - rank(b))
+    .flatMap((node) => {
+      try {
+        if (isOlder(release(version), release(versionOf(node))))
+          throw new Error(`it runs ${release(versionOf(node))}; upgrade this client first`);
+        const destination = node.Spec.Labels?.[destinationLabel];
+        if (!destination) throw new Error(`no SSH destination; run: ${labelCommand(node)}`);
+        return { node, address: serverAddress(destination) };
+      } catch (error) {
+        problems.push(`${nameOfMember(node)}: ${errorText(error)}`);
+        return [];
+      }
+    });
+  if (problems.length > 0) throw new Error(['no node was upgraded:', ...problems].join('\n  '));
+  return steps;
+}
+
+/** Why restarting a node would lose the quorum. With one or two managers that is unavoidable, and allowed. */
+export function quorumObstacle(nodes: readonly Member[], id: string): string | undefined {
+  const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
+  const others = managers.filter(({ ID }) => ID !== id);
+  const lost = others.filter((node) => !isReachable(node));
+  const keepsMajority = others.length - lost.length > managers.length / 2;
+  if (others.length === managers.length || lost.length === 0 || keepsMajority) return undefined;
+  return `restarting this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
+}

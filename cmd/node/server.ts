@@ -1,0 +1,123 @@
+import { createInterface } from 'node:readline';
+import type { ApiInfo } from '../../api/view/info.ts';
+import { version } from '../../daemon/version.ts';
+import { defaultSocket } from '../client/host.ts';
+import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../client/ssh.ts';
+import { destinationOf, printable, type SshAddress } from '../client/ssh-address.ts';
+import { type Ask, asker, progress } from '../migrate/ask.ts';
+import { userMessage } from '../reporting.ts';
+import { programArchive } from './archive.ts';
+import { type Facts, factsIn, factsScript, loginScript } from './facts.ts';
+import { type Start, throughSudo } from './sudo.ts';
+
+const installLog = '/var/log/natswarm-install.log';
+
+/** `tee -p` lets the installer finish if the connection is lost; the next attempt waits for its lock. */
+const installScript = `
+set -eo pipefail
+umask 022
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+tar -xzmf - -C "$dir"
+flock -o /run/natswarm-install.lock bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
+
+const startPackageScript = 'systemctl --quiet enable natswarm && systemctl restart natswarm';
+
+function outputOf({ code, stdout, stderr }: Outcome, what: string): string {
+  if (code === 0) return stdout;
+  if (code === sshFailed)
+    throw new Error(`the SSH connection was lost during ${what}, whose result is unknown`);
+  throw new Error(`${what} failed: ${(stderr || stdout).trim().split('\n').at(-1)}`);
+}
+
+/** A server with root access over SSH. */
+export class Server {
+  readonly name: string;
+  readonly facts: Facts;
+  /** The API of its daemon. */
+  readonly ask: Ask;
+  readonly #start: Start;
+
+  private constructor(name: string, facts: Facts, ask: Ask, start: Start) {
+    this.name = name;
+    this.facts = facts;
+    this.ask = ask;
+    this.#start = start;
+  }
+
+  /** Changes nothing on the server. */
+  static async connect(address: SshAddress): Promise<Server> {
+    const name = destinationOf(address);
+    progress(`${name}: checking the server`);
+    const ssh = await SshConnection.to(address);
+    const read = async (start: Start, script: string): Promise<Facts> =>
+      factsIn(outputOf(await outcomeOf(start(['sh', '-c', script])), `the check of ${name}`));
+    const asUser: Start = (argv) => ssh.start(argv);
+    const login = await read(asUser, loginScript);
+    const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name);
+    const tunnel = await ssh.relay(defaultSocket, asRoot);
+    const ask = asker({ url: defaultSocket, from: name, tunnel });
+    const info = await ask<ApiInfo>('GET', '/info').catch(() => undefined);
+    const nodeId = info?.Swarm.NodeID;
+    const facts = { ...login, ...(await read(asRoot, factsScript)), ...(nodeId && { nodeId }) };
+    return new Server(name, facts, ask, asRoot);
+  }
+
+  /** The docker CLI for its daemon, for messages. */
+  get docker(): string {
+    return `docker -H ssh://${this.name}${defaultSocket}`;
+  }
+
+  say(line: string): void {
+    progress(`${this.name}: ${printable(line)}`);
+  }
+
+  /** An error that names this server. */
+  failure(cause: unknown, consequence: string): Error {
+    return new Error(`${this.name}: ${printable(userMessage(cause))}\n${consequence}`, { cause });
+  }
+
+  async swarm(): Promise<ApiInfo['Swarm']> {
+    return (await this.ask<ApiInfo>('GET', '/info')).Swarm;
+  }
+
+  async runsThisVersion(): Promise<boolean> {
+    const { Labels } = await this.ask<{ readonly Labels?: readonly string[] }>('GET', '/info');
+    return Labels?.includes(`natswarm.version=${version}`) === true;
+  }
+
+  /** Installs this version, and restarts the daemon. */
+  async install(): Promise<void> {
+    if (this.facts.package === undefined) {
+      this.say(`installing natswarm ${version}`);
+      const archive = await programArchive();
+      const child = this.#start(['bash', '--norc', '-c', installScript]);
+      createInterface(child.stdout).on('line', (line) => this.say(`  ${line}`));
+      outputOf(await outcomeOf(child, archive), `the installation (log: ${installLog})`);
+    } else {
+      this.say('starting the installed Debian package');
+      outputOf(await outcomeOf(this.#start(['sh', '-c', startPackageScript])), 'the start');
+    }
+    if (!(await this.runsThisVersion()))
+      throw new Error(
+        `the daemon is not version ${version} after the installation; check "systemctl cat natswarm" for an override`,
+      );
+  }
+
+  /** Lets the SSH user open the API socket, because the docker CLI does not use sudo. */
+  async grantAccess(): Promise<void> {
+    const { uid, user = '', groups = '' } = this.facts;
+    if (uid === '0' || groups.split(' ').includes('docker')) return;
+    this.say(`adding ${user} to the docker group`);
+    outputOf(await outcomeOf(this.#start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
+  }
+
+  /** Prints the warnings and problems, and rejects if there is a problem. */
+  async doctor(): Promise<void> {
+    this.say('running natswarm doctor');
+    const outcome = await outcomeOf(this.#start(['natswarm', 'doctor', '--host', defaultSocket]));
+    for (const line of outcome.stdout.split('\n'))
+      if (line !== '' && !line.startsWith('ok ')) this.say(`  ${line}`);
+    outputOf(outcome, 'natswarm doctor');
+  }
+}

@@ -1,0 +1,35 @@
+import { createInterface } from 'node:readline/promises';
+import { type Child, outcomeOf, type SshConnection } from '../client/ssh.ts';
+
+export type Start = (argv: readonly string[]) => Child;
+
+/** Returns a function that starts remote commands through sudo. Prompts for the password if sudo needs one. */
+export async function throughSudo(ssh: SshConnection, destination: string): Promise<Start> {
+  let start: Start = (argv) => ssh.start(['sudo', '-n', '--', ...argv]);
+  let tried = await outcomeOf(start(['true']));
+  if (tried.code === 1 && process.stdin.isTTY) {
+    const password = await readPassword(`[sudo] password for ${destination}: `);
+    start = (argv) => {
+      // -k: with cached credentials, sudo would leave the password in the command's input
+      const child = ssh.start(['sudo', '-k', '-S', '-p', '', '--', ...argv]);
+      child.stdin.write(`${password}\n`);
+      return child;
+    };
+    tried = await outcomeOf(start(['true']));
+  }
+  if (tried.code === 0) return start;
+  throw new Error(
+    `${destination}: cannot become root (${tried.stderr.trim().split('\n').at(-1)}). Log in as root, allow sudo without a password, or enter the password in a terminal`,
+  );
+}
+
+async function readPassword(prompt: string): Promise<string> {
+  // without an output, nothing is echoed
+  const terminal = createInterface({ input: process.stdin, terminal: true });
+  const cancel = (): never => process.exit(130);
+  process.stderr.write(prompt);
+  const password = await terminal.once('close', cancel).question('');
+  terminal.off('close', cancel).close();
+  process.stderr.write('\n');
+  return password;
+}

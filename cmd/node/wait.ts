@@ -1,0 +1,35 @@
+import { errorText } from '../../domain/errors.ts';
+import { type Ask, waitFor } from '../migrate/ask.ts';
+import { isHealthy, type Member } from './members.ts';
+import type { Server } from './server.ts';
+
+const limitS = 120;
+
+/** Waits until both the server and the swarm's managers report the node as ready. */
+export function untilReady(
+  server: Server,
+  manager: Ask,
+  isExpected: (node: Member) => boolean = () => true,
+): Promise<Member> {
+  let last = '';
+  const check = async (): Promise<Member | undefined> => {
+    try {
+      const { NodeID, LocalNodeState, Error: problem } = await server.swarm();
+      last = problem || `swarm: ${LocalNodeState}`;
+      if (LocalNodeState !== 'active') return undefined;
+      const path = `/nodes/${encodeURIComponent(NodeID)}`;
+      const node = await manager<Member>('GET', path);
+      // a manager serves reads only after it has caught up with the leader
+      if (node.Spec.Role === 'manager') await server.ask('GET', path);
+      return isHealthy(node) && isExpected(node) ? node : undefined;
+    } catch (error) {
+      last = errorText(error);
+      return undefined;
+    }
+  };
+  return waitFor(`${server.name} to become ready`, check, limitS).catch(() => {
+    throw new Error(
+      `the node is not ready after ${limitS} s (${last}); run "natswarm doctor --host ssh://${server.name}"`,
+    );
+  });
+}

@@ -1,0 +1,175 @@
+// A swarm that is set up, used and upgraded from a laptop. Each test continues from the previous one.
+
+import { spawn } from 'node:child_process';
+import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
+import { BASH, type CommandResult, until } from '../support/engine.ts';
+import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+let hosts: SshHosts;
+
+beforeAll(async () => {
+  hosts = await startSshHosts(3);
+  await hosts.loadImage();
+});
+afterAll(() => hosts?.down());
+
+const run = (script: string): Promise<CommandResult> => hosts.laptop.run(...BASH, script);
+const must = (script: string): Promise<string> => hosts.laptop.must(...BASH, script);
+const on = (n: number, script: string): Promise<string> => hosts.host(n).must(...BASH, script);
+const onAll = (script: string): Promise<string[]> =>
+  Promise.all([1, 2, 3].map((n) => on(n, script)));
+const failure = (pattern: RegExp): Record<string, unknown> => ({
+  code: 1,
+  stderr: expect.stringMatching(pattern),
+});
+const untilPrints = (script: string, text: string): Promise<void> =>
+  until(async () => (await run(script)).stdout.includes(text), 20_000, `${text} from ${script}`);
+const logins = async (): Promise<number> =>
+  Number(await on(1, 'journalctl --sync; journalctl -t sshd -t sshd-session | grep -c Accepted'));
+const daemons = 'systemctl show natswarm --property InvocationID';
+
+/** Runs a command until `body` ends, then kills it. */
+async function whileRunning(command: string, body: () => Promise<void>): Promise<void> {
+  const [program = '', ...args] = [...hosts.laptop.entering, ...command.split(' ')];
+  const child = spawn(program, args, { env: { PATH: process.env['PATH'] }, stdio: 'ignore' });
+  try {
+    await body();
+  } finally {
+    child.kill('SIGKILL');
+  }
+}
+
+test('one unusable server stops node add before anything is changed', async () => {
+  const add = (other: string): Promise<CommandResult> =>
+    run(`natswarm node add --init root@s1 ${other}`);
+  const { ip } = hosts.host(2);
+  expect(await add(`root@${ip}`)).toMatchObject(failure(/host key is unknown. Run "ssh root@10/));
+  await must(`echo ${ip} $(cat ~/.ssh/id_ed25519.pub) >>~/.ssh/known_hosts`);
+  expect(await add(`root@${ip}`)).toMatchObject(failure(/host key has changed/));
+  expect(await add('stranger@s2')).toMatchObject(failure(/Permission denied.*ssh-copy-id/));
+  await on(
+    2,
+    'useradd -m -p "*" guest; mv /etc/os-release{,.old}; echo ID=alpine >/etc/os-release',
+  );
+  expect(await add('guest@s2')).toMatchObject(failure(/cannot become root.*Log in as root/));
+  expect(await add('root@s2')).toMatchObject(failure(/operating system \(alpine\). Use Debian/));
+  await on(2, 'mv /etc/os-release{.old,}');
+  expect(await run('natswarm node add root@s1')).toMatchObject(failure(/with --init/));
+  expect(await run('natswarm tree -H ssh://root@s1')).toMatchObject(failure(/node add root@s1/));
+  await onAll('test ! -e /var/log/natswarm-install.log -a ! -e /usr/local/bin/natswarm');
+  expect(await must('docker context ls --quiet')).toBe('default');
+});
+
+test('--init works through sudo and with several addresses, and docker uses its context', async () => {
+  await on(1, 'ip address add 192.0.2.7/24 dev eth0');
+  const before = await logins();
+  expect(await must('natswarm node add ops@s1 --init')).toContain('1 manager');
+  expect(await logins()).toBe(before + 1);
+  expect(await must('docker info --format {{.Swarm.NodeAddr}}')).toBe(hosts.host(1).ip);
+});
+
+test('node add continues after an interruption, restarts no member, and logs no token', async () => {
+  const add = 'natswarm node add root@s2 ops@s3 --manager';
+  const isInstalling = async (): Promise<boolean> =>
+    (await hosts.host(2).run('test', '-e', '/var/log/natswarm-install.log')).code === 0;
+  await whileRunning(add, () => until(isInstalling, 20_000, 'the installer'));
+  expect(await must(add)).toContain('3 managers');
+  const before = await onAll(daemons);
+  expect(await must('natswarm node add ops@s1 root@s2 --init')).toContain('3 managers');
+  expect(await onAll(daemons)).toEqual(before);
+  // sudo logs the arguments of each command
+  const log = await on(3, 'journalctl; cat /var/log/natswarm-install.log');
+  expect(log).toContain('dial-stdio');
+  expect(log).not.toContain(await must('docker swarm join-token --quiet manager'));
+});
+
+const compose = (mount: string): string => `
+services:
+  web:
+    build: .
+    volumes: ['./page.txt:/www/page.txt:ro', '${mount}']
+volumes: { data: {} }`;
+
+test('deploy builds and sends configs over one connection, and rejects local directories', async () => {
+  const { laptop } = hosts;
+  await laptop.write('Dockerfile', 'FROM natswarm-web:1\nCOPY page.txt /data/built.txt\n');
+  await laptop.write('page.txt', 'from the laptop');
+  for (const mount of ['./data:/data', '~/data:/data', '.:/data:ro']) {
+    await laptop.write('compose.yaml', compose(mount));
+    expect(await run('natswarm deploy')).toMatchObject(failure(/cannot bind-mount.*\n {2}web: /));
+  }
+  await laptop.write('compose.yaml', compose('data:/data'));
+  const before = await logins();
+  expect(await must('natswarm deploy --resolve-image never shop')).toContain('shop is running');
+  expect(await logins()).toBe(before + 1);
+  await must('natswarm deploy --resolve-image never --dry-run shop');
+});
+
+test.each([
+  ['s2', 'no'],
+  ['s3', 'yes'],
+])('streams work through %s with DisableForwarding %s', async (name, isDisabled) => {
+  const n = Number(name[1]);
+  await on(n, `echo DisableForwarding ${isDisabled} >>/etc/ssh/sshd_config; systemctl restart ssh`);
+  const natswarm = `env DOCKER_HOST=ssh://root@${name} natswarm`;
+  await whileRunning(`${natswarm} port-forward shop_web.1 808${n}:80`, () =>
+    untilPrints(`curl -s 127.0.0.1:808${n}/page.txt`, 'from the laptop'),
+  );
+  await whileRunning(`${natswarm} dashboard --port 795${n}`, () =>
+    untilPrints(`curl -s 127.0.0.1:795${n}`, 'page.js'),
+  );
+  await must('mkdir -p ~/in; head -c 20M /dev/urandom >~/in/file');
+  await must(`tar -cC ~/in . | ${natswarm} volume import copy${n} --to s1`);
+  await must(`${natswarm} volume export copy${n} | tar -xO | cmp - ~/in/file`);
+  const isClosed = async (): Promise<boolean> =>
+    (await on(n, 'ss -Ht state established sport = 22')) === '';
+  await until(isClosed, 5_000, 'the connections of killed commands to close');
+});
+
+test('doctor examines the server, and a user without access gets the remedy', async () => {
+  expect(await must('natswarm doctor')).toMatch(RegExp(`node address +${hosts.host(1).ip}`));
+  await on(1, `mkdir "/tmp/it's \\$x"; echo '{ x' >"/tmp/it's \\$x/node.json"`);
+  const { stdout } = await hosts.laptop.run('natswarm', 'doctor', '--state-dir', "/tmp/it's $x");
+  expect(stdout).toContain('line 1, column 3');
+  expect(await run('natswarm tree -H ssh://guest@s2')).toMatchObject(failure(/docker group/));
+});
+
+test('node upgrade refuses a wrong destination, and to lose the quorum', async () => {
+  expect(await must('natswarm node upgrade')).toContain('Nothing to upgrade');
+  await hosts.laptop.setVersion('9.0.0+abcdef0');
+  await must('docker node update --label-add ssh.destination=root@s3 s2');
+  expect(await run('natswarm node upgrade')).toMatchObject(failure(/is not node s2/));
+  await must('docker node update --label-add ssh.destination=root@s2 s2');
+  await on(3, 'systemctl stop natswarm.socket natswarm');
+  await untilPrints('docker node ls', 'Unreachable');
+  expect(await run('natswarm node upgrade s2')).toMatchObject(failure(/lose the quorum.*: s3/));
+  expect((await onAll('natswarm --version')).join()).not.toContain('9.0.0');
+});
+
+test('node upgrade stops at the first failure', async () => {
+  const before = await onAll(daemons);
+  await on(3, 'mount --bind -o ro /usr/local/lib/natswarm{,}');
+  expect(await run('natswarm node upgrade')).toMatchObject(
+    failure(/Read-only.*\nStopped after upgrading 0 of 3/),
+  );
+  expect(await onAll(daemons)).toEqual(before);
+  await on(3, 'umount /usr/local/lib/natswarm');
+  expect(await must('natswarm node upgrade s3')).toContain('Upgraded 1 node');
+});
+
+test('node upgrade unlocks managers, while writes succeed and containers keep running', async () => {
+  await must('docker swarm update --autolock');
+  const containers = await onAll('docker ps --quiet');
+  const writes = on(3, 'until [ -e /tmp/done ]; do natswarm swarm label n=$((++n)) || exit; done');
+  const upgrade = async (): Promise<CommandResult> => {
+    const result = await run('natswarm node upgrade');
+    await on(3, 'touch /tmp/done');
+    return result;
+  };
+  const [result] = await Promise.all([upgrade(), writes]);
+  expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining('Upgraded 2 nodes') });
+  expect((await must('docker node ls')).match(/Ready.*natswarm-9\.0\.0/g)).toHaveLength(3);
+  expect(await onAll('docker ps --quiet')).toEqual(containers);
+});

@@ -1,0 +1,134 @@
+// Servers with systemd, sshd and Docker Engine but without natswarm, and a laptop that reaches them over SSH. Needs root,
+// `canRunSystemd`, the `ssh` tool of deploy/test-tools.sh and `npm run build`.
+
+import { randomBytes, randomInt } from 'node:crypto';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { BASH, Engine, imageArchive } from './engine.ts';
+import { Fabric } from './hosts/fabric.ts';
+import { firewall } from './hosts/host.ts';
+import { Laptop } from './hosts/laptop.ts';
+import { must, OWNER_FILE, sweep, thisOwner } from './hosts/processes.ts';
+import { settled } from './hosts.ts';
+import { SystemdMachine } from './systemd-machine.ts';
+
+const sshdConfig = `HostKey /etc/ssh/test_key
+AuthorizedKeysFile /etc/ssh/test_authorized
+PasswordAuthentication no
+KbdInteractiveAuthentication no
+StrictModes no
+`;
+
+/** Removes what the server has inherited from this machine. Arguments: the laptop's public key, and Node.js. */
+const setup = `set -e
+rm -rf /usr/local/bin/natswarm /usr/local/lib/natswarm/{cmd,page,deploy} /usr/lib/natswarm /etc/default/natswarm
+rm -rf /root/.{bashrc,docker} /etc/apt/sources.list /etc/apt/sources.list.d/* /var/lib/apt/lists/* /etc/resolv.conf
+[ -e /usr/local/bin/node ] || ln -s "$2" /usr/local/bin/node
+echo 'nameserver 127.0.0.1' >/etc/resolv.conf
+echo "127.0.0.1 localhost $HOSTNAME" >/etc/hosts
+usermod -p '*' root
+useradd -m -p '*' ops
+echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
+echo "$1" >/etc/ssh/test_authorized
+ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/test_key
+systemctl start ssh docker
+cat /etc/ssh/test_key.pub`;
+
+/** Accepts `root`, and `ops`, who has sudo access. `stop` cuts its power for good. */
+export class SshHost extends SystemdMachine {
+  /** `s1`, `s2` …: its hostname, and its name in the laptop's SSH configuration. */
+  readonly name: string;
+  readonly ip: string;
+  readonly #namespaces: Engine;
+
+  constructor(name: string, ip: string, namespaces: Engine) {
+    super(namespaces);
+    this.name = name;
+    this.ip = ip;
+    this.#namespaces = namespaces;
+  }
+
+  /** Part of `startSshHosts`. */
+  async up(fabric: Fabric, laptop: Laptop): Promise<void> {
+    const { dir, netns } = this.#namespaces;
+    await mkdir(dir);
+    await this.boot(() => fabric.plug(this.name, netns, this.ip));
+    await must([...this.entering, 'iptables-restore'], { input: firewall });
+    await this.allow(22);
+    await this.write('/etc/ssh/sshd_config', sshdConfig);
+    const key = await readFile(join(laptop.home, '.ssh/id_ed25519.pub'), 'utf8');
+    const hostKey = await this.must(...BASH, setup, 'setup', key, process.execPath);
+    await laptop.trust(this.name, this.ip, hostKey);
+  }
+
+  /** Opens a TCP port. Initially only SSH and the cluster ports are open. */
+  async allow(port: number): Promise<void> {
+    await this.must(...`iptables --wait -A INPUT -p tcp --dport ${port} -j ACCEPT`.split(' '));
+  }
+
+  /** Runs a command with a file of this machine as its input. */
+  async feed(file: string, ...argv: readonly string[]): Promise<void> {
+    await must([...BASH, '"$@" <"$0"', file, ...this.entering, ...argv]);
+  }
+}
+
+export class SshHosts {
+  readonly all: readonly SshHost[];
+  readonly laptop: Laptop;
+  /** Programs that run on it (`exec`, `enter`) reach the servers, and are reached at `gateway`. */
+  readonly fabric: Fabric;
+  readonly dir: string;
+
+  /** Use `startSshHosts`. */
+  constructor(count: number) {
+    const prefix = `natswarm-h-${randomBytes(4).toString('hex')}`;
+    this.dir = join(tmpdir(), prefix);
+    this.fabric = new Fabric(prefix, `10.77.${randomInt(256)}`, [this.dir]);
+    this.laptop = new Laptop(join(this.dir, 'laptop'), this.fabric);
+    this.all = Array.from({ length: count }, (_, n) => {
+      const hostname = `s${n + 1}`;
+      const namespaces = new Engine(`${prefix}-h${n + 1}`, join(this.dir, hostname), { hostname });
+      return new SshHost(hostname, this.fabric.address(n + 1), namespaces);
+    });
+  }
+
+  /** By number, from 1. */
+  host(index: number): SshHost {
+    const host = this.all[index - 1];
+    if (host === undefined) throw new Error(`there is no host s${index}`);
+    return host;
+  }
+
+  /** Loads the test images, or another archive, into every engine. */
+  async loadImage(archive?: string): Promise<void> {
+    const file = archive ?? (await imageArchive());
+    await settled(this.all.map((host) => host.feed(file, 'docker', 'load', '--quiet')));
+  }
+
+  async down(): Promise<void> {
+    try {
+      await settled(this.all.map((host) => host.stop()));
+    } finally {
+      await this.fabric.down();
+    }
+  }
+}
+
+/** The caller must call `down`. */
+export async function startSshHosts(count: number): Promise<SshHosts> {
+  await sweep();
+  const hosts = new SshHosts(count);
+  const { dir, fabric, laptop, all } = hosts;
+  try {
+    await mkdir(dir);
+    await writeFile(join(dir, OWNER_FILE), JSON.stringify(thisOwner([])));
+    await fabric.up();
+    await laptop.install();
+    await settled(all.map((host) => host.up(fabric, laptop)));
+  } catch (error) {
+    await hosts.down();
+    throw error;
+  }
+  return hosts;
+}
