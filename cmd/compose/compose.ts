@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { dockerAt } from '../stack-deploy.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
 
 export interface ComposeOptions {
@@ -34,8 +35,12 @@ interface Answer {
   readonly stderr: string;
 }
 
-async function run([program, ...first]: Program, ...args: readonly string[]): Promise<Answer> {
-  const child = spawn(program, [...first, ...args], { stdio: ['inherit', 'pipe', 'pipe'] });
+async function run(
+  [program, ...first]: Program,
+  args: readonly string[],
+  env = process.env,
+): Promise<Answer> {
+  const child = spawn(program, [...first, ...args], { env, stdio: ['inherit', 'pipe', 'pipe'] });
   const [stdout, stderr, [code]] = await Promise.all([
     text(child.stdout),
     text(child.stderr),
@@ -46,9 +51,11 @@ async function run([program, ...first]: Program, ...args: readonly string[]): Pr
 
 /** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
 export async function findCompose(): Promise<Program> {
+  // without the plugin, the docker CLI contacts its daemon, which may take an SSH login
+  const env = { ...process.env, ...dockerAt({ url: 'unix:///dev/null' }) };
   let found = 'which is not installed';
   for (const program of programs) {
-    const { code, stdout } = await run(program, 'version', '--short').catch(() => ({
+    const { code, stdout } = await run(program, ['version', '--short'], env).catch(() => ({
       code: 1,
       stdout: '',
     }));
@@ -77,7 +84,7 @@ export async function readProject(
   ];
   // services of a swarm may have what containers of one machine cannot, such as a container_name and replicas
   const print = ['config', '--format', 'json', '--no-consistency'];
-  const { code, stdout, stderr } = await run(compose, ...common, ...chosen, ...print);
+  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print]);
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   const project = JSON.parse(stdout) as ComposeProject;
@@ -89,7 +96,7 @@ export async function readProject(
   const question = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
   writeFileSync(asked, JSON.stringify(question));
   const place = ['--project-directory', projectDir, '--file', asked];
-  const filled = await run(compose, ...common, ...place, ...print);
+  const filled = await run(compose, [...common, ...place, ...print]);
   if (filled.code !== 0) throw new Error(filled.stderr.split('\n').flatMap(plainLine).join('\n'));
   const { 'x-values': values } = JSON.parse(filled.stdout) as {
     readonly 'x-values': Readonly<Record<string, string>>;

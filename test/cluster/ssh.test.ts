@@ -104,7 +104,11 @@ test('deploy builds and sends configs over one connection, and rejects local dir
   const before = await logins();
   expect(await must('natswarm deploy --resolve-image never shop')).toContain('shop is running');
   expect(await logins()).toBe(before + 1);
+  await must(
+    'mkdir ~/.docker/cli-plugins; ! c=$(which docker-compose) || ln -s $c ~/.docker/cli-plugins',
+  );
   await must('natswarm deploy --resolve-image never --dry-run shop');
+  expect(await logins()).toBe(before + 2);
 });
 
 test.each([

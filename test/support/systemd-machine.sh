@@ -71,6 +71,7 @@ Wants=systemd-journald.service dbus.socket
 After=basic.target systemd-journald.service
 AllowIsolate=yes
 UNIT
+echo "$HOSTNAME" >etc/hostname
 mkdir old
 pivot_root . old
 umount -l old
