@@ -96,7 +96,9 @@ function send(
   { body, upload, ...options }: DaemonRequest,
 ): Promise<IncomingMessage> {
   const type = body && { 'content-type': 'application/json' };
-  const headers = { host: 'natswarm', ...type, ...options.headers };
+  // if the daemon closed the connection on rejecting an upload, the write error would hide its message
+  const connection = upload && { connection: 'keep-alive' };
+  const headers = { host: 'natswarm', ...type, ...connection, ...options.headers };
   return new Promise((resolve, reject) => {
     const sent = request({ ...options, headers, createConnection: () => connectTo(host) }, resolve);
     sent.on('upgrade', (response, socket, head) => {

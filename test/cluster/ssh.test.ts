@@ -124,8 +124,11 @@ test.each([
   await whileRunning(`${natswarm} dashboard --port 795${n}`, () =>
     untilPrints(`curl -s 127.0.0.1:795${n}`, 'page.js'),
   );
+  expect(await must(`${natswarm} top`)).toContain('shop');
   await must('mkdir -p ~/in; head -c 20M /dev/urandom >~/in/file');
-  await must(`tar -cC ~/in . | ${natswarm} volume import copy${n} --to s1`);
+  const upload = `tar -cC ~/in . | ${natswarm} volume import copy${n} --to`;
+  expect(await run(`${upload} s9`)).toMatchObject(failure(/s9 not found/));
+  await must(`${upload} s1`);
   await must(`${natswarm} volume export copy${n} | tar -xO | cmp - ~/in/file`);
   const isClosed = async (): Promise<boolean> =>
     (await on(n, 'ss -Ht state established sport = 22')) === '';
