@@ -21,6 +21,8 @@ import { addUninstallCommand } from './install/uninstall.ts';
 import { addMigrateCommand } from './migrate/command.ts';
 import { addNodeCommands } from './node/command.ts';
 import { addPlanCommand } from './plan/command.ts';
+import { addProxyCommands } from './proxy/command.ts';
+import { addRegistryCommands } from './commands/registry.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
 import { defaultHost } from './client/host.ts';
@@ -41,6 +43,8 @@ export function addCommands(): void {
   addTreeCommand(program);
   addImageCommands(program);
   addVolumeCommands(program);
+  addProxyCommands(program);
+  addRegistryCommands(program);
   addNodeCommands(program);
   addRebalanceCommand(program);
   addDoctorCommand(program);

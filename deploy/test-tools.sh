@@ -40,7 +40,7 @@ install_tool() (
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
-    pebble) from_apt pebble ;;
+    pebble | openssl) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus) apt_get update && unpack_binary prometheus prometheus ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;

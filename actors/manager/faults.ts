@@ -5,9 +5,9 @@ export const noLeader = (): Fault => new Fault('Unknown', noLeaderText, 'daemon'
 export const isNoLeader = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'no-leader';
 
-/** This manager's state and the log contradict each other, so it answers nothing. */
+/** This manager's state has diverged from the state log, so it answers nothing. */
 export const stateContradicted = (why: string): Fault =>
-  daemonFault('Unavailable', `This manager's state and the log contradict each other: ${why}.`);
+  daemonFault('Unavailable', `This manager's state has diverged from the state log: ${why}.`);
 
 /** The leader was deposed with the command in flight: its outcome is unknown. Swarm's text. */
 export const lostLeadership = (): Fault =>

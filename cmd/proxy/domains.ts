@@ -1,6 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { httpSettingsOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/troubles/trouble.ts';
+import type { StackApi } from '../compose/stack-api.ts';
 
 export const domainsPath = '/natswarm/proxy/domains';
 const waitMs = { limit: 90_000, every: 500 } as const;
@@ -25,4 +28,21 @@ export async function settledDomains(
       );
     await wait(waitMs.every);
   }
+}
+
+/** The URLs of a stack's services, or why they do not work yet. */
+export async function siteReport(api: StackApi): Promise<readonly string[]> {
+  const services = await api.list<ApiService>('services');
+  const names = services.flatMap(({ Spec }) => (httpSettingsOf(Spec.Labels) ? Spec.Name : []));
+  if (names.length === 0) return [];
+  const ownRoutes = ({ Routes }: ApiDomain) =>
+    Routes.filter(({ Service }) => names.includes(Service));
+  const domains = await settledDomains(async () =>
+    (await api.get<readonly ApiDomain[]>(domainsPath)).filter((one) => ownRoutes(one).length > 0),
+  );
+  return domains.flatMap((one) =>
+    one.Error
+      ? `Warning: ${one.ID}: ${one.Error}`
+      : ownRoutes(one).map(({ Service, Path }) => `${Service}: https://${one.ID}${Path}`),
+  );
 }

@@ -3,6 +3,7 @@ import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { PastPage } from '../../api/watch/past.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
+import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
 import {
@@ -51,6 +52,7 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
     },
     'networks/ID': async ({ id }) =>
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
+    domains: () => daemon.get<readonly ApiDomain[]>('/natswarm/proxy/domains'),
     volumes: () => daemon.get<readonly LocalVolume[]>('/natswarm/volumes'),
     files: async () =>
       fileRows(

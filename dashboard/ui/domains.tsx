@@ -11,15 +11,17 @@ export function Domains() {
   if (answer.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">
-      <Columns names={['Domain', 'Services', 'Certificate']} />
+      <Columns names={['Domain', 'Certificate']} />
       <tbody>
         {answer.map(({ ID, Routes, ExpiresAt, Error: error }) => (
           <tr key={ID}>
-            <td>{ID}</td>
             <td>
-              {Routes.map(({ Service, Path }) =>
-                Path === '/' ? Service : `${Service} (${Path})`,
-              ).join(', ')}
+              {ID}
+              <div class="quiet">
+                {Routes.map(({ Service, Path }) =>
+                  Path === '/' ? Service : `${Service} (${Path})`,
+                ).join(', ')}
+              </div>
             </td>
             <td>
               {ExpiresAt ? `valid until ${ExpiresAt.slice(0, 10)}` : 'none yet'}

@@ -8,6 +8,7 @@ import type { State } from '../model/state.ts';
 import { cellName, cellsOf, inOrder, isJob, isUpdating, shortName } from '../model/tally.ts';
 import type { Sign as Kind } from '../model/verdict.ts';
 import { clock, DAY, figure, many, moment, tagOf } from '../model/words.ts';
+import { Domains } from './domains.tsx';
 import { Volumes } from './volumes.tsx';
 
 /** Troubles, then updates, then all services. */
@@ -34,6 +35,7 @@ export function Overview() {
         </ol>
       )}
       <Services services={services} />
+      <Domains />
       <Volumes />
       <Recent />
     </>

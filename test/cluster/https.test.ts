@@ -84,7 +84,7 @@ async function leaderFirst(): Promise<readonly [Host, Host, Host]> {
 beforeAll(async () => {
   hosts = await startHosts(4);
   [managers, h1, worker] = [hosts.all.slice(0, 3), hosts.host(1), hosts.host(4)];
-  pebble = new Pebble(hosts);
+  pebble = new Pebble(hosts.dir, hosts.fabric);
   await Promise.all([
     hosts.loadImage(),
     hosts.startDaemons(),

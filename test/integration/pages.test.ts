@@ -153,7 +153,7 @@ async function refusesTheOthers(): Promise<void> {
 test('commands of the pages do what they are printed for, or are refused as they say', async () => {
   await writeFile(join(dir, 'FILE'), 'secret');
   await writeFile(join(dir, 'stack.yml'), 'services: { web: { image: "web:1" } }');
-  await writeFile(join(dir, 'site.yml'), programs('docs/tutorial.md', 'yaml').join(''));
+  await writeFile(join(dir, 'site.yml'), programs('docs/https.md', 'yaml').join(''));
   await inside(
     'docker secret create password FILE; ip link add eth0 type bridge; ip link set eth0 up',
   );
@@ -186,7 +186,7 @@ test('commands of the pages do what they are printed for, or are refused as they
     networks.then(() => ownOrder(commands)),
   ]);
   const planned = await inside('natswarm plan -c site.yml site || [ $? = 2 ]');
-  expect(planned.stdout).toContain('service site_shop');
+  expect(planned.stdout).toContain('service site_web');
 });
 
 /** Resolves when the program has printed `text`, or with '' when it has ended well; rejects where it fails. */

@@ -32,5 +32,7 @@ test('a planted bug is found: an older disk and one that is behind go on', async
     unguarded: true,
   });
   expect(failure).toBeDefined();
-  expect(String(failure)).toMatch(/acknowledged and lost|contradict|knows of record|follow/);
+  expect(String(failure)).toMatch(
+    /acknowledged and lost|contradict|diverged|has applied record|follow/,
+  );
 });

@@ -140,6 +140,9 @@ export class Hosts {
     await this.#shape(host, kbit > 0 ? { kbit } : undefined);
   }
 
+  get fabric(): Fabric {
+    return this.#fabric;
+  }
   /** Where `outside` is. */
   get gateway(): string {
     return this.#fabric.gateway;

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { until } from './engine.ts';
-import type { Hosts } from './hosts.ts';
+import type { Fabric } from './hosts/fabric.ts';
 import { shellIn } from './volumes.ts';
 
 /** Writes NAME.crt and NAME.key, and returns their contents. */
@@ -22,20 +22,20 @@ export async function selfSigned(
   return { cert: read('crt'), key: read('key') };
 }
 
-type Network = Pick<Hosts, 'dir' | 'gateway' | 'prefix' | 'outside'>;
-
 export class Pebble {
   /** Of `natswarm proxy enable`. */
   readonly flags: readonly string[];
   /** The root of the issued certificates. */
   readonly rootFile: string;
   log = '';
-  readonly #network: Network;
+  readonly #dir: string;
+  readonly #fabric: Fabric;
   readonly #children = new Map<string, ChildProcess>();
 
-  constructor(network: Network) {
-    const { dir, gateway } = network;
-    this.#network = network;
+  constructor(dir: string, fabric: Fabric) {
+    const { gateway } = fabric;
+    this.#dir = dir;
+    this.#fabric = fabric;
     this.flags = [
       '--email=ops@example.org',
       `--acme-directory=https://${gateway}:14000/dir`,
@@ -45,7 +45,7 @@ export class Pebble {
   }
 
   async start(lifetimeS = 90 * 86_400): Promise<void> {
-    const { dir, gateway } = this.#network;
+    const [dir, { gateway }] = [this.#dir, this.#fabric];
     await selfSigned(dir, 'pebble', `IP:${gateway}`);
     const pebble = {
       listenAddress: ':14000',
@@ -96,7 +96,7 @@ export class Pebble {
 
   #curl(...args: string[]): Promise<void> {
     return until(
-      async () => (await this.#network.outside(['curl', '-sf', ...args])).code === 0,
+      async () => (await this.#fabric.exec(['curl', '-sf', ...args])).code === 0,
       10_000,
       'Pebble',
     );
@@ -105,13 +105,7 @@ export class Pebble {
   #spawn(program: string, ...args: string[]): void {
     const child = spawn(
       'nsenter',
-      [
-        `--net=/run/netns/${this.#network.prefix}-fabric`,
-        'setpriv',
-        '--pdeathsig=KILL',
-        program,
-        ...args,
-      ],
+      [...this.#fabric.enter.slice(1), 'setpriv', '--pdeathsig=KILL', program, ...args],
       {
         env: { PATH: process.env['PATH'], PEBBLE_VA_NOSLEEP: '1' },
         stdio: ['ignore', 'pipe', 'ignore'],

@@ -146,7 +146,7 @@ export class Replica {
     scope?.throwIfAborted();
     if (before > last)
       throw new LogContradiction(
-        `this manager knows of record ${before}, and the log ends at ${last}`,
+        `this manager has applied record ${before}, and the log ends at ${last}`,
       );
     while (this.#store.index < last) {
       const records = await stateLog.read(this.#store.index + 1, limits.logReadRecordsMax);
@@ -215,7 +215,7 @@ export class Replica {
     assert(record.seq === this.#store.index + 1, `record ${record.seq} after ${this.#store.index}`);
     if (entry.prev !== this.#hash)
       throw new LogContradiction(
-        `record ${record.seq} of the log does not follow record ${this.#store.index} that this manager knows`,
+        `record ${record.seq} of the log does not follow record ${this.#store.index} on this manager`,
       );
     assert(entry.epoch >= this.#epoch, `record ${record.seq} is of a deposed leader`);
     assert(
@@ -276,7 +276,7 @@ export async function isOnLog(
   try {
     const { index } = await read();
     const isThere = seq <= index || (await replica.reached(seq, clock, patienceMs));
-    if (!isThere) return `this manager knows of record ${seq}, and the log ends at ${index}`;
+    if (!isThere) return `this manager has applied record ${seq}, and the log ends at ${index}`;
     const record = seq === 0 ? undefined : await stateLog.confirm(seq);
     if (record === undefined) return seq === 0 ? true : undefined;
     return hashOf(record.data) === hash

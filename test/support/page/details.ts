@@ -13,6 +13,7 @@ import type {
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../../domain/model/proxy.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];
@@ -282,5 +283,22 @@ export const volumes: readonly LocalVolume[] = [
         Users: ['monitoring_grafana'],
       },
     ],
+  },
+];
+
+export const domains: readonly ApiDomain[] = [
+  {
+    ID: 'shop.example.org',
+    Routes: [
+      { Path: '/', Service: 'shop_web', Port: 80 },
+      { Path: '/api', Service: 'shop_api', Port: 80 },
+    ],
+    ExpiresAt: '2027-03-01T00:00:00Z',
+  },
+  {
+    ID: 'documentation.staging.example.org',
+    Routes: [{ Path: '/', Service: 'docs', Port: 80 }],
+    Error:
+      'another server responds at documentation.staging.example.org; point all of its DNS records to the swarm’s nodes (404: <h1>Not Found</h1>)',
   },
 ];

@@ -108,7 +108,7 @@ test.each([
 test('rights follow the role', () => {
   expect(permissionsOf('worker', 'n1')).toEqual({
     publish: {
-      allow: 'hello status beat leave serve tables applied attach dependency image load usage'
+      allow: 'hello status beat leave serve tables applied attach dependency image load usage sites'
         .split(' ')
         .map((verb) => `natswarm.v1.agent.n1.${verb}`),
     },

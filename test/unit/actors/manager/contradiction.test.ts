@@ -118,13 +118,13 @@ const contradicting: readonly [string, readonly LogRecord[], readonly LogRecord[
     'it knows of more than the log has',
     history('x', 9),
     history('y', 4),
-    'this manager knows of record 9, and the log ends at 4',
+    'this manager has applied record 9, and the log ends at 4',
   ],
   [
     'the log goes on from another record',
     history('x', 4),
     history('y', 9),
-    'record 5 of the log does not follow record 4 that this manager knows',
+    'record 5 of the log does not follow record 4 on this manager',
   ],
 ];
 
@@ -137,7 +137,7 @@ test.each(contradicting)('%s', async (_, known, said, why) => {
   await pass(6_000);
   expect(told).toEqual([why]);
   expect(isSupporting()).toBe(false);
-  const text = `This manager's state and the log contradict each other: ${why}.`;
+  const text = `This manager's state has diverged from the state log: ${why}.`;
   expect(await read()).toBe(text);
   await expect(opened.command('service.create', {})).rejects.toThrow(text);
   await pass(10_000);
