@@ -23,7 +23,7 @@ const output = async (script: string): Promise<string> =>
 
 /** Runs a command in a terminal, and answers its password prompt. */
 async function withPassword(command: string, password: string): Promise<string> {
-  const [program = '', ...args] = [...hosts.laptop.entering, 'script', '-qc', command, '/dev/null'];
+  const [program, ...args] = [...hosts.laptop.entering, 'script', '-qc', command, '/dev/null'];
   const child = spawn(program, args, { env: { PATH: process.env['PATH'] } });
   let shown = '';
   child.stdout.on('data', (chunk: Buffer) => {
