@@ -13,3 +13,14 @@ export async function isConfirmed(consequence: string, action: string): Promise<
   terminal.close();
   return /^y(es)?$/i.test(answer.trim());
 }
+
+export async function readPassword(prompt: string): Promise<string> {
+  // without an output, nothing is echoed
+  const terminal = createInterface({ input: process.stdin, terminal: true });
+  const cancel = (): never => process.exit(130);
+  process.stderr.write(prompt);
+  const password = await terminal.once('close', cancel).question('');
+  terminal.off('close', cancel).close();
+  process.stderr.write('\n');
+  return password;
+}

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { OrderResult } from '../domain/proxy/certificates.ts';
+import { privateKeyToPem } from './keys.ts';
 
 const pemLengthMax = 32_768;
 /** How far the issuer's clock may be ahead, ms. */
@@ -25,7 +26,7 @@ export function readSiteCertificate(host: string, pem: string, now: number): Ord
     return {
       certificate: {
         chainPem,
-        keyPem: String(key.export({ type: 'pkcs8', format: 'pem' })),
+        keyPem: privateKeyToPem(key),
         notBefore,
         notAfter,
       },

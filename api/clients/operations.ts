@@ -233,6 +233,7 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
     'registry.login': {
       ...registryChange,
       summary: 'verify and store the swarm’s credential for the registry `id`',
+      about: 'new',
       needs: loginFields,
       run: logIn,
     },

@@ -1,5 +1,7 @@
 import { requireFeature } from '../../domain/commands/feature.ts';
 import { proxyLevel } from '../../domain/format/levels.ts';
+import { routesOf } from '../../domain/proxy/routes.ts';
+import { required } from '../resolve.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
 import {
   type Caller,
@@ -52,7 +54,10 @@ export async function changeProxy(
 ): Promise<RouteReply> {
   const { needs, takes } = proxyVerbs[verb];
   requireFields(`proxy.${verb}`, { needs, takes }, asked);
-  requireFeature(await swarm.read(), proxyLevel, 'HTTPS routes');
+  const view = await swarm.read();
+  requireFeature(view, proxyLevel, 'HTTPS routes');
+  if (verb === 'retry')
+    required('domain', String(asked.id), routesOf(view).get(String(asked.id).toLowerCase()));
   const fields = Object.fromEntries([...needs, ...takes].map((name) => [name, asked[name]]));
   const { id } = (await swarm.command(`proxy.${verb}`, { ...fields, ...caller })) as {
     readonly id: string;
@@ -60,12 +65,14 @@ export async function changeProxy(
   return ok({ ID: id });
 }
 
+const handlerOf =
+  (deps: Deps, verb: ProxyVerb): Handler =>
+  async ({ req, caller }) =>
+    changeProxy(deps, verb, fieldsOrNone(await readJson(req)), caller);
+
 export const proxyRoutes = (deps: Deps): Routes => ({
   'GET /natswarm/proxy/domains': ({ query }) => listDomains(deps, listRequest(query)),
-  ...Object.fromEntries(
-    (Object.keys(proxyVerbs) as ProxyVerb[]).map((verb): [string, Handler] => [
-      `POST /natswarm/proxy/${verb}`,
-      async ({ req, caller }) => changeProxy(deps, verb, fieldsOrNone(await readJson(req)), caller),
-    ]),
-  ),
+  'POST /natswarm/proxy/enable': handlerOf(deps, 'enable'),
+  'POST /natswarm/proxy/disable': handlerOf(deps, 'disable'),
+  'POST /natswarm/proxy/retry': handlerOf(deps, 'retry'),
 });

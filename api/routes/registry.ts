@@ -1,7 +1,7 @@
 import { requireFeature } from '../../domain/commands/feature.ts';
 import { daemonFault, errorText } from '../../domain/errors.ts';
 import { proxyLevel } from '../../domain/format/levels.ts';
-import { registryHostFrom } from '../../domain/spec/image.ts';
+import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import {
   type Caller,
@@ -15,6 +15,7 @@ import {
 } from '../call.ts';
 import { type AskedFields, requireFields } from '../clients/fields.ts';
 import { readJson } from '../http/body.ts';
+import { required } from '../resolve.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
 export interface ApiRegistry {
@@ -77,9 +78,13 @@ export async function logOut(
   asked: AskedFields,
   caller: Caller,
 ): Promise<RouteReply> {
-  const { id } = (await swarm.command('registry.logout', { id: asked.id, ...caller })) as {
-    readonly id: string;
-  };
+  const server = String(asked.id);
+  const { id } = required(
+    'registry',
+    server,
+    (await swarm.read()).get('registry', registryHostIn(server) ?? ''),
+  );
+  await swarm.command('registry.logout', { id, ...caller });
   return ok({ ID: id });
 }
 

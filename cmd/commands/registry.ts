@@ -1,10 +1,10 @@
-import { createInterface } from 'node:readline/promises';
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { ApiRegistry } from '../../api/routes/registry.ts';
 import { askDaemonJson } from '../client/ask-daemon.ts';
 import { hostFlag } from '../client/host.ts';
 import { columns } from '../columns.ts';
+import { readPassword } from '../confirm.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 
@@ -73,13 +73,5 @@ export function addRegistryCommands(program: Command): void {
 
 async function promptPassword(): Promise<string> {
   if (!process.stdin.isTTY) throw new Error('without a terminal, use --password-stdin');
-  // without an output, nothing is echoed
-  const terminal = createInterface({ input: process.stdin, terminal: true }).on('SIGINT', () =>
-    process.exit(130),
-  );
-  process.stderr.write('Password: ');
-  const password = await terminal.question('');
-  terminal.close();
-  process.stderr.write('\n');
-  return password;
+  return readPassword('Password: ');
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { findHost, whileResponsive } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
+import { siteReport } from '../proxy/domains.ts';
 import { stackDeploy } from '../stack-deploy.ts';
 import { adaptProject, stackVolumeWarnings, trackedVolumes } from './adapt.ts';
 import { createBindSources } from './bind-sources.ts';
@@ -139,7 +140,7 @@ async function apply(api: StackApi, content: Fields, options: Applying): Promise
   }
   if (before !== undefined) for (const service of pruned) await remove(api, service);
   for (const line of await stackVolumeWarnings(api)) warn(`Warning: ${line}`);
-  return `Stack ${stack} is running.`;
+  return [`Stack ${stack} is running.`, ...(await siteReport(api))].join('\n');
 }
 
 function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {

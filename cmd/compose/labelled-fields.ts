@@ -14,7 +14,7 @@ export function withFieldsLabelled(project: ComposeProject, stack: string): Comp
   const { services = {} } = project;
   const entries = Object.entries(services).map(([name, given]) => {
     const service = asSidecar(
-      withHostAlias(withPortBindings(withPrivileges(given)), services),
+      withHostAlias(withPortBindings(withPrivileges(withRoutes(given))), services),
       services,
       stack,
     );
@@ -26,6 +26,15 @@ export function withFieldsLabelled(project: ComposeProject, stack: string): Comp
     ] as const;
   });
   return { ...project, services: Object.fromEntries(entries) };
+}
+
+/** Users of Compose are used to routes in container labels. */
+function withRoutes(service: ComposeService): ComposeService {
+  const labels = Object.entries(service.labels ?? {});
+  const routes = labels.filter(([name]) => name.startsWith('natswarm.http.'));
+  if (routes.length === 0) return service;
+  const others = Object.fromEntries(labels.filter((one) => !routes.includes(one)));
+  return withDeployLabels({ ...service, labels: others }, Object.fromEntries(routes));
 }
 
 function withPrivileges({

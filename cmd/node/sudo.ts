@@ -1,4 +1,4 @@
-import { createInterface } from 'node:readline/promises';
+import { readPassword } from '../confirm.ts';
 import { type Child, outcomeOf, type SshConnection } from '../client/ssh.ts';
 
 export type Start = (argv: readonly string[]) => Child;
@@ -21,15 +21,4 @@ export async function throughSudo(ssh: SshConnection, destination: string): Prom
   throw new Error(
     `${destination}: cannot become root (${tried.stderr.trim().split('\n').at(-1)}). Log in as root, allow sudo without a password, or enter the password in a terminal`,
   );
-}
-
-async function readPassword(prompt: string): Promise<string> {
-  // without an output, nothing is echoed
-  const terminal = createInterface({ input: process.stdin, terminal: true });
-  const cancel = (): never => process.exit(130);
-  process.stderr.write(prompt);
-  const password = await terminal.once('close', cancel).question('');
-  terminal.off('close', cancel).close();
-  process.stderr.write('\n');
-  return password;
 }

@@ -33,7 +33,9 @@ export async function settledDomains(
 /** The URLs of a stack's services, or why they do not work yet. */
 export async function siteReport(api: StackApi): Promise<readonly string[]> {
   const services = await api.list<ApiService>('services');
-  const names = services.flatMap(({ Spec }) => (httpSettingsOf(Spec.Labels) ? Spec.Name : []));
+  const names = services.flatMap(({ Spec }) =>
+    httpSettingsOf(Spec.Labels ?? {}) ? Spec.Name : [],
+  );
   if (names.length === 0) return [];
   const ownRoutes = ({ Routes }: ApiDomain) =>
     Routes.filter(({ Service }) => names.includes(Service));

@@ -11,6 +11,7 @@ import { limits } from '../../domain/limits.ts';
 import type { RoutePeer } from '../../domain/members/form.ts';
 import type { NodeTls } from '../../domain/model/objects.ts';
 import type { NodeRole } from '../../domain/model/spec.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import {
   generateKeys,
   isSealedPem,
@@ -350,7 +351,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const file = this.path(name);
     if (!existsSync(file)) return undefined;
     try {
-      return JSON.parse(readFileSync(file, 'utf8')) as T;
+      return parseJson(readFileSync(file, 'utf8')) as T;
     } catch (error) {
       throw new Error(`${file} is damaged: ${(error as Error).message}`, { cause: error });
     }

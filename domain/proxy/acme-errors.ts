@@ -17,7 +17,7 @@ export function explainProblem(
 ): OrderResult {
   const explained = (text: string) => ({ error: `${text} (${detail.slice(0, 500)})` });
   // some CAs report a failed lookup as a connection error
-  switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.split(':').at(-1)) {
+  switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.replace(/.*:/, '')) {
     case 'rateLimited':
       return {
         ...explained('the CA’s rate limit is reached; wait for the automatic retry'),

@@ -35,11 +35,17 @@ export const registryHostOf = (image: string): string =>
     .replace(/^(?:index|registry-1)\.(?=docker\.io$)/, '');
 
 /** Accepts a host or a URL, like `docker login`. */
-export function registryHostFrom(server: string): string {
+export function registryHostIn(server: string): string | undefined {
   const [name = ''] = server.replace(/^https?:\/\//, '').split('/', 1);
-  if (!isHost(name) || !isImageReference(`${name}/image`))
-    throw invalid('the registry must be a host such as ghcr.io or registry.example.org:5000');
-  return registryHostOf(`${name}/image`);
+  return isHost(name) && isImageReference(`${name}/image`)
+    ? registryHostOf(`${name}/image`)
+    : undefined;
+}
+
+export function registryHostFrom(server: string): string {
+  const found = registryHostIn(server);
+  if (found !== undefined) return found;
+  throw invalid('the registry must be a host such as ghcr.io or registry.example.org:5000');
 }
 
 /** The name as engines show it: `docker.io/library/nginx` is `nginx:latest`. */

@@ -1,10 +1,11 @@
-import { createHash, generateKeyPairSync } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { Agent } from 'node:https';
 import acme from 'acme-client';
 import { errorText } from '../../domain/errors.ts';
 import type { AcmeAccount, AcmeSettings } from '../../domain/model/proxy.ts';
 import { type AcmeProblem, explainProblem } from '../../domain/proxy/acme-errors.ts';
 import type { OrderResult } from '../../domain/proxy/certificates.ts';
+import { generateKeys, privateKeyToPem } from '../keys.ts';
 import { readSiteCertificate } from '../site-certificate.ts';
 
 export { readSiteCertificate as read };
@@ -31,9 +32,10 @@ acme.axios.interceptors.response.use((response) => {
   throw new Refusal({ type: status === 429 ? 'rateLimited' : type, detail, waitMs });
 });
 
+const newKeyPem = (): string => privateKeyToPem(generateKeys().privateKey);
+
 export function newAccount(): AcmeAccount {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  const keyPem = String(privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  const keyPem = newKeyPem();
   const thumbprint = createHash('sha256')
     .update(JSON.stringify(acme.crypto.getJwk(keyPem)))
     .digest('base64url');
@@ -58,10 +60,7 @@ export async function order(
     await client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${Email}`] });
     const placed = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] });
     await authorize(client, placed);
-    const [key, request] = await acme.crypto.createCsr(
-      { altNames: [host] },
-      await acme.crypto.createPrivateEcdsaKey(),
-    );
+    const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKeyPem());
     if (!canStore()) return { error: 'the leader changed during the order' };
     const chain = await client.getCertificate(await client.finalizeOrder(placed, request));
     return readSiteCertificate(host, `${chain}\n${String(key)}`, Date.now());

@@ -60,7 +60,8 @@ const api = {
     imagesMeant: () => Promise.resolve({ images: [], silent: [] }),
     watch: () => () => undefined,
   },
-  engine: { json: () => Promise.resolve([]) },
+  engine: { json: () => Promise.resolve([]), send: () => Promise.resolve({}) },
+  wallNow: () => 0,
   turns: { next: () => Promise.resolve() },
   readers: { logTasks: 0 },
   identity: { maxVersion: '1.51' },
@@ -99,7 +100,7 @@ const answerTo = (client: string, operation: string, body: AskedFields): Promise
 const looks = new Set(['list', 'get']);
 function isAllowed(right: string, operation: string, object: string): boolean {
   const [noun = '', verb = ''] = operation.split('.');
-  const isLook = looks.has(verb) && ['service', 'task', 'node', 'volume'].includes(noun);
+  const isLook = looks.has(verb) && ['service', 'task', 'node', 'volume', 'proxy'].includes(noun);
   if (operation === 'service.logs' && right === 'read') return false;
   switch (right) {
     case 'admin':
@@ -147,7 +148,9 @@ test.each(['.', '..', '../secrets', 'a/b', 'nobody'])(
     const task = { ContainerSpec: { Image: 'i' } };
     const spec = { Name: 'n', TaskTemplate: task, Role: 'worker', Availability: 'active' };
     const fields = { id, spec, version: 1, replicas: 1, load: 1, patch: {} };
-    const about = [...operations].filter(([, { needs }]) => needs.includes('id'));
+    const about = [...operations].filter(
+      ([, one]) => one.needs.includes('id') && one.about !== 'new',
+    );
     commands.length = 0;
     for (const name of [...about.map(([operation]) => operation), 'service.logs'])
       expect([name, await answerTo('c5', name, fields)]).toMatchObject([
@@ -201,7 +204,9 @@ describe('what a client may do', () => {
       const spec = { Name: object, Labels, TaskTemplate: task, ...node };
       commands.length = 0;
       const answer = await answerTo(client, operation, {
-        id: object,
+        id: operation === 'registry.login' ? `${object}.example` : object,
+        username: 'ci',
+        password: 'token',
         version: 1,
         replicas: 1,
         load: 1,
@@ -213,7 +218,8 @@ describe('what a client may do', () => {
         const isThere =
           operation.startsWith('network') ||
           (object !== 'nothing' && operation.startsWith('service'));
-        if (isThere || /list|create/.test(operation)) expect(answer).toMatchObject({ ok: true });
+        if (isThere || /list|create|enable|disable|login/.test(operation))
+          expect(answer).toMatchObject({ ok: true });
         else expect(answer).toMatchObject({ ok: false, error: { code: 'NotFound' } });
       } else {
         const message = expect.stringContaining('it needs the permission');

@@ -36,8 +36,14 @@ const table = (name: string, ...chains: readonly string[]): string =>
 
 const names = 'iifname "ns-*" meta l4proto { tcp, udp } th dport 53 accept comment "natswarm"';
 const tunnel = 'iifname "nsw0" udp dport 4790 accept comment "natswarm"';
-const inserted = `insert rule inet filter input ${names}\ninsert rule inet filter input ${tunnel}`;
-const fromTunnel = 'iptables --wait -I INPUT -i nsw0 -p udp -m udp --dport 4790 -j ACCEPT';
+const challenges = 'iifname "ns-*" tcp dport 7949 accept comment "natswarm"';
+const inserted = [names, tunnel, challenges]
+  .map((rule) => `insert rule inet filter input ${rule}`)
+  .join('\n');
+const toDaemon = [
+  'iptables --wait -I INPUT -i nsw0 -p udp -m udp --dport 4790 -j ACCEPT',
+  'iptables --wait -I INPUT -i ns-+ -p tcp -m tcp --dport 7949 -j ACCEPT',
+];
 
 test('chains of the administrator that drop what is left let names and ports pass', async () => {
   const rules = table(
@@ -66,12 +72,13 @@ test('chains of the administrator that drop what is left let names and ports pas
 test('they are told once, and left as they were', async () => {
   const rules = table(
     'inet filter',
-    chain('input', 'input', 'drop', 'iif "lo" accept', names, tunnel),
+    chain('input', 'input', 'drop', 'iif "lo" accept', names, tunnel, challenges),
   );
   expect(await done(rules, '')).toEqual([]);
   expect(await done(rules, '', 'withdraw')).toEqual([
     'nft delete rule inet filter input handle 3',
     'nft delete rule inet filter input handle 4',
+    'nft delete rule inet filter input handle 5',
   ]);
 });
 
@@ -109,7 +116,7 @@ test('iptables is told in its own words, unless the engine has chains there', as
   expect(await done(rules, closed)).toEqual([
     'iptables --wait -I INPUT -i ns-+ -p udp -m udp --dport 53 -j ACCEPT',
     'iptables --wait -I INPUT -i ns-+ -p tcp -m tcp --dport 53 -j ACCEPT',
-    fromTunnel,
+    ...toDaemon,
     'iptables --wait -I FORWARD -i ns-+ -o ns-+ -j ACCEPT',
     'iptables --wait -I FORWARD -i ns-+ -m conntrack --ctstate DNAT -j ACCEPT',
     'iptables --wait -I FORWARD -o ns-+ -m conntrack --ctstate DNAT -j ACCEPT',
@@ -118,7 +125,7 @@ test('iptables is told in its own words, unless the engine has chains there', as
   expect(await done('', told, 'withdraw')).toEqual([
     'iptables --wait -D INPUT -i ns-+ -p udp -m udp --dport 53 -j ACCEPT',
   ]);
-  expect(await done(rules, `${closed}-A FORWARD -j DOCKER-FORWARD\n`)).toEqual([fromTunnel]);
+  expect(await done(rules, `${closed}-A FORWARD -j DOCKER-FORWARD\n`)).toEqual(toDaemon);
   // the engine's rules are back after they were away
   const back = `-P FORWARD DROP\n-A FORWARD -i ns-+ -o ns-+ -j ACCEPT\n-A FORWARD -j DOCKER-FORWARD\n`;
   expect(await done(rules, back)).toEqual(['iptables --wait -D FORWARD -i ns-+ -o ns-+ -j ACCEPT']);
