@@ -174,7 +174,8 @@ async function encryption(): Promise<Finding> {
   const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, file: '', run });
   if (await tunnel.isPossible()) return { of, verdict: 'ok', said: 'WireGuard is available' };
   if (process.getuid?.() !== 0) return unchecked(of)('permission denied');
-  const todo = 'install wireguard-tools, and wireguard-go if the kernel has no WireGuard';
+  const todo =
+    'install wireguard-tools, and wireguard-go, which needs /dev/net/tun, if the kernel has no WireGuard';
   return {
     of,
     verdict: 'warning',

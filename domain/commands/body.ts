@@ -2,14 +2,18 @@ import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { isFigure } from '../spec/figure.ts';
 
+export function requireBody(command: string, body: unknown): void {
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw new Fault('InvalidArgument', `${command}: the body must be an object`);
+}
+
 /** Reads the fields of a command's body. Absent and null fields are '' or false; invalid ones throw `InvalidArgument`. */
 export class Body {
   readonly #command: string;
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(command: string, body: unknown) {
-    if (typeof body !== 'object' || body === null || Array.isArray(body))
-      throw new Fault('InvalidArgument', `${command}: the body must be an object`);
+    requireBody(command, body);
     this.#command = command;
     this.#fields = body as Readonly<Record<string, unknown>>;
   }

@@ -16,7 +16,7 @@ import { invalid } from '../spec/faults.ts';
 import { existsFault } from '../spec/network.ts';
 import type { Change } from '../store/changes.ts';
 import { Store } from '../store/store.ts';
-import { Body } from './body.ts';
+import { Body, requireBody } from './body.ts';
 import type { Command } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
@@ -99,7 +99,8 @@ function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
 
 /** `{}` → `{id}` of the removed service. Settings, certificates and networks stay. */
 export const proxyDisable: Command = {
-  decide(view) {
+  decide(view, _ctx, input) {
+    requireBody('proxy.disable', input);
     const { id } = proxyServiceOf(view) ?? {};
     if (id === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
     return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };

@@ -85,7 +85,9 @@ export class Tunnel {
     };
     try {
       await run(['wg', '--version']);
-      await ofKernel().catch(() => run(['wireguard-go', '--version']));
+      await ofKernel().catch(() =>
+        Promise.all([run(['wireguard-go', '--version']), run(['test', '-c', '/dev/net/tun'])]),
+      );
       return true;
     } catch {
       return false;

@@ -128,7 +128,7 @@ test('every node serves a site with a valid certificate, HTTP/2 and the clientâ€
       '-w',
       ' %{http_version}',
     ];
-    expect(said(await hosts.outside([...curl, 'http://shop.example.org/a?b']))).toBe(
+    expect(said(await hosts.outside([...curl, '-d', 'order', 'http://shop.example.org/a?b']))).toBe(
       `shop /a?b ${hosts.gateway} 2`,
     );
     expect(

@@ -55,7 +55,6 @@ async function follow(heading: string): Promise<string> {
     timeoutMs: 240_000,
   });
   if (result.code !== 0) throw new Error(said(result));
-  process.stderr.write(`${said(result)}\n`); // TMP
   return said(result);
 }
 

@@ -69,7 +69,7 @@ export const visit = (options: RequestOptions, limitMs = 20_000): Promise<string
   new Promise<IncomingMessage>((resolve, reject) => {
     request({ method: 'POST', ...options, signal: AbortSignal.timeout(limitMs) }, resolve)
       .on('error', reject)
-      .end('order');
+      .end();
   })
     .then(async (response) => `${response.statusCode} ${await text(response)}`)
     .catch(String);

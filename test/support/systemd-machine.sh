@@ -45,7 +45,8 @@ for group in "$cgroups"/*/; do
   mount -t cgroup -o "$option" cgroup "sys/fs/cgroup/$one"
 done
 mount -t tmpfs -o mode=755 tmpfs dev
-for device in null zero full random urandom tty; do
+mkdir dev/net
+for device in null zero full random urandom tty $([ ! -c /dev/net/tun ] || echo net/tun); do
   touch "dev/$device"
   mount --bind "/dev/$device" "dev/$device"
 done

@@ -7,11 +7,14 @@ import { inScope } from '../../../lib/scopes.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
 import type { Netplane } from '../ports/networks.ts';
+import { isRetryable, shortErrorText } from '../task-status.ts';
 import { type RequestPorts, refusalOf } from '../uplink.ts';
 
 interface NetworksHookPorts extends RequestPorts {
   /** Whether a leader can be asked. */
   readonly hasSession: () => boolean;
+  /** Shows what a task waits for. */
+  readonly note?: (taskId: string, message: string) => void;
 }
 
 /** Time for the leader's record and for all nodes to apply it, and the pause before the next request, ms. */
@@ -30,6 +33,8 @@ export class NetworksHook implements TaskHook {
   readonly #netplane: Netplane;
   /** Whether clients are sent to a task, by its ID, as it was last requested. */
   readonly #serving = new Map<string, boolean>();
+  /** Why tasks wait for their networks, as last shown. */
+  readonly #reasons = new Map<string, string>();
 
   constructor(ports: NetworksHookPorts, netplane: Netplane) {
     this.#ports = ports;
@@ -48,7 +53,7 @@ export class NetworksHook implements TaskHook {
   }
 
   async prepare(task: Task, _: ContainerHost, scope: AbortSignal): Promise<ContainerParts> {
-    const network = hasAddresses(task) ? await this.#netplane.attach(task, scope) : undefined;
+    const network = hasAddresses(task) ? await this.#attach(task, scope) : undefined;
     if (network === undefined) return {};
     const { endpoints, resolvConf: source } = network;
     return { endpoints, files: [{ source, target: '/etc/resolv.conf', isDefault: true }] };
@@ -69,7 +74,18 @@ export class NetworksHook implements TaskHook {
 
   async removed(taskId: string): Promise<void> {
     this.#serving.delete(taskId);
+    this.#reasons.delete(taskId);
     this.#netplane.detach(taskId);
+  }
+
+  #attach(task: Task, scope: AbortSignal): ReturnType<Netplane['attach']> {
+    return this.#netplane.attach(task, scope).catch((error: unknown) => {
+      const reason = `waiting for its networks: ${shortErrorText(error)}`;
+      if (isRetryable(error) && !scope.aborted && this.#reasons.get(task.id) !== reason)
+        this.#ports.note?.(task.id, reason);
+      this.#reasons.set(task.id, reason);
+      throw error;
+    });
   }
 
   /** Resolves when all nodes send clients to the task, or when it stops. Waits for a leader. */

@@ -4,6 +4,8 @@ import { expect, test } from '@jest/globals';
 import { removeContainers } from '../../../../actors/agent/agent.ts';
 import { Feed } from '../../../../actors/agent/feed.ts';
 import { NetworksHook } from '../../../../actors/agent/hooks/networks.ts';
+import { EngineError } from '../../../../actors/agent/ports/executor.ts';
+import type { ContainerHost } from '../../../../actors/agent/ports/hooks.ts';
 import type { Netplane } from '../../../../actors/agent/ports/networks.ts';
 import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
 import { Fault } from '../../../../domain/errors.ts';
@@ -66,4 +68,19 @@ test('a leader that cannot be reached delays no stop', async () => {
   const task = { ...buildTask('t1'), addresses, isServing: true };
   await hook.assigned(task, new AbortController().signal);
   await hook.stopping(task, new AbortController().signal);
+});
+
+test('a task whose network cannot be set up shows the reason, once', async () => {
+  const notes: string[] = [];
+  const attach: Netplane['attach'] = () => Promise.reject(new EngineError('no WireGuard', true));
+  const hook = new NetworksHook(
+    { ...build().ports, hasSession: () => true, note: (_, text) => void notes.push(text) },
+    { attach } as Netplane,
+  );
+  const task = { ...buildTask('t1'), addresses: [{ networkId: 'net', address: '10.0.9.7' }] };
+  for (const _ of [1, 2])
+    await expect(
+      hook.prepare(task, {} as ContainerHost, new AbortController().signal),
+    ).rejects.toThrow('no WireGuard');
+  expect(notes).toEqual(['waiting for its networks: no WireGuard']);
 });
