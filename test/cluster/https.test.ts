@@ -340,6 +340,9 @@ test('wrong DNS, a closed port and a rate limit are explained, and other sites k
     expect(await retry()).toMatch(/cannot resolve new.example.org; create DNS records/);
     await pebble.resolve('new.example.org', hosts.gateway);
     expect(await retry()).toMatch(/cannot connect to port 80 of new.example.org; open that port/);
+    expect((await h1.daemon.api('GET', '/metrics')).text).toMatch(
+      /natswarm_domain_expiry_seconds\{domain="new.example.org",error="the CA cannot connect.*"\} 0/,
+    );
     expect(said(await h1.doctor())).toContain('cannot connect to port 80');
     await pebble.resolve('new.example.org', worker.ip);
     expect(await retry()).toMatch(/The certificate of new.example.org expires on/);

@@ -35,6 +35,14 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
+  test('each domain’s expiry and last error, as text', async () => {
+    const page = await opened('small');
+    expect(await textOf(page, '.domains')).toMatch(
+      /shop.example.org .* valid until 2027-03-01 .* none yet .*404: <h1>Not Found<\/h1>/,
+    );
+    await page.close();
+  });
+
   test('a service whose update is stopped: why, the last lines of what failed, its tasks', async () => {
     const page = await opened('medium');
     await page.getByRole('link', { name: /api update stopped at 5 of 12/ }).click();
