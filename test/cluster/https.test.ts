@@ -380,6 +380,19 @@ test('the certificate arrives although the leader is killed during the order', a
   await leader.startDaemon();
   await untilServed(at(leader, 'late'), '200 api');
   await untilManagers(managers);
+  const states = [
+    'service',
+    'ps',
+    '--filter=desired-state=running',
+    '--format={{.CurrentState}}',
+    'natswarm-proxy',
+    'shop',
+  ];
+  await until(
+    async () => (await h1.mustDocker(...states)).match(/Running/g)?.length === 6,
+    30_000,
+    'its new tasks',
+  );
 });
 
 test('5 s after the leader loses power the others serve, and so does the last one without a quorum', async () => {
