@@ -18,6 +18,7 @@ const measuredFromOutside: ReadonlySet<string> = new Set([
   'commands',
   'failover',
   'lists',
+  'scale',
   'start',
 ]);
 /** Linux counts the processor time of processes in hundredths of a second. */

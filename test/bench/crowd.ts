@@ -51,7 +51,9 @@ export async function withCrowd<T>(
       crowd.end();
     }
   };
-  const entry = join(import.meta.dirname, '../support/simulated-daemon.js');
+  const entry =
+    process.env['NATSWARM_TEST_ENTRY'] ??
+    join(import.meta.dirname, '../support/simulated-daemon.js');
   const args = ['--listen-addr', addr];
   return withManager(name, actInCrowd, { netns: '', entry, args, nodeArgs: profilerArgs });
 }

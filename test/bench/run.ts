@@ -33,6 +33,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   schedule: () => import('./schedule.ts'),
   stack: () => import('./stack.ts'),
   start: () => import('./start.ts'),
+  swarm: () => import('./swarm.ts'),
   volumes: () => import('./volumes.ts'),
   wake: () => import('./wake.ts'),
 };

@@ -39,11 +39,13 @@ export const bench = (progress: (line: string) => void): Promise<Record<string, 
     await labelCluster(daemon, { 'natswarm.joins.rate': '100000' });
     if (heartbeat !== undefined)
       await daemon.mustDocker('swarm', 'update', `--dispatcher-heartbeat=${heartbeat}`);
+    const before = cpuSeconds(managerPids(daemon));
     const join1kS = await profiled('join', processesOf(daemon, crowd), () =>
       crowd.join(daemon, addr),
     );
+    const cpuMsPerJoin = ((cpuSeconds(managerPids(daemon)) - before) * 1_000) / workers;
     progress(`${workers} workers are ready after ${join1kS.toFixed(1)} s`);
-    return { ...(await measure(daemon, crowd, progress)), join1kS };
+    return { ...(await measure(daemon, crowd, progress)), join1kS, cpuMsPerJoin };
   });
 
 async function measure(

@@ -1,0 +1,208 @@
+import { writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiService } from '../../../domain/model/docker-api.ts';
+import { SLEEP } from '../../support/engine.ts';
+import type { Host } from '../../support/hosts.ts';
+import { nodeIdOf } from '../../support/swarm-hosts.ts';
+import { range } from '../../support/tier.ts';
+import { median } from '../statistics.ts';
+import { type Cluster, cpuMs, poll, programOf, residentMB, sum, timed } from './cluster.ts';
+
+export type Rows = Record<string, number>;
+type Progress = (line: string) => void;
+
+/** Nine times the output of `seq 20`, with a header of 8 bytes per line. Swarm's response stalls with 1,000 lines per task. */
+const logBytes = 9 * (51 + 8 * 20);
+
+async function medianOf(
+  times: number,
+  work: () => Promise<unknown>,
+  cleanUp?: () => Promise<void>,
+): Promise<number> {
+  const all: number[] = [];
+  while (all.length < times) {
+    all.push(await timed(work));
+    await cleanUp?.();
+  }
+  return median(all);
+}
+
+/** CPU in percent of a core, and memory in MB: the mean of the managers, and the worker. */
+async function idleUse(
+  { hosts }: Cluster,
+  ms: number,
+  progress: Progress,
+): Promise<Record<'cpu' | 'memory', readonly [number, number]>> {
+  const before = hosts.all.map((host) => host.processes().map((pid) => ({ pid, cpu: cpuMs(pid) })));
+  await sleep(ms);
+  const used = before.map((all) =>
+    all.map(({ pid, cpu }) => ({
+      name: programOf(pid),
+      cpu: (100 * Math.max(0, cpuMs(pid) - cpu)) / ms,
+      memory: residentMB(pid),
+    })),
+  );
+  for (const all of used)
+    progress(
+      all
+        .flatMap(({ name, cpu, memory }) =>
+          memory > 20 ? `${name} ${cpu.toFixed(2)} % ${memory.toFixed(0)} MB` : [],
+        )
+        .join(', '),
+    );
+  const total = (what: 'cpu' | 'memory'): [number, number] => {
+    const perHost = used.map((all) => sum(all.map((one) => one[what])));
+    return [sum(perHost.slice(0, 3)) / 3, sum(perHost.slice(3))];
+  };
+  return { cpu: total('cpu'), memory: total('memory') };
+}
+
+/** In this order: the first one creates the swarm, and the last one destroys it. */
+export const steps: Readonly<
+  Record<string, (cluster: Cluster, progress: Progress) => Promise<Rows>>
+> = {
+  async form(cluster) {
+    const [first, ...others] = cluster.hosts.all as [Host, ...Host[]];
+    const ms = await timed(async () => {
+      await cluster.endpoint().mustDocker('swarm', 'init', `--advertise-addr=${first.ip}`);
+      const { JoinTokens } = await cluster.get<{ JoinTokens: Record<string, string> }>('/swarm');
+      for (const [i, host] of others.entries())
+        await cluster
+          .endpoint(host)
+          .mustDocker(
+            'swarm',
+            'join',
+            `--token=${JoinTokens[i < 2 ? 'Manager' : 'Worker']}`,
+            `${first.ip}:2377`,
+          );
+      await poll(
+        async () =>
+          (await cluster.send('GET', '/nodes')).match(/"(ready|reachable)"/g)?.length === 7,
+      );
+    });
+    return { '`swarm init` and three joins, ms': ms };
+  },
+
+  async idle(cluster, progress) {
+    await sleep(15_000);
+    const { cpu, memory } = await idleUse(cluster, 20_000, progress);
+    return {
+      'Idle CPU, manager host, % of a core': cpu[0],
+      'Idle CPU, worker host, % of a core': cpu[1],
+      'Resident memory, manager host, MB': memory[0],
+      'Resident memory, worker host, MB': memory[1],
+    };
+  },
+
+  async api(cluster) {
+    for (const n of range(0, 300)) await cluster.create(`s${n}`, 0);
+    const { agent } = cluster;
+    const rows: Rows = {
+      '3,200 service updates, 32 in flight, ms': await timed(() =>
+        Promise.all(range(0, 32).map((n) => medianOf(100, () => cluster.update(`s${n}`)))),
+      ),
+      'List 300 services with status, ms': await medianOf(100, () =>
+        cluster.get('/services?status=true'),
+      ),
+      'One update (GET and POST), open connection, ms': await medianOf(200, () =>
+        cluster.update('s0'),
+      ),
+    };
+    cluster.agent = false;
+    rows['One update, new connection, ms'] = await medianOf(200, () => cluster.update('s0'));
+    cluster.agent = agent;
+    await cluster.clear();
+    return rows;
+  },
+
+  async tasks(cluster, progress) {
+    const start = (count: number) => () =>
+      cluster.create('web', count).then(() => cluster.untilRunning(count));
+    const rows = {
+      'Create until one task runs, ms': await medianOf(5, start(1), () => cluster.clear()),
+      'Create until 30 tasks run, ms': await medianOf(1, start(30), () => cluster.clear()),
+    };
+    await cluster.create('web', 9, { Command: ['sh', '-c', 'seq 20; exec start-sleep'] });
+    await cluster.untilRunning(9);
+    await sleep(1_000);
+    const logs = await medianOf(5, async () => {
+      let output = '';
+      for await (const chunk of await cluster.open('GET', '/services/web/logs?stdout=1')) {
+        output += String(chunk);
+        if (output.length >= logBytes) return;
+      }
+      throw new Error('the logs are incomplete');
+    }).catch((error: unknown) => {
+      progress(`service logs: ${String(error)}`);
+      return Number.NaN;
+    });
+    const TaskTemplate = { ContainerSpec: { Image: SLEEP } };
+    const rolling = await timed(async () => {
+      await cluster.update('web', { TaskTemplate, UpdateConfig: { Parallelism: 1, Monitor: 1e6 } });
+      await poll(
+        async () =>
+          (await cluster.get<ApiService>('/services/web')).UpdateStatus?.State === 'completed',
+      );
+    });
+    await cluster.clear();
+    return {
+      ...rows,
+      'Rolling update of 9 tasks, ms': rolling,
+      '`service logs` of 9 tasks, ms': logs,
+    };
+  },
+
+  async deploy(cluster, progress) {
+    const file = `${cluster.hosts.dir}/stack.json`;
+    // Swarm's virtual IPs need IPVS, which not every kernel has
+    const services = range(0, 10).map((n) => [
+      `s${n}`,
+      { image: SLEEP, deploy: { endpoint_mode: 'dnsrr' } },
+    ]);
+    writeFileSync(file, JSON.stringify({ services: Object.fromEntries(services) }));
+    const ms = await timed(async () => {
+      await cluster
+        .endpoint()
+        .mustDocker('stack', 'deploy', '--detach', '--resolve-image=never', '-c', file, 'shop');
+      await cluster.untilRunning(10);
+    });
+    await sleep(3_000);
+    const { cpu } = await idleUse(cluster, 12_000, progress);
+    await cluster.clear();
+    return {
+      'Deploy ten services on an overlay network, ms': ms,
+      'Idle CPU with that stack, worker host, % of a core': cpu[1],
+    };
+  },
+
+  async losses(cluster) {
+    const { hosts } = cluster;
+    const lose = async (host: Host, recovered: () => Promise<void>): Promise<number> => {
+      await hosts.cut(host);
+      return (await Promise.all([timed(recovered), host.powerOff()]))[0];
+    };
+    await cluster.create('web', 8);
+    await cluster.untilRunning(8);
+    const worker = await nodeIdOf(cluster.endpoint(hosts.host(4)));
+    const node = await lose(hosts.host(4), () =>
+      cluster.untilRunning(8, ({ NodeID }) => NodeID !== worker),
+    );
+    const isLeader = await cluster
+      .endpoint()
+      .mustDocker('node', 'inspect', '--format={{.ManagerStatus.Leader}}', 'self');
+    if (isLeader !== 'true') throw new Error('the leader has changed during the benchmark');
+    cluster.via = hosts.host(2);
+    const write = (): Promise<boolean> =>
+      cluster
+        .send('POST', '/configs/create', { Name: `c${performance.now()}`, Data: 'MA==' }, 250)
+        .then(
+          () => true,
+          () => false,
+        );
+    const leader = await lose(hosts.host(1), () => poll(write));
+    return {
+      'Node loss until its tasks run elsewhere, ms': node,
+      'Leader loss until the next write, ms': leader,
+    };
+  },
+};
