@@ -1,60 +1,90 @@
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import { entryIn } from '../domain/maps.ts';
 import { Queue } from '../lib/async.ts';
 
 /** The constant SO_PEERCRED of the kernel. */
 const peerCredentials = process.arch === 'ppc64' ? 21 : 17;
-/** Prints process and user of the client on descriptor 3. Node.js has no function for it; Debian always has Perl. */
-const script = `open my $peer, "<&=", 3; print join " ", unpack "i3", getsockopt $peer, 1, ${peerCredentials}`;
-const limitMs = 2_000;
-const atOnceMax = 4;
+/**
+ * Prints the client's process and user for descriptor 3, and then for each descriptor of the daemon that it reads. It borrows those
+ * with pidfd_open (434) and pidfd_getfd (438), and exits if the kernel refuses. Node.js has no function for this, and a native
+ * binding would tie the package to one CPU architecture; Debian always has Perl.
+ */
+const script = `$| = 1; my $daemon = syscall 434, getppid, 0;
+for (my $fd = 3; open my $peer, "<&=", $fd; $fd = syscall 438, $daemon, 0 + (<STDIN> // exit), 0) {
+  my @ids = unpack "iI", getsockopt $peer, 1, ${peerCredentials}; close $peer; print "@ids\\n";
+}`;
+/** How long the helper may take, and how long it waits for another connection, ms. */
+const helperMs = { answer: 2_000, idle: 10_000 } as const;
+const unknownUser = 'unknown user (lookup failed)';
 
-/** An open Unix socket; Node's types omit its descriptor. */
-interface Opened {
-  readonly _handle: { readonly fd: number } | null;
-}
+/** Node's types omit it. -1 for a closed socket. */
+const descriptorOf = (socket: Socket): number =>
+  (socket as unknown as { readonly _handle: { readonly fd: number } | null })._handle?.fd ?? -1;
 
-/** Names the user who opened a connection, such as `user alice as root`. Undefined without Perl. */
-export function socketUsers(): (socket: Socket) => Promise<string | undefined> {
-  const known = new WeakMap<Socket, Promise<string | undefined>>();
-  const queue = new Queue(atOnceMax);
-  return (socket) => {
-    const found = known.get(socket) ?? queue.run(() => userOf(socket)).catch(() => undefined);
-    known.set(socket, found);
-    return found;
+/** Resolves with `PID UID`; with undefined when the helper has ended. */
+type Helper = (fd?: number) => Promise<string | undefined>;
+
+function startHelper(first: number): Helper {
+  // not as its standard input, which would make the connection a blocking one
+  const perl = spawn('perl', ['-e', script], { stdio: ['pipe', 'pipe', 'ignore', first] });
+  // its output ends after any error
+  for (const emitter of [perl, perl.stdin]) emitter?.on('error', () => undefined);
+  const lines = createInterface(perl.stdout as Readable)[Symbol.asyncIterator]();
+  for (const handle of [perl, perl.stdin as Socket, perl.stdout as Socket]) handle.unref();
+  const end = (): boolean => perl.kill('SIGKILL');
+  const idle = setTimeout(end, helperMs.idle).unref();
+  return async (fd) => {
+    const late = setTimeout(end, helperMs.answer);
+    idle.refresh();
+    if (fd !== undefined) perl.stdin?.write(`${fd}\n`);
+    return (await lines.next().finally(() => clearTimeout(late))).value as string | undefined;
   };
 }
 
-async function userOf(socket: Socket): Promise<string | undefined> {
-  const { fd = -1 } = (socket as unknown as Opened)._handle ?? {};
-  if (fd < 0) return undefined;
-  // not as its standard input, which would make the connection a blocking one
-  const perl = spawn('perl', ['-e', script], {
-    stdio: ['ignore', 'pipe', 'ignore', fd],
-    timeout: limitMs,
-  });
-  const [printed] = await Promise.all([text(perl.stdout as Readable), once(perl, 'close')]);
-  const [, pid, uid] = /^(\d+) (\d+) \d+$/.exec(printed) ?? [];
-  if (pid === undefined || uid === undefined) return undefined;
-  const user = await nameOf(uid);
-  // only root could have changed it
-  const login = uid === '0' ? await loginOf(pid) : undefined;
-  return login === undefined ? `user ${user}` : `user ${await nameOf(login)} as ${user}`;
+/** Names the user who opened a connection, such as `user alice as root`. */
+export function socketUsers(): (socket: Socket) => Promise<string> {
+  const known = new WeakMap<Socket, Promise<string>>();
+  const queue = new Queue(1);
+  let helper: Helper | undefined;
+  const lookUp = async (socket: Socket): Promise<string> => {
+    const fd = descriptorOf(socket);
+    const ids = fd < 0 ? undefined : await helper?.(fd);
+    // another connection may have got the descriptor meanwhile
+    if (descriptorOf(socket) < 0) return unknownUser;
+    if (ids === undefined) helper = startHelper(fd);
+    return userFrom(ids ?? (await helper?.()));
+  };
+  return (socket) =>
+    entryIn(known, socket, () => queue.run(() => lookUp(socket)).catch(() => unknownUser));
 }
 
-/** The user who logged in, before sudo. Undefined for programs that the system started, and for root. */
-async function loginOf(pid: string): Promise<string | undefined> {
-  const uid = await readFile(`/proc/${pid}/loginuid`, 'utf8').catch(() => '');
-  return ['', '0', '4294967295'].includes(uid) ? undefined : uid;
+function userFrom(ids = ''): string {
+  const [, pid, uid] = /^(\d+) (\d+)$/.exec(ids) ?? [];
+  if (uid === undefined) return unknownUser;
+  // the user who logged in, before sudo; only root could have changed it
+  const login = uid === '0' ? textOf(`/proc/${pid}/loginuid`) : '';
+  return ['', '0', '4294967295'].includes(login)
+    ? `user ${nameOf(uid)}`
+    : `user ${nameOf(login)} as ${nameOf(uid)}`;
 }
 
 /** Users of a directory service keep their number. */
-async function nameOf(uid: string): Promise<string> {
-  const users = await readFile('/etc/passwd', 'utf8').catch(() => '');
-  const found = users.split('\n').find((line) => line.split(':')[2] === uid);
+function nameOf(uid: string): string {
+  const found = textOf('/etc/passwd')
+    .split('\n')
+    .find((line) => line.split(':')[2] === uid);
   return found?.split(':')[0] || uid;
+}
+
+/** '' if it cannot be read. For these small files, the thread pool costs more than the read. */
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
 }

@@ -1,6 +1,6 @@
 // The kernel says who opened a connection to a Unix socket.
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -12,14 +12,14 @@ import { socketUsers } from '../../daemon/socket-user.ts';
 
 let dir: string;
 let server: Server;
-const users: (string | undefined)[] = [];
+const users: string[] = [];
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'natswarm-user-'));
   chmodSync(dir, 0o755);
   users.length = 0;
   const userOf = socketUsers();
   server = createServer((req, res) => {
-    const answer = (user: string | undefined): void => {
+    const answer = (user: string): void => {
       users.push(user);
       // the connection still carries its body
       req.pipe(res);
@@ -59,6 +59,26 @@ test('each connection has the user who opened it, by name where there is one', a
   expect(users).toEqual(['user 4711', 'user 4711', 'user nobody', 'user nobody']);
 });
 
-test('a connection that has ended has none', async () => {
-  expect(await socketUsers()(new Socket())).toBeUndefined();
+const helpers = (): readonly string[] =>
+  spawnSync('pgrep', ['-xP', `${process.pid}`, 'perl'], { encoding: 'utf8' }).stdout.match(
+    /\d+/g,
+  ) ?? [];
+
+test('concurrent connections share one helper process, which is replaced when it dies', async () => {
+  const earlier = helpers();
+  const started = (): readonly string[] => helpers().filter((pid) => !earlier.includes(pid));
+  await post('--reuid=4711');
+  const first = started();
+  expect(first).toHaveLength(1);
+  await Promise.all([post('--reuid=4712'), post('--reuid=4713')]);
+  expect(started()).toEqual(first);
+  process.kill(Number(first[0]), 'SIGKILL');
+  await post('--reuid=4714');
+  expect(users.toSorted()).toEqual(
+    [4711, 4712, 4713, 4714].flatMap((id) => [`user ${id}`, `user ${id}`]),
+  );
+});
+
+test('a failed lookup says so', async () => {
+  expect(await socketUsers()(new Socket())).toBe('unknown user (lookup failed)');
 });
