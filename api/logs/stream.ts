@@ -31,6 +31,9 @@ export interface LogStreamOptions {
   readonly signal: AbortSignal;
 }
 
+/** Up to this many logs, of all clients together, open without waiting for their turn. */
+const unpacedMax = 16;
+
 /**
  * Merges the logs of several tasks as their lines arrive. Missing logs are reported at the end, with Swarm's text. With `follow`, new
  * tasks of the service are included, and the stream ends when the service or task is removed.
@@ -111,7 +114,7 @@ export class LogStream {
     const { readers, turns, signal } = this.#options;
     readers.logTasks += 1;
     try {
-      await turns.next(signal);
+      if (readers.logTasks > unpacedMax) await turns.next(signal);
       if (!signal.aborted) await this.#relay(task, options);
     } catch (error) {
       this.#note(task, error);
