@@ -26,14 +26,13 @@ export interface AcceleratorOptions {
 
 /** Longer than a commit takes under load; what a poke by false alarm costs is 250 ms. */
 const stalledMs = 600;
-const watchMs = 50;
 /** Time for the responses to one request, ms; a slower server counts as lost. */
 const windowMs = 80;
 const againMs = 25;
 /** Per stall. If these fail, JetStream's own election follows. */
 const pokesMax = 8;
-/** The log's raft group has another name after its number of copies has changed, ms. */
-const raftGroupEveryMs = 2_000;
+/** The log's raft group is renamed with its number of copies. So it is looked up shortly before a poke would be due, and otherwise rarely, ms. */
+const lookUpMs = { stalled: 450, again: 2_000, idle: 30_000 } as const;
 
 /**
  * Shortens JetStream's election after the loss of a leader from 4–8 s to about 1 s. Safety does not depend on it: it only
@@ -60,7 +59,7 @@ export class Accelerator {
         this.#held.clear();
         this.#pokes = 0;
         this.#last = undefined;
-        await pause(clock, watchMs, scope);
+        await pause(clock, stalledMs - this.#options.stalledForMs(), scope);
       }
     }
   }
@@ -129,12 +128,19 @@ export function accelerateElections(
   let group: string | undefined;
   let untested: string | undefined;
   const learn = async (): Promise<void> => {
-    while (!scope.aborted) {
-      // during a stall, or without a response, the last result is the best
-      const servers = stalledForMs() === 0 ? await findServers(system).catch(() => []) : [];
+    for (let dueAt = 0; !scope.aborted; ) {
+      const leftMs = lookUpMs.stalled - stalledForMs();
+      if (leftMs > 0 && clock.now() < dueAt) {
+        await pause(clock, leftMs, scope);
+        continue;
+      }
+      // without a response, the last result is the best
+      const servers = await findServers(system).catch(() => []);
       if (servers.length > 0) {
+        dueAt = clock.now() + lookUpMs.idle;
         group = raftGroupOf(servers) ?? group;
-        const found = untestedOf(servers);
+        // during a stall, an untested server may just be slow
+        const found = untestedOf(servers) || (leftMs > 0 ? '' : (untested ?? ''));
         if (found !== '' && found !== untested)
           report('elections_not_accelerated', {
             reason: `not tested with nats-server ${found}`,
@@ -142,7 +148,7 @@ export function accelerateElections(
           });
         untested = found;
       }
-      await pause(clock, raftGroupEveryMs, scope);
+      await pause(clock, lookUpMs.again, scope);
     }
   };
   background(learn(), report, 'log_group_not_found');

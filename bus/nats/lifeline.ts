@@ -77,7 +77,12 @@ function greet(server: string, signal: AbortSignal, onGreeting: (server: string)
   });
 }
 
-const within = (ms: number, answer: Promise<boolean>): Promise<boolean> =>
-  Promise.race([answer, pause(ms).then(() => false)]);
+/** Clears its timer, which would wake an idle daemon for nothing. */
+function within(ms: number, answer: Promise<boolean>): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, ms, false).unref();
+    answer.finally(() => clearTimeout(timer)).then(resolve, reject);
+  });
+}
 
 const pause = (ms: number): Promise<void> => sleep(ms, undefined, { ref: false });
