@@ -110,6 +110,9 @@ else {
       plugins,
       metafile: true,
     });
+    // esbuild leaves regular expressions unescaped, and Node.js stores a text that is not ASCII with two bytes for each character
+    const escaped = (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+    writeFileSync(outfile, readFileSync(outfile, 'utf8').replaceAll(/[\x80-\uffff]/g, escaped));
     for (const source of Object.keys(metafile.inputs)) sources.add(source);
   };
   await bundle(program, program, /^\./);
