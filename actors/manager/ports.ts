@@ -56,6 +56,8 @@ export interface ManagerOptions extends Runtime {
   readonly journal: Journal;
   readonly newJoinToken: CommandContext['newJoinToken'];
   readonly newUnlockKey: CommandContext['newUnlockKey'];
+  /** Since when this node has supported no leader's lease, on the clock. Default: since the manager's start. */
+  readonly noGrantSince?: number;
   /** Without it the CA stays as it is. */
   readonly ca?: CaPorts;
   /** Loaded when the HTTPS proxy is enabled. */

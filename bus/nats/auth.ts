@@ -63,12 +63,17 @@ const respond = { max: 1, ttlMs: 2 * limits.logHoldMsMax } as const;
 const browsers = { burst: 200, perS: 50 } as const;
 
 /** Responds to the server's auth callout: who a connection is and what it may do. Ends when unsubscribed. */
-export function serveAuth(link: NatsLink, options: AuthOptions): Unsubscribe {
+export function serveAuth(
+  link: NatsLink,
+  options: AuthOptions,
+  early: readonly Msg[] = [],
+): Unsubscribe {
   const tries = new TokenBucket(browsers, options.now());
   const waiting = new NewestFirst<Msg>((message) => answer(message, { ...options, tries }), {
     itemsMax: limits.busConnectionsMax,
     ageMsMax: authTimeoutSeconds * 1_000,
   });
+  for (const message of early) answer(message, { ...options, tries });
   return link.subscribe(
     calloutSubject,
     (error, message) => {
@@ -76,6 +81,24 @@ export function serveAuth(link: NatsLink, options: AuthOptions): Unsubscribe {
     },
     queueGroup,
   );
+}
+
+const earlyMax = 32;
+
+/**
+ * Keeps the newest requests while this manager starts, which would otherwise time out. Outside of the queue group, it takes none
+ * away from running managers. The result ends that, and returns those that still wait.
+ */
+export function keepEarlyRequests(link: NatsLink): () => readonly Msg[] {
+  const kept: { readonly message: Msg; readonly at: number }[] = [];
+  const end = link.subscribe(calloutSubject, (error, message) => {
+    if (error === null && kept.push({ message, at: performance.now() }) > earlyMax) kept.shift();
+  });
+  return () => {
+    end();
+    const oldest = performance.now() - authTimeoutSeconds * 1_000;
+    return kept.flatMap(({ message, at }) => (at > oldest ? [message] : []));
+  };
 }
 
 /** Without a response the server refuses the connection. */

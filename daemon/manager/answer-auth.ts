@@ -3,7 +3,7 @@ import type { BusAccess, RunningManager } from '../../actors/node/manager/ports.
 import { provedKeys } from '../../actors/node/membership/certificate/proved-keys.ts';
 import { subjectsOf } from '../../api/clients/subjects.ts';
 import { relayAsks } from '../../bus/nats/actor-relay.ts';
-import { serveAuth } from '../../bus/nats/auth.ts';
+import { type AuthOptions, keepEarlyRequests, serveAuth } from '../../bus/nats/auth.ts';
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { isBarred } from '../../domain/assign/flood.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
@@ -24,6 +24,7 @@ export async function openAccess(
 ): Promise<BusAccess> {
   const { files, users } = wiring;
   const link = await ownLink(wiring, identity, users.auth, 'auth', scope);
+  let takeEarly = keepEarlyRequests(link);
   // separate, so that many clients do not delay the manager's messages
   const clients = await ownBus(wiring, identity, 'clients', report, scope);
   const asks = await ownLink(wiring, identity, users.bus, 'asks', scope);
@@ -33,7 +34,7 @@ export async function openAccess(
     const noteKey = provedKeys(manager);
     const endRelay = relayAsks(asks, (id) => manager.view().get('client', id) !== undefined);
     const endClients = clientsOf(wiring, manager, clients, identity.nodeId, report);
-    const endAuth = serveAuth(link, {
+    const options: AuthOptions = {
       onProved: (nodeId, pem) =>
         noteKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
       issuer: nkeyFromSeed(files.mustKeys().busIssuerSeed),
@@ -54,11 +55,13 @@ export async function openAccess(
         return client && subjectsOf(client, levelOf(view.cluster()) >= asksLevel);
       },
       onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
-    });
+    };
+    const endAuth = serveAuth(link, options, takeEarly());
     return () => {
       endRelay();
       archived = endClients();
       endAuth();
+      takeEarly = keepEarlyRequests(link);
     };
   };
   return {

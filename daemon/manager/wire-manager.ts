@@ -17,16 +17,14 @@ import { spaceOf } from '../../storage/disk-space.ts';
 import { managerPlace } from '../node/found-cluster.ts';
 import { mendCertificate } from '../node/own-certificate.ts';
 import { newStartId } from '../node/start-files.ts';
-import { openAccess } from './answer-auth.ts';
 import { volumeControllers } from '../../storage/csi/volume-controllers.ts';
 import { certificateTools } from './certificate-tools.ts';
-import { connectManager } from './connect-manager.ts';
 import { managerClient } from './manager-client.ts';
 import { managerFiles } from './manager-files.ts';
-import { runJoinListener } from './run-join-listener.ts';
 import { networkPlugins } from '../../engine/plugins/network-plugins.ts';
 import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
-import { startOwnServer } from './start-server.ts';
+
+const load = () => import('./manager-code.ts');
 
 /** Provides files, nats-server and network of this machine to the parts of a manager. */
 export function managerPorts(
@@ -39,17 +37,17 @@ export function managerPorts(
     files: managerFiles(files),
     client: managerClient(() => tlsOf(files)),
     mendCertificate: (identity, report) => mendCertificate(files, identity, report),
-    startServer: (identity, onReload, report, scope) =>
-      startOwnServer(wiring, identity, onReload, report, scope),
-    connect: (identity, report, scope) => connectManager(wiring, identity, report, scope),
-    openAccess: (identity, report, scope) => openAccess(wiring, identity, report, scope),
+    startServer: async (...args) => (await load()).startOwnServer(wiring, ...args),
+    connect: async (...args) => (await load()).connectManager(wiring, ...args),
+    openAccess: async (...args) => (await load()).openAccess(wiring, ...args),
+    openManager: async (given) => (await load()).Manager.open(given),
     certificateTools: (report) =>
       certificateTools({
         now: Date.now,
         connect: externalCas(files),
         onCaFailure: caFailure(report),
       }),
-    listen: (handler, identity, report) => runJoinListener(files, handler, identity, report),
+    listen: async (...args) => (await load()).runJoinListener(files, ...args),
     told: (identity) => managerPlace(identity, config),
     leading: (report) => ({
       newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { connect } from 'nats';
+import { keepEarlyRequests } from '../../bus/nats/auth.ts';
 import type { BusConnection } from '../../bus/nats/bus.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
@@ -310,6 +311,34 @@ test('while nobody answers, nobody gets in; as soon as somebody does, all do', a
     expect((await connecting).isConnected()).toBe(true);
   } finally {
     await quiet.stop();
+  }
+});
+
+test('a starting manager keeps at most 32 requests, and answers them before they time out', async () => {
+  const starting = await TestBus.start();
+  try {
+    const link = await starting.link('auth');
+    let arrived = 0;
+    const keep = async (ids: readonly string[]) => {
+      const take = keepEarlyRequests(link);
+      const expected = arrived + ids.length;
+      await link.connection().flush();
+      const connected = Promise.all(ids.map((id) => starting.connect(id, 'worker')));
+      await until(() => arrived >= expected, 10_000, 'the requests');
+      await link.connection().flush();
+      return { early: take(), connected };
+    };
+    link.subscribe('$SYS.REQ.USER.AUTH', () => (arrived += 1));
+    const { early, connected } = await keep(['worker']);
+    await starting.serveAuth({}, early);
+    await connected;
+    expect(arrived).toBe(1);
+
+    const crowd = await keep(Array.from({ length: 33 }, (_, i) => `worker${i}`));
+    await crowd.connected;
+    expect(crowd.early.length).toBeLessThanOrEqual(32);
+  } finally {
+    await starting.stop();
   }
 });
 

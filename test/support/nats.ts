@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Msg } from 'nats';
 import { type AuthOptions, type Denial, serveAuth } from '../../bus/nats/auth.ts';
 import { type BusConnection, connectBus } from '../../bus/nats/bus.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
@@ -151,9 +152,9 @@ export class TestBus {
     return log;
   }
 
-  async serveAuth(overrides: Partial<AuthOptions> = {}): Promise<void> {
+  async serveAuth(overrides: Partial<AuthOptions> = {}, early?: readonly Msg[]): Promise<void> {
     const link = await this.link('auth');
-    serveAuth(link, {
+    const options: AuthOptions = {
       issuer: this.issuer,
       clusterId: this.pki.clusterId,
       roots: () => trustRoots(this.pki.roots),
@@ -161,7 +162,8 @@ export class TestBus {
       now: () => Date.now(),
       onDenied: (denial) => this.denials.push(denial),
       ...overrides,
-    });
+    };
+    serveAuth(link, options, early);
     await link.connection().flush();
   }
 

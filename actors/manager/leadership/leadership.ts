@@ -57,7 +57,7 @@ export class Leadership {
   constructor(ports: LeadershipPorts) {
     const { clock, generation, report, registry } = ports;
     this.#ports = ports;
-    this.#grant = new LeaseGrant(generation, clock.now());
+    this.#grant = new LeaseGrant(generation, clock.now(), ports.noGrantSince);
     this.#child = new ActorChild(
       { id: 'leadership', logic: leadershipLogic(this.#steps()), input: (scope) => scope },
       { clock, report, address: 'manager', registry },

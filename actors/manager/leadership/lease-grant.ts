@@ -21,11 +21,11 @@ export class LeaseGrant {
   #from: number;
 
   /** @param now on the monotonic clock, ms, as everywhere here */
-  constructor(generation: number, now: number) {
+  constructor(generation: number, now: number, noGrantSince = now) {
     this.#generation = generation;
     this.#lastAt = now;
-    this.#grantedAt = now;
-    this.#from = now + termMs.grantGap;
+    this.#grantedAt = noGrantSince;
+    this.#from = noGrantSince + termMs.grantGap;
   }
 
   /** Highest epoch known from heartbeats. */

@@ -2,7 +2,7 @@ import type { Checkpoint, LogGroup } from '../../../bus/ports.ts';
 import { routePeers } from '../../../domain/members/form.ts';
 import { lacksCopy } from '../../../domain/members/plan.ts';
 import type { LogForm } from '../../../domain/model/objects.ts';
-import { within } from '../../../lib/async.ts';
+import { pollMs, within } from '../../../lib/async.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';
 import type { Report } from '../../../lib/report.ts';
 import { firstToEnd } from '../../../lib/scopes.ts';
@@ -12,7 +12,7 @@ import type { OwnManager } from './own-manager.ts';
 import type { ManagerFiles, ManagerLinks } from './ports.ts';
 
 /** Interval between checks of a copy that is in progress, ms. */
-const copyEveryMs = 300;
+const copyPolls = { firstMs: 50, maxMs: 300 } as const;
 
 /**
  * Resolves when the log has an up-to-date copy on this manager's server. Rejects when the scope ends.
@@ -25,7 +25,7 @@ export async function untilCopied(
   scope: AbortSignal,
   onWaiting: (why: string) => void = () => undefined,
 ): Promise<void> {
-  for (;;) {
+  for (const began = clock.now(); ; ) {
     const why = await group.survey().then(
       (survey) => lacksCopy(survey, nodeId),
       () => 'the state log servers are not responding',
@@ -33,7 +33,7 @@ export async function untilCopied(
     scope.throwIfAborted();
     onWaiting(why);
     if (why === '') return;
-    await pause(clock, copyEveryMs, scope);
+    await pause(clock, pollMs(copyPolls, clock.now() - began), scope);
     scope.throwIfAborted();
   }
 }

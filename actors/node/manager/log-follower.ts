@@ -1,5 +1,6 @@
 import { Fault } from '../../../domain/errors.ts';
 import { bestInformedFirst, placedManagers } from '../../../domain/members/form.ts';
+import { backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import type { Report } from '../../../lib/report.ts';
 import type { Manager } from '../../manager/manager.ts';
@@ -85,7 +86,7 @@ export class LogFollower {
   async fetchState(scope: AbortSignal): Promise<void> {
     const { files, client, clock } = this.#own.ports;
     const { nodeId, generation } = this.#own.membership;
-    for (;;) {
+    for (let failures = 1; ; failures++) {
       scope.throwIfAborted();
       for (const { addr } of otherManagers(files, nodeId))
         try {
@@ -96,7 +97,7 @@ export class LogFollower {
         } catch (error) {
           this.#report('state_not_fetched', { from: addr, error: String(error) });
         }
-      await pause(clock, pauseMs.seeking, scope);
+      await pause(clock, backoffMs({ firstMs: 50, maxMs: pauseMs.seeking }, failures), scope);
     }
   }
 

@@ -4,7 +4,7 @@ import { isVoter } from '../../../domain/members/form.ts';
 import { aborted, timeoutOn } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { firstToEnd, sharedScope } from '../../../lib/scopes.ts';
-import { Manager } from '../../manager/manager.ts';
+import type { Manager } from '../../manager/manager.ts';
 import type { ManagerEvent, ManagerOptions } from '../../manager/ports.ts';
 import { announceAddresses, announceStart, followState, keepMarks, watchDisk } from './duties.ts';
 import {
@@ -27,6 +27,8 @@ export class LogRun {
   readonly #own: OwnManager;
   readonly #report: Report;
   readonly #follower: LogFollower;
+  /** The run before this one had ended by then. */
+  readonly #createdAt: number;
   readonly #end = sharedScope();
   /** Aborts when the managers that join the generation that begins here are lost before one of them counts. */
   readonly #joinersLost = new AbortController();
@@ -39,6 +41,7 @@ export class LogRun {
 
   constructor(own: OwnManager) {
     this.#own = own;
+    this.#createdAt = own.ports.clock.now();
     this.#report = own.ports.reportOf('manager');
     this.#follower = new LogFollower(own, this.#report);
   }
@@ -72,7 +75,8 @@ export class LogRun {
     const { dirs, space, clock } = this.#own.ports;
     const report = this.#report;
     const diskRoom = watchDisk({ dir: dirs.state, space, clock, report }, scope);
-    const open = (): Promise<Manager> => Manager.open({ ...this.#options(links), diskRoom });
+    const open = (): Promise<Manager> =>
+      this.#own.ports.openManager({ ...this.#options(links), diskRoom });
     try {
       return await open();
     } catch (error) {
@@ -92,6 +96,7 @@ export class LogRun {
       nodeId,
       generation,
       form,
+      noGrantSince: this.#createdAt,
       isFounder: founding !== undefined,
       bus,
       stateLog: log,

@@ -128,6 +128,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
   connect(identity: NodeIdentity, report: Report, scope: AbortSignal): Promise<ManagerLinks>;
   /** Resolves when the server answers. */
   openAccess(identity: NodeIdentity, report: Report, scope: AbortSignal): Promise<BusAccess>;
+  openManager(options: ManagerOptions): Promise<Manager>;
   certificateTools(report: Report): CertificateTools;
   listen(
     handler: JoinHandler,

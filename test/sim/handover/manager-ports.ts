@@ -1,4 +1,4 @@
-import type { Manager } from '../../../actors/manager/manager.ts';
+import { Manager } from '../../../actors/manager/manager.ts';
 import type { NodeIdentity } from '../../../actors/node/identity.ts';
 import type {
   ManagerClient,
@@ -36,6 +36,7 @@ export function managerPorts(
     mendCertificate: () => Promise.resolve(),
     startServer: (identity) => startServer(machine, identity),
     connect: (identity, _, scope) => connect(machine, identity, scope),
+    openManager: (options) => Manager.open(options),
     openAccess: () =>
       Promise.resolve({
         serve: (manager) => {

@@ -4,6 +4,7 @@ import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
 import { type Applied, type Change, patchNode } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
+import { pollMs } from '../../../../lib/async.ts';
 import { background } from '../../../../lib/report.ts';
 import type { Runtime } from '../../../../lib/runtime.ts';
 import { termMs } from '../../leadership/quorum.ts';
@@ -27,8 +28,8 @@ export type LogServersEvent =
   /** The log's servers are lost, and this is the only manager that counts: it continues alone. */
   | { readonly type: 'stranded' };
 
-/** Interval between looks at the log's servers, during a change and otherwise, ms. */
-const lookMs = { busy: 300, idle: 2_000 } as const;
+/** Interval between looks at the log's servers, while a manager joins, during other changes, after them, and at the most, ms. */
+const lookMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as const;
 /** A joiner whose server is down for this long has failed, ms: the log continues without it. */
 const strandedMs = 8_000;
 
@@ -43,9 +44,12 @@ export class LogServersReconciler implements ClusterReconciler {
   /** The log's last record then. */
   #strandedAt = 0;
   #lookStrandedFrom = 0;
+  /** When the managers last changed, on the clock. */
+  #changedAt: number;
 
   constructor(ports: LogServersPorts) {
     this.#ports = ports;
+    this.#changedAt = ports.clock.now();
   }
 
   /** Rejects when a step fails: it is retried. */
@@ -68,20 +72,32 @@ export class LogServersReconciler implements ClusterReconciler {
     await this.#take(step, survey);
     const idle = step.step === 'none';
     return {
-      wakeAt: alone && idle ? undefined : now() + (idle ? lookMs.idle : lookMs.busy),
+      wakeAt: alone && idle ? undefined : now() + this.#pauseMs(idle),
       gone: false,
       idle,
       ...(step.step === 'wait' && { reasons: [step.why] }),
     };
   }
 
-  readonly observe = (applied: readonly Applied[]): boolean =>
-    applied.some(
+  #pauseMs(isIdle: boolean): number {
+    const { view, clock } = this.#ports;
+    const sinceMs = clock.now() - this.#changedAt;
+    const usualMs = isIdle ? lookMs.idle : lookMs.busy;
+    if (!placedManagers(view).every(isVoter))
+      return pollMs({ firstMs: lookMs.joining, maxMs: usualMs }, sinceMs);
+    return isIdle && sinceMs > lookMs.settled ? lookMs.settled : usualMs;
+  }
+
+  readonly observe = (applied: readonly Applied[]): boolean => {
+    const isChanged = applied.some(
       (change) =>
         change.kind === 'node' &&
         (change.before?.manager !== change.after?.manager ||
           change.before?.spec.Role !== change.after?.spec.Role),
     );
+    if (isChanged) this.#changedAt = this.#ports.clock.now();
+    return isChanged;
+  };
 
   async #take(step: MemberStep, survey: LogSurvey | undefined): Promise<void> {
     const { group, emit, report } = this.#ports;

@@ -47,3 +47,9 @@ test('a step-down of another manager, epoch or generation ends no lease', () => 
     expect(grant.ownFrom).toBe(at + termMs.grantGap);
   }
 });
+
+test('the time that a manager took to open the log counts toward its first gap', () => {
+  const grant = new LeaseGrant(generation, 1_000, 0);
+  expect(grant.hear(heartbeat(1, 'a'), 1, termMs.grantGap - 1)).toBe(false);
+  expect(grant.hear(heartbeat(1, 'a'), 1, termMs.grantGap)).toBe(true);
+});
