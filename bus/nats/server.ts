@@ -195,11 +195,11 @@ export class NatsServer {
   }
 
   /** SIGTERM, and SIGKILL if that does not end it. Resolves when the process is gone. */
-  async stop(): Promise<void> {
+  async stop(graceMs = stopTimeoutMs): Promise<void> {
     // its files may belong to the next server by now
     if (this.#ended) return;
     this.#process.kill('SIGTERM');
-    const timer = setTimeout(() => this.#process.kill('SIGKILL'), stopTimeoutMs);
+    const timer = setTimeout(() => this.#process.kill('SIGKILL'), graceMs);
     await this.exited;
     clearTimeout(timer);
     await this.removeFiles();

@@ -59,9 +59,9 @@ export async function startOwnServer(
     ),
     storeLost: server.storeLost,
     removed: server.removed,
-    stop: async () => {
+    stop: async (graceMs) => {
       endReloads();
-      await server.stop();
+      await server.stop(graceMs);
       await rememberStore(storeDir).catch(({ message }: Error) =>
         report('log_copy_not_noted', { error: message }, 'warn'),
       );

@@ -65,7 +65,7 @@ export interface OwnServer {
   readonly storeLost: Promise<void>;
   /** Resolves when the other servers have removed it: its store is no longer of use. */
   readonly removed: Promise<void>;
-  stop(): Promise<void>;
+  stop(graceMs?: number): Promise<void>;
 }
 
 export interface ManagerLinks {

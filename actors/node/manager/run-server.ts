@@ -10,6 +10,11 @@ const roomEveryMs = 2_000;
 const listeningMs = 2_000;
 /** A removed server usually belongs to a manager that is about to be removed: it ends within this time, ms. */
 const releaseMs = 5_000;
+/**
+ * Grace period for a server whose generation has not begun, ms. It holds no acknowledged write, and its shutdown would wait for
+ * authentication requests that no manager answers, while the swarm accepts no commands.
+ */
+const unusedStopMs = 200;
 const roomToDo = 'free some space on this disk; the log is reopened automatically';
 
 interface ServerEnd {
@@ -59,7 +64,8 @@ async function serve(own: OwnManager, scope: AbortSignal): Promise<void> {
     server.removed.then(() => untilReleased(own, scope)),
     aborted(scope),
   ]);
-  await server.stop();
+  const isUnused = form === 'several' && own.membership.founding !== undefined;
+  await server.stop(isUnused ? unusedStopMs : undefined);
   if (form === 'several') await starts.step(generation);
   if (end?.isRemoved === true) ports.files.forgetStore(generation);
   if (end !== undefined) throw new Error(end.why);
