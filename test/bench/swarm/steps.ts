@@ -171,7 +171,7 @@ export const steps: Readonly<
     await cluster.clear();
     return {
       'Deploy ten services on an overlay network, ms': ms,
-      'Idle CPU with that stack, worker host, % of a core': cpu[1],
+      'Idle CPU with an overlay network, worker host, % of a core': cpu[1],
     };
   },
 
