@@ -57,7 +57,11 @@ export class LogServersReconciler implements ClusterReconciler {
     try {
       return await this.#plan();
     } catch (error) {
-      this.#ports.report('managers_step_failed', { error: String(error) }, 'warn');
+      const { clock, report } = this.#ports;
+      // JetStream lists a new server shortly before it can place a replica there
+      const isEarly =
+        /no suitable peers/.test(String(error)) && clock.now() - this.#changedAt < lookMs.settled;
+      report('managers_step_failed', { error: String(error) }, isEarly ? 'info' : 'warn');
       throw error;
     }
   };
