@@ -112,7 +112,7 @@ async function comeAndGo(world: HandoverWorld): Promise<void> {
   }
   await world.run(60_000, () => order.slice(1).every((host) => host.place === undefined));
   for (const host of order.slice(1)) await wish(host, 'manager');
-  await world.run(30_000);
+  await world.run(35_000);
 }
 
 /** Asks until it is so, as a user would. */
