@@ -21,7 +21,7 @@ const smallReads: ReadonlySet<string> = new Set([
   '/swarm/unlockkey',
 ]);
 
-/** They change nothing, so their senders are not looked up: that takes a program for each connection. */
+/** They change nothing, so their senders are not looked up. */
 const unsigned: ReadonlySet<string> = new Set([
   'POST /natswarm/preview',
   'POST /natswarm/placement',

@@ -28,6 +28,18 @@ export async function sendReply(
   }
 }
 
+const texts = new WeakMap<object, string>();
+const cachedLengthMax = 16_384;
+
+/** Routes freeze the items that they return again, so that each is encoded once. */
+function jsonOf(item: unknown): string {
+  if (typeof item !== 'object' || item === null || !Object.isFrozen(item))
+    return JSON.stringify(item);
+  const text = texts.get(item) ?? JSON.stringify(item);
+  if (text.length <= cachedLengthMax) texts.set(item, text);
+  return text;
+}
+
 /** Sends a long list chunk by chunk, as fast as the client reads: the whole list could exceed the memory, or the length of a string. */
 async function sendList(
   readers: Readers,
@@ -40,7 +52,7 @@ async function sendList(
   let chunk = '[';
   let separator = '';
   for (const item of items) {
-    chunk += `${separator}${JSON.stringify(item)}`;
+    chunk += `${separator}${jsonOf(item)}`;
     separator = ',';
     if (chunk.length < limits.listChunkLength) continue;
     if (!res.headersSent) res.writeHead(status, { ...headers, 'Content-Type': json });

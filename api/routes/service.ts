@@ -94,6 +94,19 @@ const statusOf = (view: View, service: Service) => ({
   ServiceStatus: serviceStatus(service, view.tasksOfService(service.id)),
 });
 
+const listed = new WeakMap<Service, { readonly counts: string; readonly item: object }>();
+
+/** The same object until the service or its task counts change. The subnets of its addresses never do. */
+function listItem(view: View, service: Service, withStatus: boolean): object {
+  const status = withStatus ? statusOf(view, service) : undefined;
+  const counts = Object.values(status?.ServiceStatus ?? {}).join();
+  const known = listed.get(service);
+  if (known?.counts === counts) return known.item;
+  const item = Object.freeze({ ...serviceView(service, false, view), ...status });
+  listed.set(service, { counts, item });
+  return item;
+}
+
 export const serviceActions: ObjectActions = {
   async list({ swarm }, asked) {
     const { filters, withStatus = false } = asked;
@@ -107,10 +120,7 @@ export const serviceActions: ObjectActions = {
         filters.exact('mode', modeOf(service)) &&
         filters.runtime(readServiceSpec(service.spec).TaskTemplate),
     );
-    return okObjects(found, asked, (service) => ({
-      ...serviceView(service, false, view),
-      ...(withStatus && statusOf(view, service)),
-    }));
+    return okObjects(found, asked, (service) => listItem(view, service, withStatus));
   },
 
   async show({ swarm }, word, { withDefaults = false, withStatus = true } = {}) {

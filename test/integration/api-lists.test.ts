@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { limits } from '../../domain/limits.ts';
-import { aTask, FakeSwarm, type Front, startFront } from '../support/api.ts';
+import { aService, aTask, FakeSwarm, type Front, startFront } from '../support/api.ts';
 
 /** Lists that are larger than V8's longest text, and than a client wants to hold. */
 const swarm = new FakeSwarm();
@@ -26,6 +27,24 @@ function fill(count: number, bytes: number): void {
   for (let i = 0; i < count; i++)
     swarm.apply({ op: 'put', kind: 'task', object: aTask({ id: `large${i}`, spec }) });
 }
+
+test('a repeated service list shows each change of the service and of its task counts', async () => {
+  const listed = async (query = '?status=true'): Promise<unknown> =>
+    json(await get(`/services${query}`));
+  const first = await listed();
+  expect(first).toMatchObject([{ ServiceStatus: { RunningTasks: 1 } }]);
+  expect(await listed()).toEqual(first);
+  swarm.apply({ op: 'put', kind: 'task', object: aTask({ id: 'second', slot: 2 }) });
+  expect(await listed()).toMatchObject([{ ServiceStatus: { RunningTasks: 2 } }]);
+  const Labels = { team: 'blue' };
+  swarm.apply({
+    op: 'put',
+    kind: 'service',
+    object: aService({ spec: { ...aService().spec, Labels } }),
+  });
+  expect(await listed()).toMatchObject([{ Spec: { Labels } }]);
+  expect(await listed('')).not.toHaveProperty('0.ServiceStatus');
+});
 
 test('a list up to a chunk has its length; a longer one comes in chunks; both are the same JSON', async () => {
   for (const [bytes, hasLength] of [
