@@ -31,7 +31,8 @@ const gatherMs = 3;
 const gatherMsOfNode = 0.1;
 const gatherMsMax = 500;
 /** Changes about nodes alone can wait longer: a new node has no tasks yet, and a thousand may join at once. */
-const calmFactor = 10;
+const calmMsOfNode = 10;
+const calmMsMax = 5_000;
 
 /** Sends the table of one network to its nodes. It holds digests only, and makes the rows from the state. */
 export class TableFeed {
@@ -131,8 +132,11 @@ export class TableFeed {
   #schedule(isUrgent: boolean): void {
     const { clock } = this.#ports;
     const now = clock.now();
-    const paceMs = Math.min(gatherMsMax, this.#nodes.size * gatherMsOfNode);
-    const dueAt = Math.max(now + gatherMs, this.#sentAt + paceMs * (isUrgent ? 1 : calmFactor));
+    const { size } = this.#nodes;
+    const paceMs = isUrgent
+      ? Math.min(gatherMsMax, size * gatherMsOfNode)
+      : Math.min(calmMsMax, size * calmMsOfNode);
+    const dueAt = Math.max(now + gatherMs, this.#sentAt + paceMs);
     if (this.#timer !== undefined) {
       if (dueAt >= this.#dueAt) return;
       clock.clearTimeout(this.#timer);

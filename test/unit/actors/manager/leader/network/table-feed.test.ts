@@ -31,3 +31,27 @@ test('nodes of a network that is removed are not late with what they were told o
   expect(feed.isOver).toBe(true);
   expect(late).toEqual([]);
 });
+
+test('in a large network, changes of nodes alone are sent together, unless a task waits for them', () => {
+  const world = new NetworkWorld(100);
+  world.run(1_000);
+  const clock = new VirtualClock();
+  const sentAt: number[] = [];
+  const feed = new TableFeed(world.ingress()!.id, {
+    view: world.store,
+    clock,
+    send: () => sentAt.push(clock.now()),
+    isAwaited: () => false,
+    giveUp: () => true,
+    report: () => undefined,
+  });
+  for (const { id } of [...world.store.list('node')].slice(0, 15)) {
+    world.apply([{ op: 'delete', kind: 'node', id }]);
+    feed.touch([`node/${id}`]);
+    clock.advance(100);
+  }
+  expect(sentAt).toEqual([3, 993]);
+  void feed.settled();
+  clock.advance(10);
+  expect(sentAt).toEqual([3, 993, 1_503]);
+});
