@@ -4,6 +4,7 @@ import { connect as connectPlain, type Socket } from 'node:net';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
+import type { Command } from 'commander';
 import { errorText } from '../../domain/errors.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
@@ -33,6 +34,15 @@ export const hostFlag = [
   '-H, --host <URL>',
   'daemon to connect to: unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST',
 ] as const;
+
+/** Returns a function that adds a subcommand with that flag. */
+export const daemonCommandsOf =
+  (parent: Command) =>
+  (name: string, description: string): Command =>
+    parent
+      .command(name)
+      .description(description)
+      .option(...hostFlag);
 
 /** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
 export function hostFrom(flag: string | undefined, env: Env = process.env): DaemonHost {

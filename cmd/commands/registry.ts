@@ -2,7 +2,7 @@ import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { ApiRegistry } from '../../api/routes/registry.ts';
 import { askDaemonJson } from '../client/ask-daemon.ts';
-import { hostFlag } from '../client/host.ts';
+import { daemonCommandsOf } from '../client/host.ts';
 import { columns } from '../columns.ts';
 import { readPassword } from '../confirm.ts';
 import { formatOption } from '../docker-compat.ts';
@@ -22,11 +22,7 @@ export function addRegistryCommands(program: Command): void {
   const registry = program
     .command('registry')
     .description('manage the swarm’s registry credentials');
-  const add = (name: string, description: string): Command =>
-    registry
-      .command(name)
-      .description(description)
-      .option(...hostFlag);
+  const add = daemonCommandsOf(registry);
   add('login', 'store or replace the credential that all nodes pull with')
     .argument(...server)
     .requiredOption('-u, --username <NAME>', 'username')

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { daemonCommandsOf } from '../client/host.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import type { ProxyOptions } from './run.ts';
@@ -10,11 +10,7 @@ export function addProxyCommands(program: Command): void {
   const proxy = program
     .command('proxy')
     .description('serve services over HTTPS, with automatic certificates');
-  const add = (name: string, description: string): Command =>
-    proxy
-      .command(name)
-      .description(description)
-      .option(...hostFlag);
+  const add = daemonCommandsOf(proxy);
   add('enable', 'start the proxy on ports 80 and 443, or change its settings')
     .option(
       '--email <ADDRESS>',

@@ -16,6 +16,7 @@ import {
   type PluginDirs,
   pluginDirs,
 } from '../../engine/plugins/engine-plugins.ts';
+import { engineRootDir } from '../engine-root.ts';
 import { capabilityOf, isCapable, withCsi } from './csi.ts';
 import type { CsiPlugin } from './csi-client.ts';
 import { stagesVolumes } from './csi-protocol.ts';
@@ -62,12 +63,12 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       const targetPath = join(places.published, id);
       const request = { ...shared, stagingTargetPath, targetPath };
       await csi.call('Node', 'NodePublishVolume', request, scope);
-      return onMachine(plugin, targetPath, await rootDir(engine, scope));
+      return onMachine(plugin, targetPath, await engineRootDir(engine, scope));
     });
   const unmount = ({ id, volumeId, driver }: MountedVolume, scope: AbortSignal): Promise<void> =>
     call(driver, scope, async (csi, plugin) => {
       const targetPath = join(places.published, id);
-      const path = onMachine(plugin, targetPath, await rootDir(engine, scope));
+      const path = onMachine(plugin, targetPath, await engineRootDir(engine, scope));
       // after an outage of the node, a task that was given up may still run
       if (await isMounted(engine, path, scope)) throw new Error('a container still uses it');
       await csi.call('Node', 'NodeUnpublishVolume', { volumeId, targetPath }, scope);
@@ -126,9 +127,6 @@ export function nodeVolumes(
     },
   };
 }
-
-const rootDir = async (engine: Pick<EngineClient, 'json'>, scope: AbortSignal): Promise<string> =>
-  ((await engine.json('/info', scope)) as { readonly DockerRootDir: string }).DockerRootDir;
 
 async function isMounted(
   engine: Pick<EngineClient, 'json'>,

@@ -5,6 +5,7 @@ import { hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import type { Report } from '../../lib/report.ts';
 import { spaceOf } from '../disk-space.ts';
+import { engineRootDir } from '../engine-root.ts';
 import {
   createdAtOf,
   inspectImage,
@@ -14,7 +15,7 @@ import {
   variantsOf,
 } from './engine-image.ts';
 
-type Engine = Pick<EngineClient, 'send'>;
+type Engine = Pick<EngineClient, 'send' | 'json'>;
 
 /** An image that was just built, tagged or loaded may be about to be deployed, ms. */
 const graceMs = 600_000;
@@ -37,10 +38,7 @@ export class ImageCleanup {
   async removeOne({ cleanup: percent, keep }: CleanupAsk): Promise<readonly string[]> {
     try {
       const images = await this.#list();
-      const { DockerRootDir } = (await this.#engine.send({ path: '/info' })) as {
-        readonly DockerRootDir: string;
-      };
-      const { free, size } = await spaceOf(DockerRootDir);
+      const { free, size } = await spaceOf(await engineRootDir(this.#engine));
       if (100 * (1 - free / size) < percent) return [];
       const used = await this.#used(keep.references);
       for (const { Id } of images.toSorted((a, b) => a.Created - b.Created)) {

@@ -17,6 +17,7 @@ import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { spaceOf } from '../disk-space.ts';
+import { engineRootDir } from '../engine-root.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import { directoryOf, removeVolume, untilUnused, volumeRefusal } from './engine-volumes.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
@@ -169,10 +170,7 @@ export class LocalVolumes implements VolumeStorage {
     job: Extract<VolumeJob, { do: 'prepare' }>,
     scope: AbortSignal,
   ): Promise<JobResult> {
-    const { DockerRootDir } = (await this.#engine.json('/info', scope)) as {
-      DockerRootDir: string;
-    };
-    const { free } = await spaceOf(join(DockerRootDir, 'volumes'));
+    const { free } = await spaceOf(join(await engineRootDir(this.#engine, scope), 'volumes'));
     const needed = job.bytes * 1.05;
     if (free < needed)
       throw volumeRefusal(
