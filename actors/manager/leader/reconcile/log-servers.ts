@@ -1,4 +1,4 @@
-import type { LogGroup } from '../../../../bus/ports.ts';
+import { BusError, type LogGroup } from '../../../../bus/ports.ts';
 import { formOf, isVoter, placedManagers, releaseOf } from '../../../../domain/members/form.ts';
 import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/members/plan.ts';
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
@@ -60,7 +60,9 @@ export class LogServersReconciler implements ClusterReconciler {
       const { clock, report } = this.#ports;
       // JetStream lists a new server shortly before it can place a replica there
       const isEarly =
-        /no suitable peers/.test(String(error)) && clock.now() - this.#changedAt < lookMs.settled;
+        error instanceof BusError &&
+        error.code === 'no-responder' &&
+        clock.now() - this.#changedAt < lookMs.settled;
       report('managers_step_failed', { error: String(error) }, isEarly ? 'info' : 'warn');
       throw error;
     }
