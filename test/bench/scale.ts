@@ -5,7 +5,7 @@ import { until } from '../support/engine.ts';
 import { labelCluster } from '../support/swarm-hosts.ts';
 import { cpuWhile, type Crowd, managerPids, processesOf, withCrowd } from './crowd.ts';
 import { profiled } from './profile.ts';
-import { median } from './statistics.ts';
+import { median, timed } from './statistics.ts';
 
 const workers = Number(process.env['SCALE_NODES'] ?? 1_000);
 const tasks = Number(process.env['SCALE_TASKS'] ?? 10_000);
@@ -63,7 +63,7 @@ async function measure(
   progress(`1k: ${JSON.stringify(small)}; ${crowd.takeEvents()}`);
   const large = await round(daemon, crowd, tasks, progress);
   progress(`${tasks / 1_000}k: ${JSON.stringify(large)}; ${crowd.takeEvents()}`);
-  const localImageS = await timed(() =>
+  const localImageS = await secondsOf(() =>
     must(daemon, 'POST', '/services/create', {
       Name: 'local',
       TaskTemplate: { ContainerSpec: { Image: 'sleep' } },
@@ -77,6 +77,7 @@ async function measure(
     removeS10k: large.removeS,
     daemonCpuMsPerTask1k: small.daemonMs,
     daemonCpuMsPerTask: large.daemonMs,
+    cpuMsPerTask: large.daemonMs + large.natsMs,
     natsCpuMsPerTask: large.natsMs,
     agentCpuMsPerTask: large.agentMs,
     messagesPerTask: large.messages,
@@ -87,6 +88,7 @@ async function measure(
     listMs1k: small.listMs,
     listMs10k: large.listMs,
     rssMb: large.rssMb,
+    natsRssMb: large.natsRssMb,
   };
 }
 
@@ -104,6 +106,7 @@ interface Round {
   readonly listMs: number;
   /** Of daemon and nats-server at the end. */
   readonly rssMb: number;
+  readonly natsRssMb: number;
 }
 
 async function round(
@@ -115,7 +118,7 @@ async function round(
   const name = `scale-${replicas}`;
   const sides = [[daemon.pid], [daemon.serverPid()], crowd.pids()] as const;
   const step = (what: string, act: () => Promise<void>): Promise<number> =>
-    profiled(`${what}-${replicas}`, processesOf(daemon, crowd), () => timed(act));
+    profiled(`${what}-${replicas}`, processesOf(daemon, crowd), () => secondsOf(act));
   const earlier = await crowd.traffic();
   const before = sides.map(cpuSeconds);
   const seconds = await step('start', async () => {
@@ -141,21 +144,28 @@ async function round(
     records: (await recordsSince(daemon)) / replicas,
   };
   const times: number[] = [];
-  for (let n = 0; n < lists; n++)
-    times.push((await timed(() => must(daemon, 'GET', '/tasks'))) * 1_000);
+  for (let n = 0; n < lists; n++) times.push(await timed(() => must(daemon, 'GET', '/tasks')));
   const rssMb = residentBytes(managerPids(daemon)) / 2 ** 20;
+  const natsRssMb = residentBytes([daemon.serverPid()]) / 2 ** 20;
   const removeS = await step('remove', async () => {
     await must(daemon, 'DELETE', `/services/${name}`);
     await until(() => isEmpty(daemon), patienceMs, 'all tasks to be gone');
   });
-  return { seconds, removeS, daemonMs, natsMs, agentMs, ...counts, listMs: median(times), rssMb };
+  return {
+    seconds,
+    removeS,
+    daemonMs,
+    natsMs,
+    agentMs,
+    ...counts,
+    listMs: median(times),
+    rssMb,
+    natsRssMb,
+  };
 }
 
-async function timed(act: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
-  await act();
-  return (performance.now() - began) / 1_000;
-}
+const secondsOf = async (act: () => Promise<unknown>): Promise<number> =>
+  (await timed(act)) / 1_000;
 
 /** The answer's text; throws what the API said instead. */
 async function must(daemon: Daemon, method: string, path: string, body?: object): Promise<string> {

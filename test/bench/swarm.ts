@@ -5,7 +5,7 @@ import { Cluster, type System } from './swarm/cluster.ts';
 import { type Rows, steps } from './swarm/steps.ts';
 
 const {
-  SWARM_ROUNDS = '3',
+  SWARM_ROUNDS = '2',
   SWARM_STEPS = Object.keys(steps).join(),
   SWARM_SYSTEMS = 'swarm,natswarm',
 } = process.env;

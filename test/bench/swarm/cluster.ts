@@ -8,12 +8,6 @@ import type { Host, Hosts } from '../../support/hosts.ts';
 
 export type System = 'swarm' | 'natswarm';
 
-export async function timed(work: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
-  await work();
-  return performance.now() - began;
-}
-
 /** Polls at a twentieth of the time waited, so that neither the error nor the load is large. */
 export async function poll(isDone: () => Promise<boolean>): Promise<void> {
   for (const began = performance.now(); !(await isDone()); ) {
@@ -134,8 +128,5 @@ export function cpuMs(pid: number): number {
   );
   return sum(threads) / 1e6 + sum(children) * 10;
 }
-
-export const residentMB = (pid: number): number =>
-  Number(/VmRSS:\s*(\d+)/.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) / 1_024;
 
 export const programOf = (pid: number): string => read(`/proc/${pid}/comm`).trim();

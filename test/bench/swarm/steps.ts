@@ -1,12 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
+import { residentBytes } from '../../support/daemon.ts';
 import { SLEEP } from '../../support/engine.ts';
 import type { Host } from '../../support/hosts.ts';
 import { nodeIdOf } from '../../support/swarm-hosts.ts';
 import { range } from '../../support/tier.ts';
-import { median } from '../statistics.ts';
-import { type Cluster, cpuMs, poll, programOf, residentMB, sum, timed } from './cluster.ts';
+import { median, timed } from '../statistics.ts';
+import { type Cluster, cpuMs, poll, programOf, sum } from './cluster.ts';
 
 export type Rows = Record<string, number>;
 type Progress = (line: string) => void;
@@ -39,7 +40,7 @@ async function idleUse(
     all.map(({ pid, cpu }) => ({
       name: programOf(pid),
       cpu: (100 * Math.max(0, cpuMs(pid) - cpu)) / ms,
-      memory: residentMB(pid),
+      memory: residentBytes([pid]) / 2 ** 20,
     })),
   );
   for (const all of used)
