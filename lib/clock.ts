@@ -29,6 +29,20 @@ export function pause(clock: Clock, ms: number, scope: AbortSignal): Promise<voi
   });
 }
 
+/** Distances of ticks, ms, and how much too early a timer may fire. */
+const ticksMs = [1_000, 500, 250] as const;
+const earlyMs = 5;
+
+/** Shortens a pause to the last tick within it. Periodic checks then wake an idle process together, which costs less than one by one. */
+export function untilTick(clock: Pick<Clock, 'now'>, ms: number): number {
+  const tickMs = ticksMs.find((one) => one <= ms);
+  return tickMs === undefined ? ms : ms + earlyMs - ((clock.now() + ms + earlyMs) % tickMs);
+}
+
+/** The pause between periodic checks. */
+export const tick = (clock: Clock, ms: number, scope: AbortSignal): Promise<void> =>
+  pause(clock, untilTick(clock, ms), scope);
+
 /** The reason of aborted scopes. Created once, because an error for each costs as much as the start of an actor. */
 export const scopeOver = new DOMException('This operation was aborted', 'AbortError');
 

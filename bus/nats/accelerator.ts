@@ -1,5 +1,5 @@
 import { limits } from '../../domain/limits.ts';
-import { type Clock, pause } from '../../lib/clock.ts';
+import { type Clock, pause, tick } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
 import { askServers, leads, metaGroup, type ServerReport } from './jsz.ts';
 import type { NatsLink } from './link.ts';
@@ -59,7 +59,7 @@ export class Accelerator {
         this.#held.clear();
         this.#pokes = 0;
         this.#last = undefined;
-        await pause(clock, stalledMs - this.#options.stalledForMs(), scope);
+        await tick(clock, stalledMs - this.#options.stalledForMs(), scope);
       }
     }
   }
@@ -131,7 +131,7 @@ export function accelerateElections(
     for (let dueAt = 0; !scope.aborted; ) {
       const leftMs = lookUpMs.stalled - stalledForMs();
       if (leftMs > 0 && clock.now() < dueAt) {
-        await pause(clock, leftMs, scope);
+        await tick(clock, leftMs, scope);
         continue;
       }
       // without a response, the last result is the best

@@ -2,6 +2,7 @@ import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { searchMs } from '../../domain/assign/leader-search.ts';
+import { systemClock, untilTick } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 
 /** How often the server gets a ping, and how long it may stay silent, ms. */
@@ -26,7 +27,7 @@ export async function watchOver(
   onMute: (server: string) => void,
 ): Promise<void> {
   while (!connection.isClosed()) {
-    await pause(askEveryMs);
+    await pause(untilTick(systemClock, askEveryMs));
     const answer = connection.flush().then(
       () => true,
       () => true, // closed
@@ -77,10 +78,10 @@ function greet(server: string, signal: AbortSignal, onGreeting: (server: string)
   });
 }
 
-/** Clears its timer, which would wake an idle daemon for nothing. */
+/** Clears its timer, which would wake an idle daemon for nothing. With `unref` it would do so even then. */
 function within(ms: number, answer: Promise<boolean>): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, ms, false).unref();
+    const timer = setTimeout(resolve, ms, false);
     answer.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }

@@ -1,6 +1,6 @@
 import { type Shares, surplus, type Unauthenticated } from '../../domain/fair-share.ts';
 import { limits } from '../../domain/limits.ts';
-import { type Clock, pause } from '../../lib/clock.ts';
+import { type Clock, tick } from '../../lib/clock.ts';
 import type { NatsLink } from './link.ts';
 import { connectionsOf, kickMany } from './server-requests.ts';
 
@@ -38,7 +38,7 @@ export class UnauthenticatedConnections {
     while (!scope.aborted) {
       // without a response there is nothing to do: the link reconnects
       const gone = await this.look().catch(() => 0);
-      await pause(clock, gone > 0 ? soonMs : lookEveryMs, scope);
+      await tick(clock, gone > 0 ? soonMs : lookEveryMs, scope);
     }
   }
 

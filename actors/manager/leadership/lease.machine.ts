@@ -1,7 +1,7 @@
 import { fromCallback, setup } from 'xstate';
 import type { HeartbeatReply } from '../../../bus/bodies.ts';
 import type { Room } from '../../../domain/disk-room.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, untilTick } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { provided, providedCallback } from '../../../supervisors/provided.ts';
 import { isAlone, leaseEnd, termMs } from './quorum.ts';
@@ -78,7 +78,7 @@ const heartbeats = (ports: LeaseMachinePorts) =>
     };
     const round = (): void => {
       if (scope.aborted) return;
-      timer = clock.setTimeout(round, termMs.heartbeatEvery);
+      timer = clock.setTimeout(round, untilTick(clock, termMs.heartbeatEvery));
       for (const id of listeners())
         if (id !== nodeId) background(tell(id), report, 'heartbeat_failed');
       look();

@@ -1,6 +1,6 @@
 import type { LogRecord, StateLog, Unsubscribe } from '../../../bus/ports.ts';
 import { limits } from '../../../domain/limits.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, untilTick } from '../../../lib/clock.ts';
 import { LogContradiction, type Replica } from './replica.ts';
 
 /** Interval between looks for gaps, ms; and after how many looks the log is read without a sign of new records. */
@@ -65,7 +65,7 @@ export class LogTail {
       );
     this.#looks += 1;
     if (replica.store.index < this.#known || this.#looks % blindLookEvery === 0) this.fill();
-    this.#timer = clock.setTimeout(() => this.#look(), fillEveryMs);
+    this.#timer = clock.setTimeout(() => this.#look(), untilTick(clock, fillEveryMs));
   }
 
   #take(record: LogRecord): void {

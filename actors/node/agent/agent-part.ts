@@ -11,7 +11,7 @@ import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import { errorText } from '../../../domain/errors.ts';
 import type { NodeDescription, NodeTls } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
-import { aborted, pause } from '../../../lib/clock.ts';
+import { aborted, tick } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import { Agent, type AgentOptions } from '../../agent/agent.ts';
@@ -233,7 +233,7 @@ async function checkNetworks(
   { clock, report }: Watch,
   scope: AbortSignal,
 ): Promise<void> {
-  for (; !scope.aborted; await pause(clock, networksEveryMs, scope))
+  for (; !scope.aborted; await tick(clock, networksEveryMs, scope))
     await netplane.check().catch(reportTo(report, 'networks_not_checked'));
 }
 
@@ -244,7 +244,7 @@ async function publishLoad(
   scope: AbortSignal,
 ): Promise<void> {
   if (load === undefined) return;
-  for (; !scope.aborted; await pause(clock, loadEveryMs, scope))
+  for (; !scope.aborted; await tick(clock, loadEveryMs, scope))
     bus.publish(subjects.agent(nodeId, 'load'), await load());
 }
 
@@ -252,7 +252,7 @@ async function watchAddress(
   { ports, identity, emit, runtime, report }: AgentPartOptions,
   scope: AbortSignal,
 ): Promise<void> {
-  for (; !scope.aborted; await pause(runtime.clock, addressEveryMs, scope)) {
+  for (; !scope.aborted; await tick(runtime.clock, addressEveryMs, scope)) {
     const addresses = await ports
       .movedAddresses(identity())
       .catch(reportTo(report, 'address_not_known'));

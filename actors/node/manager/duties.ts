@@ -4,7 +4,7 @@ import { routePeers } from '../../../domain/members/form.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { type Clock, pause } from '../../../lib/clock.ts';
+import { type Clock, pause, tick } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import type { Manager } from '../../manager/manager.ts';
 import { lockOf } from './log-membership.ts';
@@ -182,7 +182,7 @@ export async function keepMarks(
   scope: AbortSignal,
 ): Promise<void> {
   let stepped = manager.view().index;
-  for (; !scope.aborted; await pause(clock, pauseMs.marks, scope))
+  for (; !scope.aborted; await tick(clock, pauseMs.marks, scope))
     try {
       await seen.flush();
       const { index } = manager.view();
@@ -227,7 +227,7 @@ export function watchDisk(
     while (!scope.aborted) {
       const disk = await space(dir).catch(() => undefined);
       if (disk !== undefined && !scope.aborted) take(disk);
-      await pause(clock, lookEveryMs, scope);
+      await tick(clock, lookEveryMs, scope);
     }
   };
   background(look(), report, 'disk_not_watched');

@@ -42,7 +42,7 @@ export async function untilCopied(
  * How often a manager checks that its server is in the group, and how long it must have been missing, ms. A leader of the
  * servers that has lost the others, and may not have received this one's messages, gives up within half of that time.
  */
-const forgottenMs = { look: 5_000, whole: 20_000 } as const;
+const forgottenMs = { look: 5_000, lookAsMember: 15_000, whole: 20_000 } as const;
 
 /**
  * Resolves when the log's servers have continued without this manager's server for long, although it runs and receives their
@@ -56,14 +56,11 @@ export async function untilForgotten(
 ): Promise<void> {
   let since: number | undefined;
   for (;;) {
-    const isOut = await group.isMember().then(
-      (isMember) => !isMember,
-      () => false,
-    );
+    const isMember = await group.isMember().catch(() => undefined);
     scope.throwIfAborted();
-    since = isOut ? (since ?? clock.now()) : undefined;
+    since = isMember === false ? (since ?? clock.now()) : undefined;
     if (since !== undefined && clock.now() - since >= forgottenMs.whole) return;
-    await pause(clock, forgottenMs.look, scope);
+    await pause(clock, isMember ? forgottenMs.lookAsMember : forgottenMs.look, scope);
     scope.throwIfAborted();
   }
 }

@@ -1,7 +1,7 @@
 import { Fault } from '../../../domain/errors.ts';
 import { bestInformedFirst, placedManagers } from '../../../domain/members/form.ts';
 import { backoffMs } from '../../../lib/async.ts';
-import { pause } from '../../../lib/clock.ts';
+import { pause, tick } from '../../../lib/clock.ts';
 import type { Report } from '../../../lib/report.ts';
 import type { Manager } from '../../manager/manager.ts';
 import type { LogOffer } from './log-membership.ts';
@@ -132,7 +132,7 @@ export class LogFollower {
           }
           known = await this.#learn(found, known, scope);
         }
-      await pause(this.#own.ports.clock, pauseMs.watching, scope);
+      await tick(this.#own.ports.clock, pauseMs.watching, scope);
     }
   }
 

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
-import { pause, systemClock, timeoutSignal } from '../../../lib/clock.ts';
+import { pause, systemClock, timeoutSignal, untilTick } from '../../../lib/clock.ts';
 import { settle } from '../../support/settle.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -75,4 +75,14 @@ test('a timeout that nothing but AbortSignal.any knows of fires after a garbage 
   collect();
   await pause(systemClock, 500, scope.signal);
   expect(reason).toMatchObject({ name: 'TimeoutError' });
+});
+
+test.each([
+  ['ends at the last tick within it', 130, 3_000, 2_870],
+  ['keeps its rate after some work', 1_020, 1_000, 980],
+  ['does not repeat a tick that fired early', 999, 1_000, 1_001],
+  ['uses closer ticks if it is shorter', 500, 450, 250],
+  ['is exact if it is shorter than a tick', 130, 100, 100],
+])('a periodic pause %s', (_, now, ms, expected) => {
+  expect(untilTick({ now: () => now }, ms)).toBe(expected);
 });

@@ -22,6 +22,7 @@ import { entryIn } from '../../../../domain/maps.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { inSlices } from '../../../../lib/async.ts';
+import { untilTick } from '../../../../lib/clock.ts';
 import { background } from '../../../../lib/report.ts';
 import { Supervisor, type SupervisorPorts } from '../../../../supervisors/supervisor.ts';
 import { withTraces } from '../../traces.ts';
@@ -154,7 +155,11 @@ export class Dispatcher {
 
   #look(): void {
     for (const [, actor] of this.#nodes.list()) checkHeartbeats(this.#sessions, actor);
-    this.#looking = this.#ports.clock.setTimeout(() => this.#look(), this.#heartbeat.everyMs / 2);
+    const { clock } = this.#ports;
+    this.#looking = clock.setTimeout(
+      () => this.#look(),
+      untilTick(clock, this.#heartbeat.everyMs / 2),
+    );
   }
 
   async stop(): Promise<void> {

@@ -103,6 +103,9 @@ describe('a server that was taken out of the group while it was away', () => {
   test('is found when the others have long gone on without it', async () => {
     expect(await foundAfter(() => 'out')).toBeGreaterThanOrEqual(20);
   });
+  test('is found after it was a member', async () => {
+    expect(await foundAfter((second) => (second < 1 ? 'in' : 'out'))).toBeLessThanOrEqual(36);
+  });
   test.each<[string, (second: number) => Look]>([
     ['it is there', () => 'in'],
     ['the JetStream cluster has no leader', () => 'silent'],
