@@ -351,6 +351,14 @@ describe('ends and crashes', () => {
       } finally {
         await engine.start();
       }
+      // the third task may run before the node reports the end of the first two
+      const ended = () =>
+        daemon.mustDocker('service', 'ps', '-q', '-f', 'desired-state=shutdown', 'a');
+      await until(
+        async () => (await ended()).split('\n').length >= 2,
+        30_000,
+        'the end of the first tasks',
+      );
       await until(
         async () =>
           (await daemon.mustDocker('service', 'ls', '--format', '{{.Replicas}}')) === '3/3',
