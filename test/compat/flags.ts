@@ -51,7 +51,11 @@ const containerOf = (name: string, keep: string): Row =>
   );
 
 const all: readonly Row[] = [
-  docker(`service create --detach --quiet --name full ${flagged} natswarm-sleep:1`),
+  docker(`service create --detach --quiet --name full ${flagged} natswarm-sleep:1`, {
+    differs: 'natswarm warns about start-first updates of a service that writes to a local volume',
+    natswarm:
+      /^exit 0\n<id>\n--- stderr\nwith start-first, two tasks of full write to volume vol-\{\{\.Task\.Slot\}\} during an update\. Use stop-first for a database\nimage natswarm-sleep:1 could not be accessed (?:.+\n){3}versions of the image\.$/,
+  }),
   docker('service inspect full', { settled: true }),
   docker('service inspect --pretty full'),
   docker(
