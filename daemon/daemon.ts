@@ -1,5 +1,4 @@
 import { setPriority } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import type { Executor } from '../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
 import { dockerNetworks } from '../engine/docker-networks.ts';
@@ -49,8 +48,6 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   } catch {
     // a container may lack the permission: the daemon runs with the normal priority
   }
-  // by default, V8 lets the heap grow to four times its live data between full collections
-  setFlagsFromString('--heap-growing-percent=50');
   const scope = sharedScope();
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.once(signal, () => {
