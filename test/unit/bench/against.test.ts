@@ -14,3 +14,9 @@ test('medians of the figures that both versions give, and their ratio', () => {
   ];
   expect(compare(earlier, now)).toEqual([{ figure: 'perS', before: 200, now: 300, ratio: 1.5 }]);
 });
+
+test('with two runs, both count', () => {
+  expect(compare([{ ms: 30 }, { ms: 10 }], [{ ms: 10 }, { ms: 70 }])).toEqual([
+    { figure: 'ms', before: 20, now: 40, ratio: 2 },
+  ]);
+});
