@@ -12,7 +12,7 @@ export class Operations {
   /** Of commands: what the CLI says of them. */
   done = 0;
   failed = 0;
-  /** The failures by their error message, without IDs and numbers. */
+  /** The failures by their command and error message, without IDs and numbers. */
   readonly causes = new Map<string, number>();
   readonly #managers: readonly Host[];
   readonly #workers: readonly Host[];
@@ -102,7 +102,7 @@ export class Operations {
     }
   }
 
-  /** What it prints; undefined when it fails. */
+  /** What it prints; undefined when it fails. That there is no unlock key is an answer, and is not worth a retry. */
   async #cli(...args: string[]): Promise<string | undefined> {
     const host = this.#random.pick(this.#managers);
     const { code, stdout, stderr } = await host.daemon.dockerWith(
@@ -112,10 +112,11 @@ export class Operations {
     if (code === 0) this.done += 1;
     else {
       this.failed += 1;
-      const cause = stderr.trim().replaceAll(/\S*\d\S*/g, '_') || `exit code ${code}`;
+      const message = stderr.trim().replaceAll(/\S*\d\S*/g, '_') || `exit code ${code}`;
+      const cause = `${args.join(' ')}: ${message}`;
       this.causes.set(cause, (this.causes.get(cause) ?? 0) + 1);
     }
-    return code === 0 ? stdout.trim() : undefined;
+    return code === 0 || stderr.includes('no unlock key is set') ? stdout.trim() : undefined;
   }
 
   async #insist(...args: string[]): Promise<void> {
