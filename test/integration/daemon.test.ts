@@ -352,13 +352,8 @@ describe('ends and crashes', () => {
         await engine.start();
       }
       // the third task may run before the node reports the end of the first two
-      const ended = () =>
-        daemon.mustDocker('service', 'ps', '-q', '-f', 'desired-state=shutdown', 'a');
-      await until(
-        async () => (await ended()).split('\n').length >= 2,
-        30_000,
-        'the end of the first tasks',
-      );
+      const ended = () => daemon.mustDocker('service', 'ps', '-qf', 'desired-state=shutdown', 'a');
+      await until(async () => (await ended()).split('\n').length >= 2, 30_000, 'two tasks to end');
       await until(
         async () =>
           (await daemon.mustDocker('service', 'ls', '--format', '{{.Replicas}}')) === '3/3',
