@@ -44,6 +44,7 @@ const series: Series = {
     bus_not_reached: '',
     hello_refused: '',
     hello_unanswered: '',
+    log_not_created: 'error',
     not_described: '',
     manager_not_enrolled: '',
     seat_not_told: 'by',

@@ -90,6 +90,9 @@ export async function areJoinersLost(
   return false;
 }
 
+/** Pause between attempts to create the log of several managers, ms. */
+const createRetryMs = 100;
+
 /** The servers that keep the log of this manager's generation. All promises reject when the scope ends. */
 export interface LogServers extends Pick<ManagerLinks, 'ready' | 'create'> {
   /** Resolves when the log has an up-to-date copy on this manager's server. */
@@ -103,6 +106,7 @@ export interface GenerationHandoverOptions {
   readonly files: Pick<ManagerFiles, 'beginGeneration' | 'journal' | 'keepOnly' | 'writePeers'>;
   readonly servers: LogServers;
   readonly others: Pick<LogFollower, 'fetchState' | 'begun'>;
+  readonly clock: Clock;
   readonly report: Report;
 }
 
@@ -138,20 +142,25 @@ export class GenerationHandover {
     return true;
   }
 
-  /** Makes the log of several managers. False when the others did not come, or were lost meanwhile. */
+  /**
+   * Makes the log of several managers. False when the others did not come, or were lost meanwhile.
+   * Failures are retried here: a restart of the manager would reset the time limit, and writes wait until it ends.
+   */
   async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
-    const { servers } = this.#options;
-    const limit = servers.foundingPatience();
-    const either = firstToEnd([scope, limit]);
-    try {
-      await servers.ready(either);
-      await within(either, servers.create(first, 2));
-      return true;
-    } catch (error) {
-      if (scope.aborted || !limit.aborted) throw error;
-      await this.#giveUp();
-      return false;
-    }
+    const { servers, clock, report } = this.#options;
+    const limit = firstToEnd([scope, servers.foundingPatience()]);
+    while (!limit.aborted)
+      try {
+        await within(limit, servers.ready(limit));
+        await within(limit, servers.create(first, 2));
+        return true;
+      } catch (error) {
+        if (!limit.aborted) report('log_not_created', { error: String(error) });
+        await pause(clock, createRetryMs, limit);
+      }
+    scope.throwIfAborted();
+    await this.#giveUp();
+    return false;
   }
 
   /** This generation has its first record: what is acknowledged from here on may be in its log only. */

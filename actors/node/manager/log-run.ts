@@ -149,6 +149,7 @@ export class LogRun {
           firstToEnd([timeoutOn(clock, foundingPatienceMs), this.#joinersLost.signal]),
       },
       others: this.#follower,
+      clock,
       report: this.#report,
     });
   }

@@ -2,17 +2,23 @@ import { describe, expect, test } from '@jest/globals';
 import type { Manager } from '../../../../../actors/manager/manager.ts';
 import {
   GenerationHandover,
+  type LogServers,
   untilForgotten,
 } from '../../../../../actors/node/manager/generation-handover.ts';
 import type { LogMembership } from '../../../../../actors/node/manager/log-membership.ts';
+import type { Journal } from '../../../../../bus/ports.ts';
+import { timeoutOn } from '../../../../../lib/clock.ts';
 import { settle } from '../../../../support/settle.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const scope = new AbortController().signal;
 
-/** The disk of a manager `a` that has been let in, but does not know yet. */
-function disk() {
-  let place: LogMembership = { nodeId: 'a', generation: 2, form: 'several', joining: true };
+const patienceMs = 3_000;
+
+/** The disk of a manager `a` in generation 2. */
+function disk(role: Partial<LogMembership>, servers: Partial<LogServers> = {}) {
+  let place: LogMembership = { nodeId: 'a', generation: 2, form: 'several', ...role };
+  const clock = new VirtualClock();
   const journals = new Set([2]);
   const handover = new GenerationHandover({
     own: {
@@ -28,9 +34,7 @@ function disk() {
         journals.add(generation);
         return Promise.resolve();
       },
-      journal: () => {
-        throw new Error('no journal is read');
-      },
+      journal: () => ({ load: () => Promise.resolve({ checkpoint: { seq: 73 } }) }) as Journal,
       keepOnly: (generation) => {
         for (const other of journals) if (other !== generation) journals.delete(other);
       },
@@ -40,12 +44,14 @@ function disk() {
       ready: () => Promise.resolve(),
       create: () => Promise.resolve(),
       copied: () => Promise.resolve(),
-      foundingPatience: () => scope,
+      foundingPatience: () => timeoutOn(clock, patienceMs),
+      ...servers,
     },
+    clock,
     others: { fetchState: () => Promise.resolve(), begun: () => Promise.resolve() },
     report: () => undefined,
   });
-  return { handover, place: () => place, journals };
+  return { handover, place: () => place, journals, clock };
 }
 
 const next = { generation: 3, form: 'alone', founder: 'a' } as const;
@@ -60,7 +66,7 @@ const manager = {
 test.each(['advance', 'retreat'] as const)(
   'the answer that a manager counts comes when the next generation has begun (%s): that one is kept',
   async (way) => {
-    const { handover, place, journals } = disk();
+    const { handover, place, journals } = disk({ joining: true });
     let answer = (): void => undefined;
     const told = new Promise<{ index: number; result: unknown }>((resolve) => {
       answer = () => resolve({ index: 73, result: {} });
@@ -74,6 +80,38 @@ test.each(['advance', 'retreat'] as const)(
     expect(place()).toEqual({ nodeId: 'a', generation: 3, form: 'alone', founding: { after: 73 } });
   },
 );
+
+describe('the founder of a log of several managers', () => {
+  const fail = (): Promise<void> => Promise.reject(new Error('timeout'));
+  const hang = (): Promise<void> => new Promise(() => undefined);
+  /** The outcome at the time limit. */
+  async function found(servers: Partial<LogServers>) {
+    const { handover, place, clock } = disk({ founding: { after: 73 } }, servers);
+    let isOpen: unknown = 'pending';
+    const note = (outcome: unknown): unknown => (isOpen = outcome);
+    handover.open(false, scope).then(note, note);
+    while (clock.now() < patienceMs) {
+      await settle();
+      clock.advance(100);
+    }
+    await settle();
+    return { isOpen, ...place() };
+  }
+
+  test('retries a failed creation', async () => {
+    let attempts = 0;
+    const create = (): Promise<void> => (++attempts < 3 ? fail() : Promise.resolve());
+    expect(await found({ create })).toMatchObject({ isOpen: true, generation: 2, form: 'several' });
+    expect(attempts).toBe(3);
+  });
+  test.each([
+    ['each creation fails', { create: fail }],
+    ['the creation is pending', { create: hang }],
+    ['the readiness check is pending', { ready: hang }],
+  ])('continues alone at the time limit if %s', async (_, servers) => {
+    expect(await found(servers)).toMatchObject({ isOpen: false, generation: 3, form: 'alone' });
+  });
+});
 
 describe('a server that was taken out of the group while it was away', () => {
   type Look = 'in' | 'out' | 'silent';
