@@ -64,17 +64,25 @@ const losses = {
   cut: { lose: (host: Host) => hosts.cut(host), restore: (host: Host) => hosts.heal(host) },
 } as const;
 
-/** Where a second manager is to come, the first one has closed its own log. */
-const closings = (): number => (one.daemon.log().match(/"generation_closed"/g) ?? []).length;
+const logged = (event: string): number => one.daemon.log().split(`"${event}"`).length - 1;
+
+/**
+ * Resolves `ms` after the first manager closes its log for the second one, or when it leads again, if that is sooner: the
+ * join is then about to complete, and after that the loss of one of two managers is a loss of quorum.
+ */
+async function duringHandover(ms: number): Promise<void> {
+  const [closed, led] = [logged('generation_closed'), logged('leading')];
+  await until(async () => logged('generation_closed') > closed, 30_000, 'the log to be closed');
+  const end = performance.now() + ms;
+  while (performance.now() < end && logged('leading') === led) await pause(5);
+}
 
 async function lose(joiner: Host, how: keyof typeof losses, atMs: number): Promise<void> {
   const managers = joiner === hosts.host(2) ? 1 : 2;
   const token = await one.mustDocker('swarm', 'join-token', '--quiet', 'manager');
   const writing = new Writing();
-  const before = closings();
   const joining = joiner.docker('swarm', 'join', '--token', token, `${one.ip}:2377`);
-  if (managers === 1) await until(async () => closings() > before, 30_000, 'the log to be closed');
-  await pause(atMs);
+  await (managers === 1 ? duringHandover(atMs) : pause(atMs));
   await losses[how].lose(joiner);
   const acked = writing.acked.length;
   await until(async () => writing.acked.length > acked + 20, 60_000, 'writes to go on');
@@ -107,7 +115,7 @@ test.each([
   ['kill', 0],
   ['cut', 200],
   ['power', 500],
-] as const)('the second manager: %s, %i ms after the log was closed', async (how, atMs) => {
+] as const)('the second manager: %s, up to %i ms after the log was closed', async (how, atMs) => {
   await lose(hosts.host(2), how, atMs);
   await leave(hosts.host(2), [one]);
 });
