@@ -23,6 +23,7 @@ export const imageNamesLevel = 19;
 export const sentLoadLevel = 20;
 export const homesLevel = 21;
 export const proxyLevel = 22;
+export const copiesLevel = 23;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -62,6 +63,10 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   {
     level: proxyLevel,
     adds: 'the HTTPS proxy, registry logins, image cleanup, and secrets as environment variables',
+  },
+  {
+    level: copiesLevel,
+    adds: 'missing and staged copies of local volumes, and backup histories',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

@@ -10,15 +10,17 @@ import {
   claimsOf,
   localClaimsOf,
   sidecarsOf,
-  slotNameOf,
   tracksVolumes,
   type VolumeClaim,
 } from '../volumes/claims.ts';
-import { copiesIn, copyOn, type Home, type HomeDrafts } from '../volumes/copies.ts';
+import { copiesIn, type Home } from '../volumes/copies.ts';
+import type { HomeDrafts } from '../volumes/drafts.ts';
+import { type Expectations, expectationsOf } from '../volumes/expectations.ts';
 import {
   constraintsAllow,
   homesFor,
   lockOn,
+  mayMountOn,
   needsSurvey,
   peersOf,
   volumesAround,
@@ -39,7 +41,7 @@ export interface Affinity {
   /** Explains why the last attempt has failed, if a volume is the reason. */
   readonly explain: (nodes: NodeSet) => string | undefined;
   /** Records the choice, and returns further fields of the task. */
-  readonly take: (nodeId: string) => Pick<Task, 'owner' | 'localVolumes'>;
+  readonly take: (nodeId: string) => Pick<Task, 'owner'> & Expectations;
 }
 
 interface Need extends VolumeClaim {
@@ -108,10 +110,9 @@ export function affinityOf(
     },
     take(nodeId) {
       if (!backupPlanOf(task.spec)) for (const need of needs) homes.bind(need, nodeId);
-      const localVolumes = expectedVolumes(view, task, needs, nodeId);
       return {
         ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
-        ...(localVolumes.length > 0 && { localVolumes }),
+        ...expectationsOf(view, task, needs, nodeId),
       };
     },
   };
@@ -160,11 +161,10 @@ const atHome = ({ name, copies }: Need): Filter =>
   onNode((node) => isOn(copies, node), `volume ${name} is not on`);
 
 const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
-  onNode(({ id }) => {
-    const { state = 'found', isPruned } = copyOn(home, id) ?? {};
-    if (isPruned || state === 'partial') return false;
-    return state === 'live' || (home.transfer?.to !== id && (state === 'found' || !isPinned));
-  }, `an outdated copy of volume ${name} ("natswarm volume prune ${name}") is on`);
+  onNode(
+    ({ id }) => mayMountOn(home, id, isPinned),
+    `an outdated copy of volume ${name} ("natswarm volume prune ${name}") is on`,
+  );
 
 /** The cooldown of a flapping node must not separate tasks from their data. */
 const readyOrHome = (needs: readonly Need[], owner: Task | undefined): Filter => ({
@@ -191,21 +191,6 @@ const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[]
       '',
     );
   });
-
-/** A volume that a user has removed together with its service may start empty, with a warning. */
-function expectedVolumes(
-  view: View,
-  task: Task,
-  needs: readonly Need[],
-  nodeId: string,
-): NonNullable<Task['localVolumes']> {
-  const createdAt = view.service(task.serviceId)?.meta.createdAt ?? 0;
-  return needs.flatMap(({ name, home, user, isPinned }) => {
-    const { confirmedAt } = copyOn(home, nodeId) ?? {};
-    if (confirmedAt === undefined || user !== slotNameOf(task)) return [];
-    return { name, isRequired: isPinned && confirmedAt >= createdAt };
-  });
-}
 
 /** The running task whose network namespace a sidecar joins: that of the same node or slot, or else the first. */
 function ownerFor(view: View, task: Task): Task | Wait | undefined {

@@ -1,7 +1,7 @@
 import type { Task } from '../model/objects.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { HomeDrafts } from '../volumes/copies.ts';
+import { HomeDrafts } from '../volumes/drafts.ts';
 import { Claims } from './claims.ts';
 import type { Load, LoadedNode } from './node-set.ts';
 import { clusterMounts, Volumes } from './volumes.ts';

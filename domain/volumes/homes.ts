@@ -18,7 +18,7 @@ import {
   tasksUsing,
   type VolumeClaim,
 } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy, isNodeUp, hostOfNode } from './copies.ts';
+import { copiesIn, copyOn, type Home, hostOfCopy, isNodeUp, hostOfNode } from './copies.ts';
 
 /** A task cannot be placed yet. */
 export interface Wait {
@@ -101,6 +101,13 @@ const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): bo
   replicasOn(task, copy) >= replicasPerNode(task) ||
   (!constraintsAllow(task, view.node(copy.nodeId)) &&
     presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length));
+
+/** Whether a task may mount whatever this node has under the volume's name. */
+export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boolean {
+  const { state = 'found', isPruned } = copyOn(home, nodeId) ?? {};
+  if (isPruned || state === 'partial') return false;
+  return state === 'live' || (home.transfer?.to !== nodeId && (state === 'found' || !isPinned));
+}
 
 /** A backup reads the files while its task is `starting`. */
 export const stopsUsers = (task: Task): boolean =>

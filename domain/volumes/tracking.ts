@@ -21,7 +21,8 @@ import {
   tasksUsing,
   volumePolicyOf,
 } from './claims.ts';
-import { copiesIn, copyOn, HomeDrafts, newCopy, withCopy } from './copies.ts';
+import { copiesIn, copyOn, newCopy, withCopy } from './copies.ts';
+import { HomeDrafts } from './drafts.ts';
 import { needsSurvey, stopsUsers, volumesAround } from './homes.ts';
 
 /** Keeps the records of volumes in line with what tasks do. */
