@@ -4,64 +4,96 @@ import { replicasOf } from '../../domain/orchestrate/sleep.ts';
 import { range, sample } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { Guarantees } from './combination/guarantees.ts';
-import { imageOf, nodeIds, Scenario } from './combination/scenario.ts';
+import { imageOf, Scenario } from './combination/scenario.ts';
 import { steps } from './combination/steps.ts';
+import { listedCopies, volumeCommands, volumeSteps } from './combination/volume-steps.ts';
 
-const names = Object.keys(steps) as (keyof typeof steps)[];
-
-function disturb(scenario: Scenario, history: string[]): void {
-  const { random, world } = scenario;
-  // a subset for each seed, so that no operation hides what another would show
-  const chosen = ['release' as const, ...names.filter(() => random.chance(0.6))];
-  for (const _ of range(0, 40)) {
-    const name = random.pick(chosen);
-    history.push(`${world.now / 1_000} ${name}`);
-    try {
-      steps[name](scenario);
-    } catch (error) {
-      if (!(error instanceof Fault && error.code === 'FailedPrecondition')) throw error;
-    }
-    if (random.chance(0.9)) scenario.run(random.pick([0, 3_000, 12_000, 30_000, 90_000]));
+/** Commands may be refused. */
+async function attempt(step: () => unknown): Promise<void> {
+  try {
+    await step();
+  } catch (error) {
+    if (!(error instanceof Fault && ['FailedPrecondition', 'NotFound'].includes(error.code)))
+      throw error;
   }
 }
 
+async function disturb(scenario: Scenario, history: string[]): Promise<void> {
+  const { random, world, features } = scenario;
+  // a subset for each seed, so that no operation hides what another would show
+  const general = Object.entries(steps).filter(
+    ([name]) => name === 'release' || random.chance(0.6),
+  );
+  const onVolumes = Object.entries(volumeSteps).filter(() => features.policy && random.chance(0.7));
+  const repair = [['restoreNodes', steps.restoreNodes] as const];
+  const chosen =
+    onVolumes.length > 0 ? [...general, ...onVolumes, ...onVolumes, ...repair, ...repair] : general;
+  for (const _ of range(0, 40)) {
+    const [name, step] = random.pick(chosen);
+    history.push(`${world.now / 1_000} ${name}`);
+    await attempt(() => step(scenario));
+    if (random.chance(0.9)) await scenario.run(random.pick([0, 3_000, 12_000, 30_000, 90_000]));
+  }
+}
+
+/** Takes the advice that a waiting task gives. */
+async function recoverVolume(scenario: Scenario, id: string): Promise<void> {
+  const copies = listedCopies(scenario, id).filter(({ Available }) => Available);
+  if (copies.some(({ State }) => State === 'live')) return;
+  const leftover = copies.find(({ State }) => !['missing', 'partial'].includes(State));
+  await attempt(() =>
+    leftover ? volumeCommands.adopt(scenario, id, leftover) : volumeCommands.release(scenario, id),
+  );
+}
+
 /** Whatever has happened, a good release reaches every slot once the faults are over. */
-function recover(scenario: Scenario): void {
-  const { world, features } = scenario;
-  steps.restoreNodes(scenario);
+async function recover(scenario: Scenario): Promise<void> {
+  const { world, features, nodeIds } = scenario;
+  scenario.repairNodes();
+  await scenario.run(features.policy ? 90_000 : 0);
+  for (const { id } of [...world.store.list('home')]) await recoverVolume(scenario, id);
   world.update('urgent', replicas(0));
   world.update('migrate', { image: 'finishing:2' });
   world.request('web', { image: 'good:last', ...(!features.isGlobal && replicas(3)) });
   const state = () => world.service('web').updateStatus?.state;
-  for (const round of range(0, 60)) if (round === 0 || state() === 'updating') scenario.run(60_000);
+  for (const round of range(0, 60))
+    if (round === 0 || state() === 'updating') await scenario.run(60_000);
   expect(state() ?? 'completed').toBe('completed');
   world.run(3_600_000);
+  scenario.disks.oracle.conclude();
   const count = features.isGlobal ? nodeIds.length : replicasOf(world.service('web'));
   const running = world.tasks('web').filter(({ status }) => status.state === 'running');
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));
 }
 
-test.each(sample(range(1, 501), 25))('features and faults in combination, seed %i', (seed) => {
-  const scenario = new Scenario(seed);
-  const { world, features } = scenario;
-  const guarantees = new Guarantees(scenario);
-  world.onApplied = (applied) => guarantees.check(applied);
-  const history: string[] = [];
-  try {
-    disturb(scenario, history);
-    recover(scenario);
-  } catch (error) {
-    const { updateStatus, updateProgress, spec } = world.service('web');
-    const state = JSON.stringify({
-      now: world.now,
-      ...features,
-      ...spec.UpdateConfig,
-      updateStatus,
-      updateProgress,
-    });
-    const tasks = show(world.tasks('web').filter(({ desired }) => desired !== 'shutdown'));
-    throw new Error([errorText(error), state, history.join(', '), tasks.join(', ')].join('\n'), {
-      cause: error,
-    });
-  }
-});
+test.each(sample(range(1, 2_001), 25))(
+  'features and faults in combination, seed %i',
+  async (seed) => {
+    const scenario = new Scenario(seed);
+    const { world, features } = scenario;
+    await scenario.run(10_000);
+    const guarantees = new Guarantees(scenario);
+    world.onApplied = (applied) => {
+      scenario.disks.observe(applied);
+      guarantees.check(applied);
+    };
+    const history: string[] = [];
+    try {
+      await disturb(scenario, history);
+      await recover(scenario);
+    } catch (error) {
+      const { updateStatus, updateProgress, spec } = world.service('web');
+      const state = JSON.stringify({
+        now: world.now,
+        ...features,
+        ...spec.UpdateConfig,
+        updateStatus,
+        updateProgress,
+      });
+      const tasks = show(world.tasks('web').filter(({ desired }) => desired !== 'shutdown'));
+      throw new Error([errorText(error), state, history.join(', '), tasks.join(', ')].join('\n'), {
+        cause: error,
+      });
+    }
+  },
+);

@@ -43,7 +43,10 @@ class Move {
     const reach = (id: string): SimVolumes | undefined =>
       cluster.host(id)?.isUp ? this.#disks.get(id) : undefined;
     for (const host of cluster.hosts) {
-      const disk = new SimVolumes(host.id, reach, (scope) => pause(cluster.clock, 400, scope));
+      const disk = new SimVolumes(host.id, {
+        reach,
+        delay: (scope) => pause(cluster.clock, 400, scope),
+      });
       this.#disks.set(host.id, disk);
       host.volumes = (process) => disk.guarded(process);
     }
@@ -147,12 +150,7 @@ describe('simulated volumes', () =>
       const storage = entryIn(
         all,
         id,
-        () =>
-          new SimVolumes(
-            id,
-            (other) => all.get(other),
-            async () => undefined,
-          ),
+        () => new SimVolumes(id, { reach: (other) => all.get(other) }),
       );
       return {
         id,

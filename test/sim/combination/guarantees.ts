@@ -1,5 +1,4 @@
 import { strict as assert } from 'node:assert';
-import { entryIn } from '../../../domain/maps.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Site } from '../../../domain/model/proxy.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
@@ -24,8 +23,6 @@ export class Guarantees {
   readonly #proven = new Set<string>();
   /** Whether autoscaling has set the size since the last change by a user. */
   #isAutoscaled = false;
-  /** The first node of each slot. */
-  readonly #homes = new Map<number, string>();
   /** What the proxies were last told. */
   #sites: readonly Site[] | undefined;
 
@@ -53,13 +50,6 @@ export class Guarantees {
     }
     this.#checkGates(live);
     if (this.#scenario.features.isRouted) this.#checkRoute(service, live, applied);
-    for (const { slot, nodeId } of this.#scenario.features.isPinned ? live : [])
-      if (nodeId !== '')
-        assert.equal(
-          nodeId,
-          entryIn(this.#homes, slot, () => nodeId),
-          'a pinned task has left its volume',
-        );
     assert(replicasOf(service) <= replicasMax, 'scaled beyond the maximum');
   }
 

@@ -12,8 +12,8 @@ import {
 } from '../../unit/domain/orchestrate/world.ts';
 import { serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../world/random.ts';
+import { Disks } from './disks.ts';
 
-export const nodeIds = ['n1', 'n2', 'n3', 'n4'];
 export const canaryWaitMs = 40_000;
 export const replicasMax = 9;
 /** The update window is open in the first half of this period. */
@@ -37,24 +37,31 @@ function drawFeatures(random: Random) {
     hasJob: random.chance(0.4),
     hasWindow: random.chance(0.25),
     autoscales: !isGlobal && random.chance(0.5),
-    isPinned: !isGlobal && random.chance(0.3),
+    /** The policy of its volumes; '' for a service without any. */
+    policy: isGlobal ? '' : random.weighted({ '': 3, pinned: 4, prefer: 2, any: 1 }),
     isRouted: random.chance(0.4),
   };
 }
 
 /** A cluster in which the service `web` uses a random subset of the features. */
 export class Scenario {
-  readonly world = clusterOf(nodeIds.length);
+  readonly nodeIds = ['n1', 'n2', 'n3', 'n4'];
+  readonly world = clusterOf(this.nodeIds.length);
+  readonly disks = new Disks(this.world);
   readonly random: Random;
   readonly features: ReturnType<typeof drawFeatures>;
   /** Images that have responded to a check. */
   readonly checkedImages = new Set<string>();
 
-  constructor(seed: number) {
-    const { world } = this;
+  readonly #destroyed = new Set<string>();
+
+  constructor(seed: number, given: Partial<Scenario['features']> = {}) {
+    const { world, disks } = this;
     this.random = new Random(seed, 'combination');
-    this.features = drawFeatures(this.random);
-    world.fate = (task) => fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
+    this.features = { ...drawFeatures(this.random), ...given };
+    world.onApplied = (applied) => disks.observe(applied);
+    world.fate = (task) =>
+      disks.fateOf(task) ?? fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
     world.stopMs = () => this.random.pick([0, 0, 4_000]);
     world.create('migrate', {
       Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
@@ -68,7 +75,8 @@ export class Scenario {
     });
     if (this.features.isRouted) withProxy(world);
     this.#createWeb();
-    this.run(10_000);
+    const Data = btoa('RESTIC_REPOSITORY=/backups\nRESTIC_PASSWORD=x');
+    world.send('secret.create', { spec: { Name: 'restic', Data } });
   }
 
   #createWeb(): void {
@@ -89,7 +97,7 @@ export class Scenario {
       task: {
         ContainerSpec: {
           Image: 'good:0',
-          ...(features.isPinned && {
+          ...(features.policy && {
             Mounts: [{ Type: 'volume', Source: 'data-{{.Task.Slot}}', Target: '/data' }],
           }),
           ...(features.isRouted && { Labels: { 'natswarm.secrets.env': 'KEY=key' } }),
@@ -104,10 +112,10 @@ export class Scenario {
   }
 
   #labels(): Record<string, string> {
-    const { canaries, hasCheck, hasJob, hasWindow, autoscales, isPinned } = this.features;
+    const { canaries, hasCheck, hasJob, hasWindow, autoscales, policy } = this.features;
     return {
       ...(this.features.isRouted && { 'natswarm.http.host': 'web.example' }),
-      ...(isPinned && { 'natswarm.volumes': 'pinned' }),
+      ...(policy && { 'natswarm.volumes': policy }),
       ...(canaries > 0 && {
         'natswarm.update.canary': `${canaries}`,
         'natswarm.update.canary.wait': `${canaryWaitMs / 1_000}s`,
@@ -126,11 +134,35 @@ export class Scenario {
     };
   }
 
+  /** The node and its disk never return. */
+  destroy(id: string): void {
+    if (!this.nodeIds.includes(id)) return;
+    this.world.lose(id);
+    this.disks.destroy(id);
+    this.#destroyed.add(id);
+  }
+
+  /** Brings lost nodes back, and replaces destroyed ones. */
+  repairNodes(): void {
+    const { world, nodeIds, disks } = this;
+    for (const [i, old] of nodeIds.entries()) {
+      const id = this.#destroyed.has(old) ? `n${world.newId()}` : old;
+      if (id !== old) {
+        world.send('node.remove', { id: old });
+        world.addNode((nodeIds[i] = id));
+      }
+      if (world.store.node(id)?.status.state === 'down') world.back(id);
+      world.node(id, { spec: { Availability: 'active' } });
+      disks.on(id).isFull = false;
+    }
+  }
+
   /** Lets time pass, with the leader's periodic work. */
-  run(ms: number): void {
+  async run(ms: number): Promise<void> {
     const { world } = this;
     for (let left = ms; left >= 0; left -= 5_000) {
       world.run(Math.min(left, 5_000));
+      if (this.features.policy) await this.disks.work();
       serve(world, 'web');
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);
       const due = dueCheckOf(world.store, 'web');

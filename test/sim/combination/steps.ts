@@ -4,7 +4,7 @@ import { Balance } from '../../../domain/schedule/balance.ts';
 import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
 import { range } from '../../support/tier.ts';
 import { replicas } from '../../unit/domain/orchestrate/world.ts';
-import { nodeIds, replicasMax, type Scenario } from './scenario.ts';
+import { replicasMax, type Scenario } from './scenario.ts';
 
 /** What users, the load and faults do to a cluster. A new feature adds its operations here, and its rules to `guarantees.ts`. */
 export const steps = {
@@ -46,7 +46,7 @@ export const steps = {
     const tasks = moves.flatMap((move) => move?.task.id ?? []);
     if (tasks.length > 0) world.send('service.move', { id: 'web', tasks });
   },
-  drain({ world, random }) {
+  drain({ world, random, nodeIds }) {
     const Availability = random.weighted({ drain: 2, pause: 1, active: 3 });
     world.node(random.pick(nodeIds), { spec: { Availability } });
   },
@@ -54,10 +54,10 @@ export const steps = {
     const running = world.tasks('web').filter(({ status }) => status.state === 'running');
     if (running.length > 0) world.report(random.pick(running), 'failed');
   },
-  loseNode: ({ world, random }) => world.lose(random.pick(nodeIds)),
-  restoreNodes({ world }) {
-    world.back(...nodeIds.filter((id) => world.store.node(id)?.status.state === 'down'));
-    for (const id of nodeIds) world.node(id, { spec: { Availability: 'active' } });
+  loseNode: ({ world, random, nodeIds }) => world.lose(random.pick(nodeIds)),
+  restoreNodes: (scenario) => scenario.repairNodes(),
+  changeLeader({ world, disks }) {
+    world.changeLeader();
+    disks.changeLeader();
   },
-  changeLeader: ({ world }) => world.changeLeader(),
 } satisfies Record<string, (scenario: Scenario) => void>;

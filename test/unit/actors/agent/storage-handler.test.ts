@@ -10,11 +10,10 @@ import { clusterOf } from '../../domain/orchestrate/world.ts';
 function build() {
   const clock = new VirtualClock();
   const scopes: AbortSignal[] = [];
-  const storage = new SimVolumes(
-    'n1',
-    () => undefined,
-    (scope) => aborted(scopes[scopes.push(scope) - 1]!),
-  );
+  const storage = new SimVolumes('n1', {
+    reach: () => undefined,
+    delay: (scope) => aborted(scopes[scopes.push(scope) - 1]!),
+  });
   const terms = { load: () => ({ generation: 1, epoch: 2 }) };
   const handler = new StorageHandler({
     storage,

@@ -96,7 +96,7 @@ export class World {
         hostname: id,
         platform: { os: 'linux', architecture: 'x86_64' },
         resources: { nanoCpus: 8e9, memoryBytes: 16e9 },
-        engine: { version: '28.5.2', labels: {}, plugins: [] },
+        engine: { version: '28.5.2', labels: {}, plugins: [{ type: 'Network', name: 'overlay' }] },
         featureLevel: newestLevel,
       },
     };

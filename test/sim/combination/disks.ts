@@ -1,0 +1,173 @@
+import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
+import type { ClusterReconciler } from '../../../actors/manager/leader/reconcile/reconciler.ts';
+import {
+  type StoragePorts,
+  volumeSizesOf,
+} from '../../../actors/manager/leader/reconcile/volume-homes.ts';
+import { VolumeTransfers } from '../../../actors/manager/leader/reconcile/volume-transfers.ts';
+import { subjects } from '../../../bus/subjects.ts';
+import { entryIn } from '../../../domain/maps.ts';
+import type { Task } from '../../../domain/model/objects.ts';
+import { backupPlanOf } from '../../../domain/spec/backup-labels.ts';
+import type { Applied } from '../../../domain/store/changes.ts';
+import { volumeNamesOf } from '../../../domain/volumes/claims.ts';
+import { isNodeUp } from '../../../domain/volumes/copies.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
+import type { Fate, World } from '../../unit/domain/orchestrate/world.ts';
+import { SimRepositories } from '../world/repositories.ts';
+import { SimVolumes } from '../world/volumes.ts';
+import { DataOracle } from './data-oracle.ts';
+
+const term = { generation: 1, epoch: 1 };
+
+/** The nodes' disks, the containers that write to them, and the leader's real reconcilers of volumes. */
+export class Disks {
+  readonly all = new Map<string, SimVolumes>();
+  readonly repositories = new SimRepositories();
+  readonly oracle: DataOracle;
+  readonly #world: World;
+  readonly #handlers = new Map<string, StorageHandler>();
+  readonly #fates = new Map<string, Fate | undefined>();
+  #transfers!: ClusterReconciler;
+  #sizes!: ClusterReconciler;
+  #measureAt = 0;
+  #writes = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.oracle = new DataOracle(this.all, this.repositories, (id) => isNodeUp(world.store, id));
+    this.changeLeader();
+  }
+
+  on(nodeId: string): SimVolumes {
+    return entryIn(this.all, nodeId, () => {
+      const { store } = this.#world;
+      return new SimVolumes(nodeId, {
+        reach: (id) => (isNodeUp(store, id) ? this.on(id) : undefined),
+        isInUse: (name) => this.#containers(nodeId, name, ['running']).length > 0,
+        repositories: this.repositories,
+      });
+    });
+  }
+
+  changeLeader(): void {
+    const world = this.#world;
+    const ports: StoragePorts = {
+      view: world.store,
+      term,
+      now: () => world.now,
+      report: () => undefined,
+      bus: { request: (subject, body) => this.#request(subject, body) },
+      async propose(decide) {
+        const { changes, result } = decide(world.store, world.ctx());
+        world.apply(changes);
+        return { result, index: world.store.index };
+      },
+    };
+    this.#transfers = new VolumeTransfers(ports);
+    this.#sizes = volumeSizesOf(ports);
+    this.#measureAt = 0;
+  }
+
+  /** `docker volume rm`, which the engine refuses while a container has the volume. */
+  remove(nodeId: string, name: string): boolean {
+    if (this.#containers(nodeId, name, ['ready', 'starting', 'running']).length > 0) return false;
+    this.on(nodeId).delete(name);
+    this.#list();
+    return true;
+  }
+
+  destroy(nodeId: string): void {
+    this.all.delete(nodeId);
+    this.#handlers.delete(nodeId);
+  }
+
+  /** The result of the checks that a node makes before it starts the task; undefined if it has no objection. */
+  fateOf(task: Task): Fate | undefined {
+    if (task.status.state !== 'preparing') return this.#fates.get(task.id);
+    const disk = this.on(task.nodeId);
+    const isBackup = backupPlanOf(task.spec) !== undefined;
+    const isRejected = isBackup
+      ? !this.repositories.accepts(task, disk)
+      : task.localVolumes?.some(({ name, isRequired }) => isRequired && !disk.data.has(name));
+    const accepted = isBackup ? ({ runsMs: 0, ends: 'complete' } as const) : undefined;
+    this.#fates.set(task.id, isRejected ? { fails: 'preparing' } : accepted);
+    return this.#fates.get(task.id);
+  }
+
+  observe(applied: readonly Applied[]): void {
+    if (this.#sizes.observe(applied)) this.#measureAt = 0;
+    for (const { kind, id, before, after } of applied) {
+      if (kind === 'task' && after && after.status.state !== before?.status.state) this.#run(after);
+      if (kind === 'home' && before?.transfer && !after?.transfer)
+        this.oracle.transferEnded(id, after?.lastTransfer?.error);
+    }
+  }
+
+  /** One round of writes by the containers, and of the leader's requests. */
+  async work(): Promise<void> {
+    const { store, now } = this.#world;
+    for (const task of store.list('task'))
+      if (task.status.state === 'running' && isNodeUp(store, task.nodeId)) this.#write(task);
+    await this.#transfers.plan();
+    if (now >= this.#measureAt) {
+      this.#measureAt = now + 30_000;
+      await this.#sizes.plan();
+    }
+    this.oracle.conclude();
+    this.#list();
+  }
+
+  #run(task: Task): void {
+    const { state } = task.status;
+    if (state !== 'ready' && state !== 'running') return;
+    const disk = this.on(task.nodeId);
+    if (backupPlanOf(task.spec)) {
+      if (state === 'running') this.oracle.backUp(() => this.repositories.save(task, disk));
+      return;
+    }
+    for (const name of volumeNamesOf(task)) {
+      if (!disk.data.has(name)) disk.data.set(name, '');
+      if (state === 'running') this.oracle.started(task, name);
+    }
+    if (state === 'running') this.#write(task);
+    this.#list();
+  }
+
+  #write(task: Task): void {
+    if (backupPlanOf(task.spec)) return;
+    const { data } = this.on(task.nodeId);
+    for (const name of volumeNamesOf(task)) {
+      const before = data.get(name) ?? '';
+      data.set(name, `${before}${++this.#writes};`);
+      this.oracle.written(task, name, before);
+    }
+  }
+
+  #containers(nodeId: string, name: string, states: readonly string[]): readonly Task[] {
+    return [...this.#world.store.tasksOfNode(nodeId)].filter(
+      (task) =>
+        states.includes(task.status.state) &&
+        !backupPlanOf(task.spec) &&
+        volumeNamesOf(task).includes(name),
+    );
+  }
+
+  #list(): void {
+    for (const [id, { data }] of this.all)
+      this.#world.disks.set(id, new Map([...data.keys()].map((name) => [name, false])));
+  }
+
+  async #request(subject: string, body: unknown): Promise<unknown> {
+    const { store } = this.#world;
+    const node = [...store.list('node')].find(({ id }) => subjects.node(id, 'storage') === subject);
+    if (node === undefined || !isNodeUp(store, node.id)) throw new Error('no response');
+    const handler = entryIn(this.#handlers, node.id, () => {
+      const storage = this.oracle.watched(node.id, this.on(node.id));
+      const { signal: scope } = new AbortController();
+      const terms = { load: () => term };
+      return new StorageHandler({ storage, clock: new VirtualClock(), terms, scope });
+    });
+    return new Promise((reply) => void handler.answer({ body, reply }));
+  }
+}
