@@ -1,0 +1,95 @@
+import type { Labels } from '../model/spec.ts';
+import { sameData } from '../same-data.ts';
+import { invalid } from './faults.ts';
+
+/** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
+
+export interface ResticSettings {
+  /** The environment. Further ones are how 60a07b41 read the same text, with which it may have created the repository. */
+  readonly readings: readonly [Labels, ...Labels[]];
+  /** PEM certificates of a private CA; '' for none. */
+  readonly roots: string;
+}
+
+/** Other variables could make restic run programs, or send files of the node. */
+const settingName =
+  /^(RESTIC_(REPOSITORY|PASSWORD|REST_USERNAME|REST_PASSWORD|CACERT|COMPRESSION|PACK_SIZE)|AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|REGION|DEFAULT_REGION|CA_BUNDLE)|(B2|AZURE)_ACCOUNT_(ID|NAME|KEY|SAS)|AZURE_ENDPOINT_SUFFIX)$/;
+const certificate =
+  /-----BEGIN CERTIFICATE-----[\s\w+/=\\]*?-----END CERTIFICATE-----(\\n|\s*(?=-----|["']))?/g;
+
+/** As a shell reads it: a comment begins with `#` after a space, outside of quotes. */
+function valueIn(text: string): string {
+  const quoted = /^\s*(["'])(.*?)\1(\s+#.*)?$/.exec(text);
+  return quoted?.[2] ?? (text.replace(/\s+#.*$/, '').trim() || text.trim());
+}
+
+const literalIn = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
+
+function variablesIn(text: string, read: (value: string) => string): Labels {
+  // the line breaks stay, so that errors have the right line number
+  const lines = text.replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, '')).split('\n');
+  const env: Record<string, string> = {};
+  for (const [i, line] of lines.entries()) {
+    if (/^\s*(#|["']?\s*$)/.test(line)) continue;
+    const [, name = '', value = ''] = /^(?:export )?(\w+) ?=([^\0]*)$/.exec(line.trim()) ?? [];
+    if (!settingName.test(name))
+      throw invalid(
+        `line ${i + 1} of the secret must set RESTIC_REPOSITORY, RESTIC_PASSWORD or a storage credential, as NAME=VALUE`,
+      );
+    env[name] = read(value);
+  }
+  return env;
+}
+
+/** Each volume has its own repository, so backups do not lock each other out. */
+function environmentOf(variables: Labels, volume: string): Labels {
+  const { AWS_REGION: region, AWS_CA_BUNDLE, RESTIC_CACERT = AWS_CA_BUNDLE, ...env } = variables;
+  const { RESTIC_REPOSITORY: base = '' } = env;
+  const separator = /^(b2|azure):[^:]*$/.test(base) ? ':' : '/';
+  return {
+    ...(region && { AWS_DEFAULT_REGION: region }),
+    ...(RESTIC_CACERT?.startsWith('/') && { RESTIC_CACERT }),
+    ...env,
+    RESTIC_REPOSITORY: base.replace(/\/$/, '') + separator + volume,
+  };
+}
+
+export function resticSettings(text: string, volume: string): ResticSettings {
+  const variables = variablesIn(text, valueIn);
+  const literal = variablesIn(text, literalIn);
+  const { RESTIC_REPOSITORY: base = '', RESTIC_PASSWORD, RESTIC_CACERT, AWS_CA_BUNDLE } = variables;
+  if (!RESTIC_PASSWORD || !/^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(base))
+    throw invalid(
+      'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
+    );
+  const roots = (text.match(certificate) ?? []).map(
+    (pem) => `${pem.replaceAll('\\n', '\n').trim()}\n`,
+  );
+  if (roots.length === 0 && !(RESTIC_CACERT ?? AWS_CA_BUNDLE ?? '/').startsWith('/'))
+    throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
+  const password = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
+  const location = literal['RESTIC_REPOSITORY'] ?? '';
+  // a location that is only valid without its comment was refused
+  const misplaced = /^["']/.test(location)
+    ? password
+    : { ...password, RESTIC_REPOSITORY: location };
+  const earlier = [password, misplaced].filter(
+    (one, i) => !sameData(one, i === 0 ? variables : password),
+  );
+  return {
+    readings: [
+      environmentOf(variables, volume),
+      ...earlier.map((one) => environmentOf(one, volume)),
+    ],
+    roots: roots.join(''),
+  };
+}
+
+/** URLs may contain a password. */
+export const withoutCredentials = (text: string): string => text.replaceAll(/\/\/[^\s/]*@/g, '//');
+
+/** Where the secret's repositories are, even if it is otherwise invalid. */
+export function repositoryLocation(text: string): string {
+  const value = [...text.matchAll(/^\s*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm)].at(-1)?.[1] ?? '';
+  return withoutCredentials(valueIn(value.trimEnd())).replace(/\/$/, '').slice(0, 1_024);
+}
