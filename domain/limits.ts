@@ -375,6 +375,13 @@ export const limits = {
   anonymousVolumesMax: 16,
   /** Copies, restores and deletions that a node runs at a time. */
   volumeJobsMax: 4,
+  /** Spares of one volume, and how many of them keep files that a restore or an import has replaced. */
+  volumeSparesMax: 32,
+  replacedCopiesMax: 8,
+  /** Snapshots in one listing, and how long it may take over HTTP and for a bus client, ms. */
+  snapshotsListedMax: 1_000,
+  snapshotsTimeoutMs: 50_000,
+  clientSnapshotsTimeoutMs: 11_000,
   /** How long the record of a volume without copies stays, ms. */
   emptyHomeKeptMs: 3_600_000,
 } as const;

@@ -15,41 +15,88 @@ export interface VolumeHome extends Stored {
   /** For an anonymous volume: `serviceId.slot`. */
   readonly anonymousOf?: string;
   readonly transfer?: VolumeTransfer | undefined;
-  readonly lastTransfer?: { readonly id: string; readonly error?: string };
+  readonly lastTransfer?: {
+    readonly id: string;
+    readonly error?: string;
+    readonly warning?: string;
+  };
   readonly lastBackupAt?: number;
+  /** About the last backup. Earlier versions recorded only its time. */
+  readonly backup?: {
+    readonly dataId?: string | undefined;
+    /** Its location, without credentials. */
+    readonly repository?: string | undefined;
+    readonly warning?: string | undefined;
+  };
 }
 
 /**
  * - `live`: a home. A volume has several if its users are spread over nodes.
+ * - `missing`: a home whose volume was deleted from its node.
  * - `found`: existed before natswarm placed a task on it.
  * - `abandoned`: its tasks have continued on another node without it.
  * - `replaced`: a user has chosen other data.
  * - `moved`: the source of a completed move.
- * - `partial`: the target of an incomplete transfer.
+ * - `partial`: the target of a transfer, before all files have arrived.
+ * - `staged`: it has had all files, but may be inconsistent, such as the first pass of a move.
+ *
+ * `domain/volumes/lifecycle.ts` has the transitions.
  */
-export type CopyState = 'live' | 'found' | 'abandoned' | 'replaced' | 'moved' | 'partial';
+export type CopyState =
+  | 'live'
+  | 'missing'
+  | 'found'
+  | 'abandoned'
+  | 'replaced'
+  | 'moved'
+  | 'partial'
+  | 'staged';
+
+/** What must be confirmed before a copy is erased: a home that continues its data, any home, or nothing. */
+export type ErasureProof = 'newer' | 'home' | 'none';
 
 export interface VolumeCopy {
   readonly nodeId: string;
   /** For messages after the node was removed. */
   readonly hostname: string;
+  /** The engine's name for a spare: a copy beside the node's volume, which no task mounts. */
+  readonly volume?: string;
   readonly state: CopyState;
+  /** The identity of its data, as last reported. */
+  readonly dataId?: string | undefined;
+  /** A user has chosen this data, so it may begin a backup history beside others. */
+  readonly isChosen?: true | undefined;
   /** The slots that belong here, as `service.slot`. */
   readonly users: readonly string[];
   /** When it was known to exist, ms; absent until a task has started on it. */
-  readonly confirmedAt?: number;
+  readonly confirmedAt?: number | undefined;
   /** A slot that has continued elsewhere without this data, until a user acknowledges that. */
   readonly leftBy?: string | undefined;
-  readonly bytes?: number;
-  /** Its node is to delete it. */
+  readonly bytes?: number | undefined;
+  /** It is to be erased, given the `proof` (by default `newer`). */
   readonly isPruned?: true | undefined;
-  /** Why its node could not delete it. */
+  readonly proof?: ErasureProof | undefined;
+  /** Since when its node may erase it, ms. */
+  readonly erasingAt?: number | undefined;
+  /** When a home was last confirmed for an erasure, ms. */
+  readonly seenAt?: number;
+  /** Why it was not erased. */
   readonly error?: string | undefined;
+}
+
+/** A node's report on one volume. Nodes of earlier versions report only the size. */
+export interface Observation {
+  /** Bytes, or why it has none. */
+  readonly size: number | 'missing' | 'shared' | 'unknown';
+  /** Random for each new volume. It is stored beside the files, and follows them through moves, backups and restores. */
+  readonly dataId?: string | undefined;
+  readonly isEmpty?: boolean | undefined;
 }
 
 export type TransferSource =
   | { readonly kind: 'move'; readonly from: string }
   | { readonly kind: 'import' }
+  | { readonly kind: 'adopt' }
   | {
       readonly kind: 'restore';
       readonly volume: string;
@@ -57,24 +104,28 @@ export type TransferSource =
       readonly snapshot: string;
     };
 
-/** The volume's users run until `stop`. */
-export const transferSteps = ['inspect', 'prepare', 'copy', 'stop', 'finish'] as const;
+/** The volume's users run until `stop`. Only a move into a spare has `activate`; for the other kinds, `finish` is the exchange. */
+export const transferSteps = ['inspect', 'prepare', 'copy', 'stop', 'finish', 'activate'] as const;
 
 /** Brings data to a node, which then becomes the home. Volumes that move together have the same `id` and `step`. */
 export interface VolumeTransfer {
   readonly id: string;
   readonly source: TransferSource;
   readonly to: string;
+  /** The volume that receives the data; absent while the target or a manager runs an earlier version. */
+  readonly spare?: string;
   readonly mayOverwrite: boolean;
   readonly step: (typeof transferSteps)[number];
   readonly facts?: VolumeFacts;
   readonly copiedBytes?: number;
+  readonly warning?: string;
 }
 
 /** What the source of a move reports before the first copy. */
 export interface VolumeFacts {
   readonly bytes: number;
   readonly labels: Labels;
+  readonly dataId?: string;
   /** By the source's clock, ms. Files that change later are compared again. */
   readonly at: number;
 }

@@ -42,6 +42,9 @@ export function checkVolumeLabels(labels: Labels): boolean {
 /** The names that the engine's local driver accepts. */
 export const isVolumeName = (name: string): boolean => /^[a-zA-Z0-9][\w.-]{0,254}$/.test(name);
 
+/** The identity of a volume's data (`Observation`). */
+export const isDataId = (text: string): boolean => /^[a-z0-9]{1,32}$/.test(text);
+
 /** Whether a volume with this driver and these options keeps its data on the node's own disks. */
 export const isNodeLocal = (
   driver: string | undefined,

@@ -1,6 +1,7 @@
 import { assert } from '../assert.ts';
 import type { Task } from '../model/objects.ts';
 import { taskStateRank } from '../task-state.ts';
+import { assertCopyRules } from '../volumes/lifecycle.ts';
 import type { Applied } from './changes.ts';
 
 /**
@@ -23,6 +24,7 @@ const show = ({ nodeId, slot, desired, status }: Task): string =>
 
 /** Checks what one change of a leader's draft does to an object. */
 export function assertSuccession({ kind, before, after }: Applied): void {
+  if (kind === 'home' && after !== undefined) assertCopyRules(before, after);
   if (before === undefined || after === undefined) return;
   if (kind === 'task') assertAdvances(before, after);
   else if (kind === 'service' && after.specVersion < before.specVersion)

@@ -3,7 +3,7 @@ import { isDown } from '../network/table.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import type { View } from '../store/view.ts';
 import { presentUsers } from '../volumes/claims.ts';
-import { copiesIn, hostOfCopy } from '../volumes/copies.ts';
+import { copiesIn, homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { jobTroubles } from './jobs.ts';
 import { patienceMs, type Trouble } from './trouble.ts';
@@ -12,9 +12,11 @@ export const volumeTroubles = (view: View): readonly Trouble[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
     const about = { name: `volume ${id}`, ids: [], missing: 0 };
-    const live = copiesIn(home, 'live');
+    const live = homesOf(home);
     const lost = live.find(
-      (copy) => isDown(view.node(copy.nodeId)) && presentUsers(view, id, copy).length > 0,
+      (copy) =>
+        (copy.state === 'missing' || isDown(view.node(copy.nodeId))) &&
+        presentUsers(view, id, copy).length > 0,
     );
     const left =
       home.copies.find(({ leftBy }) => leftBy) ??
@@ -24,7 +26,7 @@ export const volumeTroubles = (view: View): readonly Trouble[] =>
       found.push({
         ...about,
         kind: 'volume-unavailable',
-        what: 'is unavailable',
+        what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
         why: `The ${homeProblem(view, id, lost)}.`,
       });
     if (left) {

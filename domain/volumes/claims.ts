@@ -20,6 +20,7 @@ import {
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import type { Home } from './copies.ts';
 
 /** A slot's need for a local volume. */
 export interface VolumeClaim {
@@ -143,3 +144,24 @@ export const presentUsers = (
     const slot = service && { ...templateFrom(service), slot: Number(user.split('.').at(-1)) };
     return slot && ownClaimsOf(view, slot).some((claim) => claim.name === name) ? slot : [];
   });
+
+/** The slots that mount the volume under any policy. A service without replicas counts with its first slot. */
+export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
+  [...view.list('service')].flatMap((service) => {
+    const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
+    const isTemplated = sources.some(isTemplate);
+    if (!(isTemplated || sources.includes(name)) || backupPlanOf(service.spec.TaskTemplate))
+      return [];
+    const first = firstSlotOf(service);
+    const replicas = Math.min(service.spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
+    return Array.from({ length: isTemplated ? replicas : 1 }, (_, i) => ({
+      ...first,
+      slot: first.slot + i,
+    })).filter((slot) => volumeNamesOf(slot).includes(name));
+  });
+
+/** An anonymous volume whose service was removed, and that no other service mounts by name. */
+export const isOrphanedVolume = (view: View, { id, anonymousOf }: Home): boolean =>
+  anonymousOf !== undefined &&
+  view.service(anonymousOf.replace(/\.\d+$/, '')) === undefined &&
+  slotsMounting(view, id).length === 0;

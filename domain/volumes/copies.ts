@@ -8,8 +8,36 @@ export type Home = Draft<'home'>;
 export const copiesIn = (home: Home | undefined, state: CopyState): readonly VolumeCopy[] =>
   home?.copies.filter((copy) => copy.state === state) ?? [];
 
+export const isHome = ({ state }: VolumeCopy): boolean => state === 'live' || state === 'missing';
+
+/** The copies to which tasks are tied, including missing ones. */
+export const homesOf = (home: Home | undefined): readonly VolumeCopy[] =>
+  home?.copies.filter(isHome) ?? [];
+
+export const spareOf = (
+  home: Home | undefined,
+  nodeId: string,
+  volume: string | undefined,
+): VolumeCopy | undefined =>
+  home?.copies.find((copy) => copy.nodeId === nodeId && copy.volume === volume);
+
+/** The copy that a task on this node would mount. */
 export const copyOn = (home: Home | undefined, nodeId: string): VolumeCopy | undefined =>
-  home?.copies.find((copy) => copy.nodeId === nodeId);
+  spareOf(home, nodeId, undefined);
+
+export const isSameCopy = (a: VolumeCopy, b: VolumeCopy): boolean =>
+  a.nodeId === b.nodeId && a.volume === b.volume;
+
+/** The engine's name for a copy. */
+export const volumeOfCopy = ({ id }: Home, { volume = id }: VolumeCopy): string => volume;
+
+/** @param suffix unique among the transfers of this volume */
+export const spareName = (volume: string, suffix: string): string =>
+  `${volume.slice(0, 230)}.natswarm-${suffix.slice(-8)}`;
+
+/** Whether a user can make a leftover copy the home. */
+export const isAdoptable = (copy: VolumeCopy): boolean =>
+  !isHome(copy) && copy.state !== 'partial' && copy.erasingAt === undefined;
 
 export const hostOfNode = (view: View, nodeId: string): string =>
   view.node(nodeId)?.description?.hostname ?? nodeId;
@@ -27,52 +55,20 @@ export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCop
   users: [],
 });
 
-export const withCopy = (home: Home, copy: VolumeCopy): Home => ({
-  ...home,
-  copies: copyOn(home, copy.nodeId)
-    ? home.copies.map((one) => (one.nodeId === copy.nodeId ? copy : one))
-    : [...home.copies, copy],
-});
-
-export const withoutCopy = (home: Home, nodeId: string): Home => ({
-  ...home,
-  copies: home.copies.filter((copy) => copy.nodeId !== nodeId),
-});
-
-export const retiredCopy = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
-  ...copy,
-  state,
-  users: [],
-  leftBy: undefined,
-});
-
-/** Makes a node the home in place of the `former` copies, whose users follow. */
-export function rehomed(
-  home: Home,
-  target: VolumeCopy,
-  former: readonly VolumeCopy[],
-  state: CopyState,
-): Home {
-  const copies = home.copies.map((copy) =>
-    former.includes(copy) ? retiredCopy(copy, state) : copy,
-  );
-  return withCopy(
-    { ...home, copies, isShared: undefined },
-    { ...target, users: former.flatMap(({ users }) => users) },
-  );
-}
-
-export function putHome(home: Home): Change {
-  const settled = copiesIn(home, 'live').length > 0 && { survey: undefined, isReleased: undefined };
-  const object = compact({
+/** As it is stored. */
+export function recordOf(home: Home): Home {
+  const settled = homesOf(home).length > 0 && { survey: undefined, isReleased: undefined };
+  return compact({
     ...home,
     ...settled,
+    ...(home.backup && { backup: compact(home.backup) }),
     meta: undefined,
     copies: home.copies.map(compact),
   });
-  return { op: 'put', kind: 'home', object };
 }
 
-/** An anonymous volume whose service was removed. Nothing can use it again. */
-export const isOrphanedVolume = (view: View, { anonymousOf }: Home): boolean =>
-  anonymousOf !== undefined && view.service(anonymousOf.replace(/\.\d+$/, '')) === undefined;
+export const putHome = (home: Home): Change => ({
+  op: 'put',
+  kind: 'home',
+  object: recordOf(home),
+});

@@ -1,10 +1,10 @@
 import { limits } from '../limits.ts';
-import type { VolumeCopy } from '../model/volume-home.ts';
 import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home, newCopy, putHome, withCopy } from './copies.ts';
+import { copyOn, type Home, newCopy, putHome } from './copies.ts';
+import { bound } from './lifecycle.ts';
 
 /** Changes to records, which later steps of the same decision see. */
 export class HomeDrafts {
@@ -38,23 +38,13 @@ export class HomeDrafts {
   bind({ name, user }: VolumeClaim, nodeId: string): void {
     const home = this.get(name) ?? { id: name, copies: [] };
     const own = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
-    if (home.isShared || own.users.includes(user) || own.state === 'partial') return;
-    const copies = home.copies.flatMap((copy): readonly VolumeCopy[] => {
-      if (!copy.users.includes(user)) return [copy];
-      const users = copy.users.filter((other) => other !== user);
-      return [{ ...copy, users, leftBy: user, state: users.length > 0 ? 'live' : 'abandoned' }];
-    });
+    if (home.isShared || own.users.includes(user) || ['partial', 'staged'].includes(own.state))
+      return;
     const isFull = own.users.length >= limits.volumeUsersMax;
     const others = isFull
       ? own.users.filter((other) => serviceOfUser(this.#view, other))
       : own.users;
-    const users = [...others, user].slice(0, limits.volumeUsersMax);
-    this.set(
-      withCopy(
-        { ...home, copies },
-        { ...own, state: 'live', users, leftBy: undefined, isPruned: undefined },
-      ),
-    );
+    this.set(bound(home, own, user, [...others, user].slice(0, limits.volumeUsersMax)));
   }
 
   changes(): readonly Change[] {

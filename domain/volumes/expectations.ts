@@ -1,23 +1,36 @@
 import type { Task } from '../model/objects.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
+import { backupTermsOf } from './backup.ts';
 import { slotNameOf, type VolumeClaim } from './claims.ts';
 import { copyOn, type Home } from './copies.ts';
 
 /** What the leader expects of a task's volumes. The task's node compares it with the disk. */
-export type Expectations = Pick<Task, 'localVolumes'>;
+export type Expectations = Pick<Task, 'localVolumes' | 'backup'>;
 
 /** A volume that a user has removed together with its service may start empty, with a warning. */
+export const isRequired = (
+  view: View,
+  { serviceId }: Task,
+  { isPinned }: VolumeClaim,
+  { confirmedAt = -1 }: VolumeCopy,
+): boolean => isPinned && confirmedAt >= (view.service(serviceId)?.meta.createdAt ?? 0);
+
 export function expectationsOf(
   view: View,
   task: Task,
   needs: readonly (VolumeClaim & { readonly home: Home })[],
   nodeId: string,
 ): Expectations {
-  const createdAt = view.service(task.serviceId)?.meta.createdAt ?? 0;
-  const localVolumes = needs.flatMap(({ name, home, user, isPinned }) => {
-    const { confirmedAt } = copyOn(home, nodeId) ?? {};
-    if (confirmedAt === undefined || user !== slotNameOf(task)) return [];
-    return { name, isRequired: isPinned && confirmedAt >= createdAt };
+  const localVolumes = needs.flatMap((need) => {
+    const copy = copyOn(need.home, nodeId);
+    if (copy?.confirmedAt === undefined || need.user !== slotNameOf(task)) return [];
+    return { name: need.name, isRequired: isRequired(view, task, need, copy) };
   });
-  return localVolumes.length > 0 ? { localVolumes } : {};
+  const saved = backupPlanOf(task.spec) && needs[0]?.home;
+  return {
+    ...(localVolumes.length > 0 && { localVolumes }),
+    ...(saved && { backup: backupTermsOf(view, saved, task, nodeId) }),
+  };
 }

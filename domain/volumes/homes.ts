@@ -18,7 +18,18 @@ import {
   tasksUsing,
   type VolumeClaim,
 } from './claims.ts';
-import { copiesIn, copyOn, type Home, hostOfCopy, isNodeUp, hostOfNode } from './copies.ts';
+import {
+  copiesIn,
+  copyOn,
+  type Home,
+  homesOf,
+  isHome,
+  hostOfCopy,
+  isNodeUp,
+  hostOfNode,
+} from './copies.ts';
+import { isRequired } from './expectations.ts';
+import { homeProblem } from './outage.ts';
 
 /** A task cannot be placed yet. */
 export interface Wait {
@@ -35,7 +46,7 @@ export function constraintsAllow({ spec }: Claimant, node: Node | undefined): bo
 
 /** Whether the nodes must be searched for the volume before this task is placed. */
 export const needsSurvey = (home: Home | undefined, task: Task): boolean =>
-  copiesIn(home, 'live').length === 0 && (home?.survey?.at ?? -1) < task.meta.createdAt;
+  homesOf(home).length === 0 && (home?.survey?.at ?? -1) < task.meta.createdAt;
 
 /** The copies that count as the task's data, of which it needs one; none if it may create the volume. */
 export function homesFor(
@@ -44,7 +55,21 @@ export function homesFor(
   claim: VolumeClaim,
   home: Home,
 ): readonly VolumeCopy[] | Wait {
-  const [live, found] = [copiesIn(home, 'live'), copiesIn(home, 'found')];
+  const copies = candidatesFor(view, task, claim, home);
+  if ('err' in copies) return copies;
+  const mustExist = (copy: VolumeCopy): boolean =>
+    backupPlanOf(task.spec) !== undefined || isRequired(view, task, claim, copy);
+  const missing = copies.find((copy) => copy.state === 'missing' && mustExist(copy));
+  return missing ? { err: homeProblem(view, home.id, missing) } : copies;
+}
+
+function candidatesFor(
+  view: View,
+  task: Task,
+  claim: VolumeClaim,
+  home: Home,
+): readonly VolumeCopy[] | Wait {
+  const [live, found] = [homesOf(home), copiesIn(home, 'found').filter(({ volume }) => !volume)];
   if (backupPlanOf(task.spec))
     return live.length === 1
       ? live
@@ -104,9 +129,11 @@ const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): bo
 
 /** Whether a task may mount whatever this node has under the volume's name. */
 export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boolean {
-  const { state = 'found', isPruned } = copyOn(home, nodeId) ?? {};
-  if (isPruned || state === 'partial') return false;
-  return state === 'live' || (home.transfer?.to !== nodeId && (state === 'found' || !isPinned));
+  const copy = copyOn(home, nodeId);
+  const { state = 'found', isPruned } = copy ?? {};
+  if (copy && isHome(copy)) return true;
+  if (isPruned || state === 'partial' || state === 'staged') return false;
+  return home.transfer?.to !== nodeId && (state === 'found' || !isPinned);
 }
 
 /** A backup reads the files while its task is `starting`. */
@@ -119,7 +146,7 @@ export const stopsUsers = (task: Task): boolean =>
 export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   const { id, transfer } = home;
   const live = copiesIn(home, 'live');
-  if (transfer && (transfer.step === 'stop' || transfer.step === 'finish' || live.length === 0))
+  if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
     return { err: `waiting for the ${transfer.source.kind} of volume ${id}` };
   for (const { nodeId, users } of live) {
     if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(slotNameOf(task)))) continue;

@@ -4,7 +4,7 @@ import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf } from './claims.ts';
-import { hostOfCopy, newCopy } from './copies.ts';
+import { hostOfCopy, isAdoptable, isNodeUp, newCopy } from './copies.ts';
 
 /** As long as Swarm takes to give a node up, ms. */
 const preferWaitMs = 15_000;
@@ -22,14 +22,26 @@ export function awaitedUntil(node: Node | undefined): number {
 export function homeProblem(view: View, name: string, copy: VolumeCopy, refusal?: string): string {
   const node = view.node(copy.nodeId);
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = `run "natswarm volume restore ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
+  const replace = waysToReplace(view, name);
   const move = `run "natswarm volume move ${name} --to NODE"`;
   if (node === undefined) return `${where}, which was removed: ${replace}`;
+  if (copy.state === 'missing')
+    return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
   if (node.status.state !== 'ready') return `${where}, which is down: bring it back, ${replace}`;
   const { Availability } = node.spec;
   if (Availability === 'active')
     return `${where}, which does not fit (${refusal}): change the service, or ${move}`;
   return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it, or ${move}`;
+}
+
+export function waysToReplace(view: View, name: string): string {
+  const copy = view
+    .get('home', name)
+    ?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
+  const adopt = copy
+    ? `use an older copy with "natswarm volume adopt ${name} --node ${hostOfCopy(view, copy)}", `
+    : '';
+  return `${adopt}run "natswarm volume restore ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
 }
 
 /** If a task stays on a node that was given up, where its container may have survived: why, and until when. */

@@ -1,50 +1,67 @@
+import { copiesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
-import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
 import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { presentUsers, tasksUsing } from './claims.ts';
-import { copiesIn, type Home, putHome, retiredCopy } from './copies.ts';
+import { copiesIn, type Home, isHome, isSameCopy, putHome, recordOf } from './copies.ts';
+import { forgotten, seen, shared, vanished } from './lifecycle.ts';
 
-/** A node's report on one copy: its size in bytes, or why it has none. */
-export type Measurement = number | 'missing' | 'shared' | 'unknown';
+/** What the nodes have just reported; undefined for a copy whose node has not responded. */
+export type Reports = (copy: VolumeCopy) => Observation | undefined;
 
-/** Smaller changes are not worth a record in the log. */
-const changeMin = 0.02;
-
-/** Applies the nodes' reports on a volume, and forgets copies that no longer exist and that no task relies on. */
+/** Applies the nodes' reports on a volume, and forgets a record that has long been without copies. */
 export function measured(
   view: View,
   home: VolumeHome,
-  reportOf: (nodeId: string) => Measurement,
+  reportOf: Reports,
   now: number,
 ): readonly Change[] {
   if (home.transfer) return [];
   const live = copiesIn(home, 'live');
-  if (live.length > 0 && live.every(({ nodeId }) => reportOf(nodeId) === 'shared'))
-    return [
-      putHome({ ...home, isShared: true, copies: live.map((copy) => retiredCopy(copy, 'found')) }),
-    ];
-  const copies = home.copies.flatMap((copy) => {
-    const { nodeId, state, bytes = -1 } = copy;
-    const report = reportOf(nodeId);
-    if (typeof report === 'number')
-      return Math.abs(report - bytes) > bytes * changeMin
-        ? { ...copy, bytes: report, confirmedAt: copy.confirmedAt ?? now }
-        : copy;
-    const isGone =
-      report === 'missing' || (!view.node(nodeId) && (state !== 'live' || home.anonymousOf));
-    return isGone && !isNeeded(view, home, copy) ? [] : copy;
-  });
-  const isForgotten = copies.length === 0 && now - home.meta.updatedAt > limits.emptyHomeKeptMs;
-  if (isForgotten) return [{ op: 'delete', kind: 'home', id: home.id }];
-  return sameData(copies, home.copies) ? [] : [putHome({ ...home, copies })];
+  if (live.length > 0 && live.every((copy) => reportOf(copy)?.size === 'shared'))
+    return [putHome(shared(home))];
+  const next = observed(view, home, reportOf, now);
+  if (next.copies.length === 0 && now - home.meta.updatedAt > limits.emptyHomeKeptMs)
+    return [{ op: 'delete', kind: 'home', id: home.id }];
+  return next === home ? [] : [putHome(next)];
 }
 
-/** A home whose tasks were all rejected before they created the volume does not bind later ones. */
-const isNeeded = (view: View, { id }: Home, copy: VolumeCopy): boolean =>
-  copy.state === 'live' &&
-  (copy.confirmedAt === undefined
-    ? tasksUsing(view, id, copy.nodeId)
-    : presentUsers(view, id, copy)
-  ).length > 0;
+/** Returns the same record if the reports change nothing. */
+export function observed(view: View, before: Home, reportOf: Reports, now: number): Home {
+  let home = before;
+  for (const old of before.copies) {
+    const copy = home.copies.find((one) => isSameCopy(one, old)) ?? old;
+    home = withReport(view, home, copy, reportOf(copy), now);
+  }
+  return sameData(recordOf(home), recordOf(before)) ? before : home;
+}
+
+function withReport(
+  view: View,
+  home: Home,
+  copy: VolumeCopy,
+  report: Observation | undefined,
+  now: number,
+): Home {
+  if (report !== undefined && report.size !== 'missing') {
+    const users = copy.state === 'missing' ? tasksUsing(view, home.id, copy.nodeId) : [];
+    const isInUse = users.some(({ status }) => status.state === 'running');
+    return seen(home, copy, report, isInUse, now);
+  }
+  const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
+  if (report === undefined && !isRemoved) return home;
+  if (!isNeeded(view, home, copy)) return forgotten(home, copy);
+  // managers of earlier versions would take a missing home for none, and start its tasks elsewhere
+  const isKnown = levelOf(view.cluster()) >= copiesLevel;
+  return report && isKnown && copy.confirmedAt !== undefined ? vanished(home, copy) : home;
+}
+
+/** Whether the record of a copy must outlast its volume. */
+function isNeeded(view: View, home: Home, copy: VolumeCopy): boolean {
+  if (!isHome(copy)) return false;
+  // a home whose tasks were all rejected before they created the volume does not bind later ones
+  if (copy.confirmedAt === undefined) return tasksUsing(view, home.id, copy.nodeId).length > 0;
+  return presentUsers(view, home.id, copy).length > 0 || copiesIn(home, 'moved').length > 0;
+}

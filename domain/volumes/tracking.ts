@@ -12,6 +12,7 @@ import {
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { backedUp } from './backup.ts';
 import {
   evictions,
   localMountsOf,
@@ -19,11 +20,13 @@ import {
   sidecarsOf,
   slotNameOf,
   tasksUsing,
+  volumeNamesOf,
   volumePolicyOf,
 } from './claims.ts';
-import { copiesIn, copyOn, newCopy, withCopy } from './copies.ts';
+import { copyOn, type Home, homesOf, newCopy } from './copies.ts';
 import { HomeDrafts } from './drafts.ts';
 import { needsSurvey, stopsUsers, volumesAround } from './homes.ts';
+import { confirmed, discovered, diverged, forgotten } from './lifecycle.ts';
 
 /** Keeps the records of volumes in line with what tasks do. */
 
@@ -47,9 +50,10 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
   const newest = new Map(assigned.map((task) => [slotNameOf(task), task]));
   for (const task of assigned) {
     const service = view.service(task.serviceId);
-    if (service === undefined || volumePolicyOf(view, service) === 'any') continue;
+    if (service === undefined) continue;
     const backup = backupPlanOf(task.spec);
-    if (backup === undefined) {
+    if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
+    else if (backup === undefined) {
       if (newest.get(slotNameOf(task)) === task) adopt(view, homes, task);
       if (hasStarted(task)) confirm(view, homes, task, service, now);
     } else if (stopsUsers(task))
@@ -58,8 +62,7 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
       );
     else if (task.status.state === 'complete') {
       const home = homes.get(backup.volume);
-      if (home)
-        homes.set({ ...home, lastBackupAt: Math.max(home.lastBackupAt ?? 0, task.status.at) });
+      if (home) homes.set(backedUp(view, home, task));
     }
   }
   return [...homes.changes(), ...evictions(stopped)];
@@ -67,6 +70,15 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
 
 const hasStarted = ({ runningAt, status }: Task): boolean =>
   runningAt !== undefined || status.container !== undefined;
+
+function noteUntracked(homes: HomeDrafts, task: Task): void {
+  if (!isHere(task)) return;
+  for (const name of volumeNamesOf(task)) {
+    const home = homes.get(name);
+    const copy = copyOn(home, task.nodeId);
+    if (home && copy?.state === 'moved') homes.set(diverged(home, copy));
+  }
+}
 
 /** A node names only the paths of anonymous volumes, so it cannot claim the volume of another slot. */
 function adopt(view: View, homes: HomeDrafts, task: Task): void {
@@ -98,7 +110,7 @@ function confirm(view: View, homes: HomeDrafts, task: Task, { meta }: Service, n
       (copy.confirmedAt ?? -1) < meta.createdAt &&
       isWanted(task.desired)
     )
-      homes.set(withCopy(home, { ...copy, confirmedAt: now }));
+      homes.set(confirmed(home, copy, now));
   }
 }
 
@@ -112,8 +124,7 @@ export function surveyDue(
   for (const task of tasks.filter(isWaiting))
     for (const name of volumesAround(view, task)) {
       const home = view.get('home', name);
-      if (home ? copiesIn(home, 'live').length > 0 : view.count('home') >= limits.volumeHomesMax)
-        continue;
+      if (home ? homesOf(home).length > 0 : view.count('home') >= limits.volumeHomesMax) continue;
       names.add(name);
       isUrgent ||= needsSurvey(home, task);
     }
@@ -133,23 +144,19 @@ export function surveyed(
   const homes = new HomeDrafts(view);
   const nodes = [...inventories.keys()];
   for (const id of names) {
-    const home = homes.get(id) ?? { id, copies: [] };
-    if (copiesIn(home, 'live').length > 0) continue;
-    const known = home.copies.filter(
-      ({ state, nodeId }) => state !== 'found' || inventories.get(nodeId)?.has(id) !== false,
-    );
+    let home: Home = homes.get(id) ?? { id, copies: [] };
+    if (homesOf(home).length > 0) continue;
+    for (const [nodeId, volumes] of inventories) {
+      const copy = copyOn(home, nodeId);
+      if (copy?.state === 'found' && volumes?.has(id) === false) home = forgotten(home, copy);
+      if (!copy && volumes?.has(id) && nodeId !== home.transfer?.to)
+        home = discovered(home, newCopy(view, nodeId, 'found'), at);
+    }
     const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
-    const added = holders
-      .filter((nodeId) => !copyOn(home, nodeId) && nodeId !== home.transfer?.to)
-      .map((nodeId) => ({
-        ...newCopy(view, nodeId, home.isReleased ? 'replaced' : 'found'),
-        confirmedAt: at,
-      }));
     const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
     const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
     homes.set({
       ...home,
-      copies: [...known, ...added],
       isShared: mayBeShared && holders.every((nodeId) => inventories.get(nodeId)?.get(id)),
       survey: { at: isUrgent ? at : (home.survey?.at ?? at), silent },
     });

@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import {
+  type Observation,
   transferSteps,
   type VolumeCopy,
   type VolumeFacts,
@@ -7,22 +8,16 @@ import {
   type VolumeTransfer,
 } from '../model/volume-home.ts';
 import { isDown } from '../network/table.ts';
+import { compact } from '../spec/compact.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { lastBackupOf } from './backup.ts';
 import { evictions, tasksUsing } from './claims.ts';
-import {
-  copyOn,
-  type Home,
-  newCopy,
-  hostOfNode,
-  putHome,
-  rehomed,
-  withCopy,
-  withoutCopy,
-} from './copies.ts';
+import { copyOn, type Home, hostOfNode, isHome, newCopy, putHome } from './copies.ts';
+import { aborted, arrived, passed, seen, staging } from './lifecycle.ts';
 
-/** The steps of a move, an import or a restore. Each is recorded before the next begins, so any leader can continue. */
+/** The steps of a move, an import, a restore or the adoption of a spare. Each is recorded before the next begins, so any leader can continue. */
 
 export type Transferred = VolumeHome & { readonly transfer: VolumeTransfer };
 
@@ -33,6 +28,10 @@ export interface StepReport {
   readonly facts?: VolumeFacts;
   /** After `prepare`: the target has no data. */
   readonly isEmpty?: boolean;
+  /** After the exchange: the identity of the target's data, and what is now in the spare. */
+  readonly dataId?: string;
+  readonly displaced?: Pick<Observation, 'dataId' | 'isEmpty'>;
+  readonly warning?: string;
 }
 
 export const volumesOfTransfer = (view: View, id: string): readonly Transferred[] =>
@@ -40,15 +39,21 @@ export const volumesOfTransfer = (view: View, id: string): readonly Transferred[
 
 /** The copies that the transfer supersedes. */
 const formerCopies = ({ copies, transfer: { source } }: Transferred): readonly VolumeCopy[] =>
-  copies.filter(({ state, nodeId }) =>
+  copies.filter((copy) =>
     source.kind === 'move'
-      ? state === 'live' && nodeId === source.from
-      : state === 'live' || state === 'found',
+      ? copy.state === 'live' && copy.nodeId === source.from
+      : isHome(copy) || (copy.state === 'found' && !copy.volume),
   );
 
+const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =>
+  source.kind === 'move' && spare !== undefined ? 'activate' : 'finish';
+
 /** The target exchanges the old files for the new ones. Until it reports the result, neither may be used. */
-export const isPastReturn = (view: View, { source, step, to }: VolumeTransfer): boolean =>
-  source.kind !== 'move' && step === 'finish' && view.node(to) !== undefined;
+export function isPastReturn(view: View, { source, step, to }: VolumeTransfer): boolean {
+  // the source of a move has the same data, so its tasks need not wait for a lost target
+  if (source.kind === 'move') return step === 'activate' && !isDown(view.node(to));
+  return step === 'finish' && view.node(to) !== undefined;
+}
 
 /** Why the transfer cannot continue, as far as the state shows. */
 export function transferObstacle(view: View, home: Transferred): string | undefined {
@@ -64,18 +69,19 @@ export function transferObstacle(view: View, home: Transferred): string | undefi
   return hasLeft ? `the tasks of volume ${home.id} have changed their node` : undefined;
 }
 
-/** Ends a transfer without a change of the home, and has the incomplete copy deleted. */
+/** Ends a transfer without a change of the home. */
 export const transferFailed = (view: View, id: string, error: string): readonly Change[] =>
-  volumesOfTransfer(view, id).map((home) =>
-    putHome({
-      ...home,
-      copies: home.copies.map((copy) =>
-        copy.state === 'partial' ? { ...copy, isPruned: true } : copy,
-      ),
+  volumesOfTransfer(view, id).map((home) => {
+    const { transfer } = home;
+    // one volume of a group may have been exchanged although another has failed
+    const mayBeExchanged = transfer.step === 'activate';
+    const target = copyOn(home, transfer.to) ?? newCopy(view, transfer.to, 'replaced');
+    return putHome({
+      ...aborted(home, transfer, mayBeExchanged ? target : undefined),
       transfer: undefined,
       lastTransfer: { id, error: error.slice(0, limits.statusTextLengthMax) },
-    }),
-  );
+    });
+  });
 
 /** The next changes of a transfer, for one transaction. Its volumes advance together. */
 export function advanceTransfer(
@@ -110,44 +116,50 @@ function progressOf(
   return isDue ? [putHome({ ...home, transfer: { ...home.transfer, copiedBytes } })] : [];
 }
 
+/** Whether the recorded backup is one of the data that the transfer brings. */
+function keepsBackups(home: Transferred): boolean {
+  const { source } = home.transfer;
+  if (source.kind === 'move') return lastBackupOf(home) !== undefined;
+  return source.kind === 'restore' && source.volume === home.id && home.lastBackupAt !== undefined;
+}
+
 function afterStep(
   view: View,
   home: Transferred,
   report: StepReport | undefined,
   now: number,
 ): Home {
-  const { id, source, step, to } = home.transfer;
-  const next = transferSteps[transferSteps.indexOf(step) + 1];
-  if (next === undefined) {
-    const target = { ...newCopy(view, to, 'live'), confirmedAt: now };
-    const state = source.kind === 'move' ? 'moved' : 'replaced';
+  const { transfer } = home;
+  const { id, step, to } = transfer;
+  const { facts, isEmpty, dataId, displaced, warning } = report ?? {};
+  if (step === lastStepOf(transfer)) {
+    const target = { ...newCopy(view, to, 'live'), confirmedAt: now, dataId };
+    const done = arrived(home, transfer, target, formerCopies(home), displaced);
+    const backup = keepsBackups(home) && { backup: { ...home.backup, dataId } };
     return {
-      ...rehomed(home, target, formerCopies(home), state),
+      ...done,
+      ...backup,
       transfer: undefined,
-      lastTransfer: { id },
+      lastTransfer: compact({ id, warning: transfer.warning }),
     };
   }
-  const facts = step === 'inspect' && report?.facts && { facts: report.facts };
-  const after = { ...home, transfer: { ...home.transfer, step: next, ...facts } };
-  const isOurs = step === 'prepare' && report?.isEmpty && copyOn(home, to)?.state !== 'live';
-  return isOurs ? withCopy(after, newCopy(view, to, 'partial')) : after;
-}
-
-/** Records the result of a deletion. */
-export function copyPruned(
-  view: View,
-  name: string,
-  nodeId: string,
-  error?: string,
-): readonly Change[] {
-  const home = view.get('home', name);
-  const copy = copyOn(home, nodeId);
-  if (home === undefined || !copy?.isPruned) return [];
-  return [
-    putHome(
-      error === undefined
-        ? withoutCopy(home, nodeId)
-        : withCopy(home, { ...copy, isPruned: undefined, error }),
-    ),
-  ];
+  const next = transferSteps[transferSteps.indexOf(step) + 1] ?? step;
+  const after = {
+    ...home,
+    transfer: {
+      ...transfer,
+      step: next,
+      ...(facts && step === 'inspect' && { facts }),
+      ...(warning && { warning }),
+    },
+  };
+  const [source] = formerCopies(home);
+  if (step === 'inspect' && source)
+    return seen(after, source, { size: 'unknown', dataId: facts?.dataId }, true, now);
+  if (step === 'copy') return passed(after, transfer);
+  // without a spare, the target's own volume receives the data
+  const own = copyOn(home, to);
+  const isOurs =
+    step === 'prepare' && transfer.spare === undefined && isEmpty && !(own && isHome(own));
+  return isOurs ? staging(after, newCopy(view, to, 'partial')) : after;
 }

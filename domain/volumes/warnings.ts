@@ -31,5 +31,19 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
         ]
       : []),
     ...services.flatMap((service) => startFirstWarnings(view, service)),
+    ...(home.backup?.warning
+      ? [`the last backup of volume ${home.id} is complete, but ${home.backup.warning}`]
+      : []),
+    ...replacedWarnings(view, home),
+  ];
+}
+
+function replacedWarnings(view: View, home: Home): readonly string[] {
+  const sets = copiesIn(home, 'replaced').filter(({ volume, isPruned }) => volume && !isPruned);
+  const last = sets.at(-1);
+  if (last === undefined) return [];
+  const host = hostOfCopy(view, last);
+  return [
+    `the replaced files of volume ${home.id} are kept on ${host}. Return to them with "natswarm volume adopt ${home.id} --node ${host} --copy ${last.volume}", or delete them with "natswarm volume prune ${home.id}"`,
   ];
 }

@@ -1,0 +1,110 @@
+import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import { isDown } from '../network/table.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import {
+  copiesIn,
+  type Home,
+  homesOf,
+  hostOfCopy,
+  isNodeUp,
+  isSameCopy,
+  putHome,
+} from './copies.ts';
+import { erasing, forgotten, kept, untouched } from './lifecycle.ts';
+import { observed, type Reports } from './sizes.ts';
+import { isPastReturn } from './transfer.ts';
+
+/** Decides whether a pruned copy may be erased now (rule 2 of `lifecycle.ts`). */
+
+/** Why the homes cannot stand in for a leftover copy, as far as the state shows. */
+export function homeAbsence(view: View, home: Home): string | undefined {
+  const homes = homesOf(home);
+  const [missing] = copiesIn(home, 'missing');
+  const down = homes.find(({ nodeId }) => isDown(view.node(nodeId)));
+  if (homes.length === 0) return `volume ${home.id} has no available home`;
+  if (missing) return `volume ${home.id} is missing on node ${hostOfCopy(view, missing)}`;
+  return down && `volume ${home.id} has no available home: node ${hostOfCopy(view, down)} is down`;
+}
+
+/** The leftovers of a failed move are erased once its source is back. Until then they are the only reachable data. */
+export const awaitsSource = (view: View, home: Home, copy: VolumeCopy): boolean =>
+  (copy.state === 'partial' || copy.state === 'staged') &&
+  copy.proof !== 'none' &&
+  copy.erasingAt === undefined &&
+  homeAbsence(view, home) !== undefined;
+
+export const dueErasures = (view: View, home: Home): readonly VolumeCopy[] =>
+  home.transfer && isPastReturn(view, home.transfer)
+    ? []
+    : home.copies.filter(
+        (copy) => copy.isPruned && isNodeUp(view, copy.nodeId) && !awaitsSource(view, home, copy),
+      );
+
+/** The copies whose nodes must report before this one is erased. */
+export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly VolumeCopy[] {
+  if (copy.proof === 'none' || homeAbsence(view, home) !== undefined) return [];
+  return [...homesOf(home), ...(copy.erasingAt === undefined ? [copy] : [])];
+}
+
+/**
+ * Applies the reports of the witnesses. The result is the copy if its node may erase it now; the mark in the log is not enough
+ * for that, because the home may have been lost since it was set.
+ * @param asked the record when the reports were requested
+ */
+export function judgeErasure(
+  view: View,
+  asked: VolumeHome,
+  target: VolumeCopy,
+  reportOf: Reports,
+  now: number,
+): { readonly changes: readonly Change[]; readonly result: VolumeCopy | undefined } {
+  if (view.get('home', asked.id)?.meta.version !== asked.meta.version)
+    return { changes: [], result: undefined };
+  const home = observed(view, asked, reportOf, now);
+  const decided = (next: Home, result?: VolumeCopy) => ({
+    changes: next === asked ? [] : [putHome(next)],
+    result,
+  });
+  const copy = home.copies.find((one) => isSameCopy(one, target));
+  if (!copy?.isPruned || awaitsSource(view, home, copy)) return decided(home);
+  const witnesses = witnessesOf(view, home, copy).map(reportOf);
+  const objection = copy.proof === 'none' ? undefined : objectionTo(view, home, copy, reportOf);
+  if (objection !== undefined) return decided(kept(home, copy, objection));
+  // no response means unknown
+  if (witnesses.includes(undefined)) return decided(home);
+  if (copy.erasingAt !== undefined) return decided(home, copy);
+  return decided(erasing(home, copy, now), { ...copy, erasingAt: now });
+}
+
+function objectionTo(
+  view: View,
+  home: Home,
+  copy: VolumeCopy,
+  reportOf: Reports,
+): string | undefined {
+  const absence = homeAbsence(view, home);
+  if (absence !== undefined) return absence;
+  const where = (test: (report: Observation) => unknown): string | undefined => {
+    const one = homesOf(home).find((own) => test(reportOf(own) ?? { size: 'unknown' }));
+    return one && `on node ${hostOfCopy(view, one)}`;
+  };
+  const missing = where(({ size }) => size === 'missing');
+  if (missing) return `volume ${home.id} is missing ${missing}`;
+  const needsNewer = copy.proof !== 'home' && reportOf(copy)?.isEmpty === false;
+  const empty = needsNewer ? where(({ isEmpty }) => isEmpty) : undefined;
+  return empty && `volume ${home.id} is empty ${empty}, and this copy is not`;
+}
+
+/** Records the node's result. */
+export function copyErased(
+  view: View,
+  name: string,
+  target: VolumeCopy,
+  refusal?: string,
+): readonly Change[] {
+  const home = view.get('home', name);
+  const copy = home?.copies.find((one) => isSameCopy(one, target));
+  if (home === undefined || copy?.erasingAt === undefined) return [];
+  return [putHome(refusal === undefined ? forgotten(home, copy) : untouched(home, copy, refusal))];
+}

@@ -1,0 +1,330 @@
+import { assert } from '../assert.ts';
+import { limits } from '../limits.ts';
+import type {
+  CopyState,
+  ErasureProof,
+  Observation,
+  VolumeCopy,
+  VolumeTransfer,
+} from '../model/volume-home.ts';
+import { copiesIn, copyOn, type Home, homesOf, isHome, isSameCopy, spareOf } from './copies.ts';
+
+/*
+ * Every transition of a volume's copies. The rules:
+ *
+ * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
+ * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
+ *    accepted the loss of that particular copy, it is enough that the home exists, or that the user has given up the whole volume.
+ * 3. A home is never erased. One that has vanished from its disk is `missing`, and proves nothing.
+ * 4. `moved` means that a home continues this data. When the volume gets any other data, that ceases to be true: such copies are
+ *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
+ * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
+ *    in the spare. A failed transfer changes neither the home nor the target.
+ */
+
+/** Checks rules 1 to 3. The leader calls it for each change of a record, before the commit. */
+export function assertCopyRules(before: Home | undefined, after: Home): void {
+  for (const copy of after.copies) {
+    const where = `the copy of ${after.id} on ${copy.nodeId}`;
+    assert(!(isHome(copy) && copy.isPruned), `${where} is a home, and cannot be erased`);
+    const old = before?.copies.find((one) => isSameCopy(one, copy));
+    if (copy.erasingAt === undefined || copy.erasingAt === old?.erasingAt) continue;
+    const homes = homesOf(after);
+    const isProven =
+      homes.length > 0 &&
+      homes.every((one) => one.state === 'live' && one.seenAt === copy.erasingAt);
+    assert(old?.isPruned === true, `nobody has requested that ${where} be erased`);
+    assert(old.proof === 'none' || isProven, `no home was confirmed in place of ${where}`);
+  }
+}
+
+const withCopy = (home: Home, copy: VolumeCopy): Home => ({
+  ...home,
+  copies: home.copies.some((one) => isSameCopy(one, copy))
+    ? home.copies.map((one) => (isSameCopy(one, copy) ? copy : one))
+    : [...home.copies, copy],
+});
+
+/** Drops the record of a copy that no longer exists, or whose node was removed. */
+export const forgotten = (home: Home, copy: VolumeCopy): Home => ({
+  ...home,
+  copies: home.copies.filter((one) => !isSameCopy(one, copy)),
+});
+
+const leftover = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
+  ...copy,
+  state,
+  users: [],
+  leftBy: undefined,
+});
+
+const doomed = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy => ({
+  ...copy,
+  isPruned: true,
+  proof,
+  error: undefined,
+});
+
+/** Withdraws the request to erase a copy. One whose erasure may have begun no longer counts as complete. */
+const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
+  ...copy,
+  state: copy.erasingAt === undefined || copy.state === 'partial' ? copy.state : 'staged',
+  isPruned: undefined,
+  proof: undefined,
+  erasingAt: undefined,
+  error,
+});
+
+/**
+ * Rule 4: the volume is about to get other data.
+ * @param leftBy the slot that continues without its data, if no user has chosen that
+ */
+function superseded(home: Home, leftBy?: string): Home {
+  const copies = home.copies.map((copy): VolumeCopy => {
+    const isPending = copy.isPruned && copy.proof !== 'none';
+    const kept = isPending ? spared(copy, 'the volume has other data now') : copy;
+    if (kept.state !== 'moved') return kept;
+    return leftBy ? { ...kept, state: 'abandoned', leftBy } : { ...kept, state: 'replaced' };
+  });
+  // earlier versions did not record whose backup it was
+  const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
+  return { ...home, copies, ...(home.lastBackupAt !== undefined && { backup }) };
+}
+
+/** Turns these copies into leftovers. A missing one leaves nothing. */
+const retired = (home: Home, former: readonly VolumeCopy[], state: CopyState): Home => ({
+  ...home,
+  copies: home.copies.flatMap((copy) => {
+    if (!former.some((one) => isSameCopy(one, copy))) return copy;
+    return copy.state === 'missing' ? [] : leftover(copy, state);
+  }),
+});
+
+/** Makes a node the home in place of the `former` copies, whose users follow. */
+const rehomed = (
+  home: Home,
+  target: VolumeCopy,
+  former: readonly VolumeCopy[],
+  state: CopyState,
+): Home =>
+  withCopy(
+    { ...retired(home, former, state), isShared: undefined },
+    { ...target, state: 'live', users: former.flatMap(({ users }) => users) },
+  );
+
+// ---- Tasks
+
+/** A slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
+export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
+  const staysHome = homesOf(home).some(
+    (copy) => isSameCopy(copy, own) || copy.users.join() !== user,
+  );
+  const base = staysHome ? home : superseded(home);
+  const copies = base.copies.map((copy): VolumeCopy => {
+    if (!copy.users.includes(user)) return copy;
+    const others = copy.users.filter((other) => other !== user);
+    return {
+      ...copy,
+      users: others,
+      leftBy: user,
+      state: others.length > 0 ? copy.state : 'abandoned',
+    };
+  });
+  // only the disk can show that a missing volume is back
+  const state = own.state === 'missing' ? 'missing' : 'live';
+  return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
+}
+
+/** A task has started on its home. */
+export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(home, { ...copy, confirmedAt: now });
+
+/** A task that ignores homes has started on a leftover, which the home therefore no longer continues. */
+export const diverged = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...spared(copy), state: copy.state === 'moved' ? 'found' : copy.state });
+
+// ---- Reports from the disks
+
+/** A search has found a volume of this name. */
+export const discovered = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(home, { ...copy, state: home.isReleased ? 'replaced' : 'found', confirmedAt: now });
+
+/** The nodes mount it from network storage, so it needs no home. */
+export const shared = (home: Home): Home => ({
+  ...home,
+  isShared: true,
+  copies: copiesIn(home, 'live').map((copy) => leftover(copy, 'found')),
+});
+
+export const vanished = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, state: 'missing', bytes: undefined });
+
+/** Smaller changes of a size are not worth a record in the log. */
+const sizeChangeMin = 0.02;
+
+/**
+ * The copy's volume exists. Another ID than the recorded one means that it was deleted and created again.
+ * @param isInUse a task has started on it
+ */
+export function seen(
+  home: Home,
+  copy: VolumeCopy,
+  { size, dataId = copy.dataId, isEmpty }: Observation,
+  isInUse: boolean,
+  now: number,
+): Home {
+  const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
+  const wasMissing = copy.state === 'missing';
+  // any container that mounts a missing volume makes the engine create an empty one
+  const isBack =
+    isInUse || isEmpty === false || (isEmpty === true && copy.dataId !== undefined && !isOther);
+  if (wasMissing && !isBack) return home;
+  const { bytes = -1 } = copy;
+  const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
+  const next: VolumeCopy = {
+    ...copy,
+    dataId,
+    state: wasMissing ? 'live' : copy.state,
+    ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
+  };
+  const isReplaced = isOther || (wasMissing && copy.dataId === undefined);
+  if (!isReplaced) return withCopy(home, next);
+  if (!isHome(copy))
+    return withCopy(home, { ...spared(next, 'it has other data now'), state: 'found' });
+  const fresh = { ...next, confirmedAt: now, isChosen: undefined };
+  return withCopy(superseded(home, copy.users[0]), fresh);
+}
+
+// ---- Commands
+
+/** The volume on the node of `target` becomes the only home. */
+export function adopted(home: Home, target: VolumeCopy, now: number): Home {
+  const former = contendersOf(home);
+  const { state, dataId, isChosen } = copyOn(home, target.nodeId) ?? {};
+  const isHomeAlready = state === 'live' && homesOf(home).length === 1;
+  const base = isHomeAlready ? home : superseded(home);
+  const known = state !== 'missing' && { dataId, isChosen };
+  return rehomed(base, { ...target, ...known, confirmedAt: now }, former, 'replaced');
+}
+
+/** The copies that the volume's tasks use, or could have used. */
+export const contendersOf = ({ copies }: Home): readonly VolumeCopy[] =>
+  copies.filter(
+    (copy) => !copy.volume && (isHome(copy) || ['found', 'abandoned'].includes(copy.state)),
+  );
+
+/** The users of these homes may start on an empty volume. */
+export function released(home: Home, homes: readonly VolumeCopy[]): Home {
+  const former = [...homes, ...copiesIn(home, 'found')];
+  return { ...retired(superseded(home), former, 'replaced'), isReleased: true, survey: undefined };
+}
+
+/** The home's data may begin a backup history beside those of other data. */
+export const chosen = (home: Home, copy: VolumeCopy, isChosen: boolean): Home =>
+  withCopy(home, { ...copy, isChosen: isChosen || undefined });
+
+/**
+ * A user wants the copy deleted. For a home in use, that only acknowledges the data which a slot has left in it.
+ * @param isGivenUp the user has removed or released the whole volume
+ */
+export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
+  if (isHome(copy) && !isGivenUp) return withCopy(home, { ...copy, leftBy: undefined });
+  const old = leftover(copy, isHome(copy) ? 'replaced' : copy.state);
+  // whoever deletes a moved copy relies on the newer one
+  const proof = copy.state === 'moved' ? 'newer' : 'home';
+  return withCopy(home, doomed(old, isGivenUp ? 'none' : proof));
+}
+
+// ---- Erasure
+
+/** Rule 2 is met. */
+export const erasing = (home: Home, copy: VolumeCopy, now: number): Home =>
+  withCopy(
+    { ...home, copies: home.copies.map((one) => (isHome(one) ? { ...one, seenAt: now } : one)) },
+    { ...copy, erasingAt: now },
+  );
+
+/** Rule 2 is not met. */
+export const kept = (home: Home, copy: VolumeCopy, why: string): Home =>
+  withCopy(home, spared(copy, why));
+
+/** The node has refused before it touched the copy. */
+export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>
+  kept(home, { ...copy, erasingAt: undefined }, why);
+
+// ---- Transfers
+
+/** The transfer writes to this copy, or will make it the home. */
+export const staging = (home: Home, copy: VolumeCopy): Home => withCopy(home, spared(copy));
+
+const stagedCopy = (home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined =>
+  spare === undefined
+    ? home.copies.find(
+        (copy) => copy === copyOn(home, to) && ['partial', 'staged'].includes(copy.state),
+      )
+    : spareOf(home, to, spare);
+
+/** All files have arrived once. */
+export function passed(home: Home, transfer: VolumeTransfer): Home {
+  const copy = stagedCopy(home, transfer);
+  // a node of an earlier version keeps the files of a restore out of reach
+  const isReachable = transfer.spare !== undefined || transfer.source.kind === 'move';
+  return copy && isReachable ? withCopy(home, { ...copy, state: 'staged' }) : home;
+}
+
+/** @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete */
+export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCopy): Home {
+  const copy = stagedCopy(home, transfer);
+  if (copy === undefined || transfer.source.kind === 'adopt') return home;
+  // an archive or a snapshot is still where it came from
+  const proof = transfer.source.kind === 'move' ? 'newer' : 'none';
+  if (target === undefined) return withCopy(home, doomed(copy, proof));
+  // either volume may have the data of the other
+  const unknown = { dataId: undefined, bytes: undefined };
+  const spare = { ...copy, ...unknown };
+  return withCopy(
+    withCopy(home, { ...target, ...unknown }),
+    target.state === 'moved' ? doomed(spare, proof) : leftover(spare, 'replaced'),
+  );
+}
+
+/**
+ * The target has the data, and becomes the home in place of the `former` copies.
+ * @param displaced what the target had before, which is now in the spare
+ */
+export function arrived(
+  home: Home,
+  transfer: VolumeTransfer,
+  target: VolumeCopy,
+  former: readonly VolumeCopy[],
+  displaced: Pick<Observation, 'dataId' | 'isEmpty'> = {},
+): Home {
+  const { kind } = transfer.source;
+  const base = kind === 'move' ? home : superseded(home);
+  const isChosen = kind === 'move' ? former[0]?.isChosen : kind !== 'adopt' || undefined;
+  const next = rehomed(
+    base,
+    { ...target, isChosen },
+    former,
+    kind === 'move' ? 'moved' : 'replaced',
+  );
+  const staged = transfer.spare === undefined ? undefined : stagedCopy(home, transfer);
+  if (staged === undefined) return next;
+  const { state, bytes, dataId = displaced.dataId } = copyOn(base, transfer.to) ?? {};
+  const spare = { ...staged, bytes, dataId: displaced.dataId, confirmedAt: target.confirmedAt };
+  const isOutdated = state === 'moved' && dataId === displaced.dataId;
+  if (isOutdated) return withCopy(next, doomed(leftover(spare, 'moved'), 'newer'));
+  const replaced = leftover(spare, 'replaced');
+  return displaced.isEmpty
+    ? withCopy(next, doomed(replaced, 'none'))
+    : trimmed(withCopy(next, replaced));
+}
+
+/** Bounds the files that `--overwrite` has displaced. The oldest stay, because they are what a series of attempts began with. */
+function trimmed(home: Home): Home {
+  const sets = copiesIn(home, 'replaced').filter(({ volume, isPruned }) => volume && !isPruned);
+  const [, second] = sets;
+  return second && sets.length > limits.replacedCopiesMax
+    ? withCopy(home, doomed(second, 'home'))
+    : home;
+}
