@@ -4,15 +4,8 @@ import { clusterUpdate } from './cluster.ts';
 import type { Command } from './command.ts';
 import { createOf, removeOf, updateOf } from './dependency.ts';
 import { homeBackup } from './home-backup.ts';
-import {
-  homeAdopt,
-  homeCancel,
-  homeImport,
-  homeMove,
-  homePrune,
-  homeRelease,
-  homeRestore,
-} from './home.ts';
+import { homeCancel, homeImport, homeMove, homeRestore } from './home-transfer.ts';
+import { homeAdopt, homePrune, homeRelease } from './home.ts';
 import { nodeJoin, nodeRejoin } from './join.ts';
 import { nodePin } from './keys.ts';
 import { managerEnroll, managerSeated, managerStarted } from './manager.ts';

@@ -1,0 +1,81 @@
+import { daemonFault, type Fault } from '../errors.ts';
+import { homesLevel, levelOf } from '../format/levels.ts';
+import { limits } from '../limits.ts';
+import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
+import { didYouMean } from '../nearest.ts';
+import { quote } from '../spec/go-text.ts';
+import { isVolumeName } from '../spec/volume-labels.ts';
+import type { Context, View } from '../store/view.ts';
+import { listed } from '../troubles/trouble.ts';
+import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { homeProblem } from '../volumes/outage.ts';
+import { Body } from './body.ts';
+import type { Command, Decision } from './command.ts';
+import { requireFeature } from './feature.ts';
+
+/** What the commands for local volumes share. `id` is the volume's name; nodes are given by ID. */
+
+export const refuse = (text: string): Fault => daemonFault('FailedPrecondition', text);
+
+/** A command on one volume that is not being transferred. */
+export const onVolume = (
+  command: string,
+  decide: (view: View, home: Home, body: Body, ctx: Context) => Decision,
+): Command => ({
+  decide(view, ctx, input) {
+    const body = new Body(command, input);
+    const id = body.id();
+    requireFeature(view, homesLevel, 'operations on local volumes');
+    if (!isVolumeName(id))
+      throw daemonFault('InvalidArgument', `invalid volume name ${quote(id.slice(0, 300))}`);
+    const home = view.get('home', id);
+    if (home === undefined && view.count('home') >= limits.volumeHomesMax)
+      throw refuse(`the swarm already tracks ${limits.volumeHomesMax} volumes`);
+    if (home !== undefined) requireIdle(home);
+    return decide(view, home ?? { id, copies: [] }, body, ctx);
+  },
+});
+
+export function requireIdle({ id, transfer }: Home): void {
+  if (transfer)
+    throw refuse(
+      `the ${transfer.source.kind} of volume ${id} is still running: wait, or run "natswarm volume cancel ${id}"`,
+    );
+}
+
+export function requireHome(view: View, name: string): VolumeHome {
+  const home = view.get('home', name);
+  if (home !== undefined) return home;
+  const hint = didYouMean(
+    name,
+    [...view.list('home')].map(({ id }) => id),
+  );
+  throw daemonFault('NotFound', `volume ${name} not found${hint}`);
+}
+
+/** The volume's home: the one on `nodeId`, or the only one. */
+export function requireLiveCopy(view: View, name: string, nodeId = ''): VolumeCopy {
+  const copy = requireOneHome(view, name, nodeId);
+  if (copy.state === 'missing') throw refuse(homeProblem(view, name, copy));
+  return copy;
+}
+
+/** The same, but its volume may be missing. */
+export function requireOneHome(view: View, name: string, nodeId: string): VolumeCopy {
+  const live = homesOf(requireHome(view, name));
+  const [copy, other] = live.filter((one) => nodeId === '' || one.nodeId === nodeId);
+  if (copy === undefined)
+    throw refuse(`volume ${name} has no home${nodeId && ` on node ${hostOfNode(view, nodeId)}`}`);
+  if (other !== undefined)
+    throw refuse(
+      `volume ${name} is split over ${listed(live.map((one) => hostOfCopy(view, one)))}: name one of these nodes`,
+    );
+  return copy;
+}
+
+export function requireStorageNode(view: View, nodeId: string, level = homesLevel): void {
+  if (nodeId === '') throw daemonFault('InvalidArgument', 'a target node is required');
+  if (!isNodeUp(view, nodeId)) throw refuse(`node ${hostOfNode(view, nodeId)} is not ready`);
+  if (levelOf(view.node(nodeId)?.description) < level)
+    throw refuse(`node ${hostOfNode(view, nodeId)} runs an older natswarm: upgrade it`);
+}

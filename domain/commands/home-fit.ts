@@ -1,0 +1,106 @@
+import { newTask } from '../orchestrate/new-task.ts';
+import { explainRefusal } from '../schedule/explain.ts';
+import { filtersOf } from '../schedule/filter.ts';
+import { loadedNodes, loadOf } from '../schedule/load.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import type { View } from '../store/view.ts';
+import {
+  type Claimant,
+  claimsOf,
+  localClaimsOf,
+  presentUsers,
+  slotNameOf,
+  slotsMounting,
+  tasksUsing,
+} from '../volumes/claims.ts';
+import { copyOn, type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { refuse } from './home-checks.ts';
+
+/** Whether the users of a volume could run on the node to which its data is to go. */
+
+/** The volumes on a node that are tied to this one through their users, and those users. */
+export function groupOf(
+  view: View,
+  name: string,
+  nodeId: string,
+): { readonly homes: readonly Home[]; readonly users: readonly Claimant[] } {
+  const names = new Set([name]);
+  const homes: Home[] = [];
+  const users = new Map<string, Claimant>();
+  for (const one of names) {
+    const home = view.get('home', one);
+    const copy = copyOn(home, nodeId);
+    if (home === undefined || copy?.state !== 'live') continue;
+    homes.push(home);
+    for (const user of [...tasksUsing(view, one, nodeId), ...presentUsers(view, one, copy)]) {
+      users.set(slotNameOf(user), user);
+      for (const claim of claimsOf(view, user)) names.add(claim.name);
+    }
+  }
+  return { homes, users: [...users.values()] };
+}
+
+/** Refuses a target on which the users, taken together, could not start. */
+export function requireFit(
+  view: View,
+  users: readonly Claimant[],
+  nodeId: string,
+  now: number,
+): void {
+  const nodes = loadedNodes(view);
+  const host = nodes.host(nodeId);
+  for (const { serviceId, slot } of users) {
+    const service = view.service(serviceId);
+    if (host === undefined || service === undefined) continue;
+    const task = { ...newTask(service, slot, now, {}), id: '', meta: service.meta };
+    const refusal = explainRefusal(filtersOf(task, view), host);
+    if (refusal !== undefined)
+      throw refuse(
+        `${service.spec.Name} could not run on node ${hostOfNode(view, nodeId)}: ${refusal}`,
+      );
+    nodes.add(host, loadOf(task));
+  }
+}
+
+/**
+ * The checks of a move, for a restore or an import that gives the volume a new home. Returns warnings about the users' other
+ * volumes that have yet to follow.
+ */
+export function requireRehoming(
+  view: View,
+  home: Home,
+  to: string,
+  now: number,
+): readonly string[] {
+  const [old] = homesOf(home);
+  if (old?.nodeId === to) return [];
+  const recorded = old ? presentUsers(view, home.id, old) : [];
+  const mounting = slotsMounting(view, home.id).filter((slot) =>
+    claimsOf(view, slot).some(({ name }) => name === home.id),
+  );
+  const users = recorded.length > 0 ? recorded : mounting;
+  // a task that already runs there has its capacity
+  const present = new Set(tasksUsing(view, home.id, to).map(slotNameOf));
+  const arriving = users.filter(
+    (user) => !present.has(slotNameOf(user)) && !backupPlanOf(user.spec),
+  );
+  requireFit(view, arriving, to, now);
+  return [...new Set(users.flatMap((user) => volumesApart(view, user, home.id, to)))];
+}
+
+function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
+  return localClaimsOf(view, user).flatMap((claim) => {
+    const homes = homesOf(view.get('home', claim.name));
+    const [other] = homes;
+    const isThere = homes.some(({ nodeId }) => nodeId === to);
+    if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
+    const needs = `${user.serviceName} also needs volume ${claim.name}, which is on node ${hostOfCopy(view, other)}`;
+    const canRunThere =
+      other.state === 'live' &&
+      isNodeUp(view, other.nodeId) &&
+      view.node(other.nodeId)?.spec.Availability === 'active';
+    if (canRunThere)
+      throw refuse(`${needs}: choose that node, and then move both with "natswarm volume move"`);
+    return `${needs}: it waits until you restore or move that to node ${hostOfNode(view, to)} too`;
+  });
+}

@@ -1,0 +1,154 @@
+import { daemonFault } from '../errors.ts';
+import { copiesLevel, levelOf } from '../format/levels.ts';
+import { limits } from '../limits.ts';
+import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
+import { isDown } from '../network/table.ts';
+import { isVolumeName } from '../spec/volume-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { Context, View } from '../store/view.ts';
+import { activeBackupOf, repositorySecret, secretOfBackups } from '../volumes/backup.ts';
+import {
+  copyOn,
+  type Home,
+  homesOf,
+  hostOfCopy,
+  hostOfNode,
+  newCopy,
+  putHome,
+  spareName,
+} from '../volumes/copies.ts';
+import { staging } from '../volumes/lifecycle.ts';
+import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
+import { Body } from './body.ts';
+import type { Command, Decision } from './command.ts';
+import {
+  onVolume,
+  refuse,
+  requireHome,
+  requireIdle,
+  requireLiveCopy,
+  requireStorageNode,
+} from './home-checks.ts';
+import { groupOf, requireFit, requireRehoming } from './home-fit.ts';
+
+/** Commands that bring data to a node. */
+
+function targetIn(body: Body): string {
+  const [node, to] = [body.text('node'), body.text('to')];
+  if (node && to && node !== to)
+    throw daemonFault('InvalidArgument', '"to" and "node" mean the same, but name different nodes');
+  return node || to;
+}
+
+/** Refuses to replace a volume that is about to be erased, or the other way round. */
+export function requireUnpruned(view: View, home: Home, nodeId: string): void {
+  if (copyOn(home, nodeId)?.isPruned)
+    throw refuse(
+      `the old copy of volume ${home.id} on node ${hostOfNode(view, nodeId)} is being deleted: try again`,
+    );
+}
+
+const stagingLevel = (view: View, nodeId: string): number =>
+  Math.min(levelOf(view.cluster()), levelOf(view.node(nodeId)?.description));
+
+function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step'>): Change {
+  const { id, to, source } = given;
+  const { state } = copyOn(home, to) ?? {};
+  const isMove = source.kind === 'move';
+  requireIdle(home);
+  requireStorageNode(view, to);
+  // the remains of a failed move wait for a source that may never return
+  const isDisposable = state === 'partial' && copyOn(home, to)?.erasingAt === undefined;
+  if (!isDisposable) requireUnpruned(view, home, to);
+  if (isMove && homesOf(home).some(({ nodeId }) => nodeId === to))
+    throw refuse(`there is already a home of volume ${home.id} on node ${hostOfNode(view, to)}`);
+  if (home.copies.filter(({ volume }) => volume).length >= limits.volumeSparesMax)
+    throw refuse(
+      `volume ${home.id} has too many leftover copies: run "natswarm volume prune ${home.id}"`,
+    );
+  // what a move has left may be the last copy when a restore is needed
+  const mayOverwrite = given.mayOverwrite || state === 'partial' || (state === 'moved' && isMove);
+  const transfer = { ...given, mayOverwrite, step: isMove ? 'inspect' : 'prepare' } as const;
+  const base = isDisposable ? staging(home, newCopy(view, to, 'partial')) : home;
+  if (stagingLevel(view, to) < copiesLevel) return putHome({ ...base, transfer });
+  // recorded before the node creates it, so that no failure leaves an unknown volume behind
+  const spare = spareName(home.id, id);
+  const staged = staging(base, { ...newCopy(view, to, 'partial'), volume: spare });
+  return putHome({ ...staged, transfer: { ...transfer, spare } });
+}
+
+/** `{id, node, from?, overwrite?}` → `{id}` of the transfer. */
+export const homeMove = onVolume('home.move', (view, { id: name }, body, ctx) => {
+  const { nodeId: from } = requireLiveCopy(view, name, body.text('from'));
+  requireStorageNode(view, from);
+  const { homes, users } = groupOf(view, name, from);
+  const transfer = {
+    id: ctx.newId(),
+    to: targetIn(body),
+    source: { kind: 'move', from },
+    mayOverwrite: body.flag('overwrite'),
+  } as const;
+  const changes = homes.map((home) => beginTransfer(view, home, transfer));
+  requireFit(view, users, transfer.to, ctx.now);
+  return { changes, result: { id: transfer.id } };
+});
+
+function replaceData(
+  view: View,
+  home: Home,
+  body: Body,
+  ctx: Context,
+  source: TransferSource,
+): Decision {
+  const [old, other] = homesOf(home);
+  const mayOverwrite = body.flag('overwrite');
+  if (other !== undefined)
+    throw refuse(`volume ${home.id} is split: choose one copy with "natswarm volume adopt" first`);
+  if (old?.state === 'live' && !isDown(view.node(old.nodeId)) && !mayOverwrite)
+    throw refuse(
+      `volume ${home.id} has data on node ${hostOfCopy(view, old)}: replace it with --overwrite, or use another volume`,
+    );
+  const id = ctx.newId();
+  const to = targetIn(body) || (old?.nodeId ?? '');
+  const change = beginTransfer(view, home, { id, source, to, mayOverwrite });
+  const isOld = stagingLevel(view, to) < copiesLevel;
+  const warnings = [
+    ...requireRehoming(view, home, to, ctx.now),
+    ...(isOld && mayOverwrite
+      ? ['the replaced files are not kept, because the target or a manager runs an older natswarm']
+      : []),
+  ];
+  return { changes: [change], result: { id, warnings } };
+}
+
+/** `{id, node?, overwrite?}` → `{id, warnings}` of the transfer, whose target then waits for the archive. */
+export const homeImport = onVolume('home.import', (view, home, body, ctx) =>
+  replaceData(view, home, body, ctx, { kind: 'import' }),
+);
+
+/** `{id, node?, source?, secret?, snapshot?, overwrite?}` → `{id, warnings}` of the transfer. */
+export const homeRestore = onVolume('home.restore', (view, home, body, ctx) => {
+  const [volume, snapshot] = [body.text('source') || home.id, body.text('snapshot')];
+  if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))
+    throw daemonFault(
+      'InvalidArgument',
+      'the source must be the name of a volume, and the snapshot an ID from "natswarm volume snapshots"',
+    );
+  const secret = secretOfBackups(view, volume, body.text('secret'));
+  repositorySecret(view, secret);
+  return replaceData(view, home, body, ctx, { kind: 'restore', volume, secret, snapshot });
+});
+
+/** `{id}` → `{}`. Cancels the volume's transfer, or else the present run of its backup. */
+export const homeCancel: Command = {
+  decide(view, _ctx, input) {
+    const { id, transfer } = requireHome(view, new Body('home.cancel', input).id());
+    if (transfer && isPastReturn(view, transfer))
+      throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
+    if (transfer) return { changes: transferFailed(view, transfer.id, 'cancelled'), result: {} };
+    const task = activeBackupOf(view, id);
+    if (task === undefined) throw refuse(`volume ${id} is not being transferred or backed up`);
+    const fields = { desired: 'shutdown', isCancelled: true } as const;
+    return { changes: [{ op: 'patch', kind: 'task', id: task.id, fields }], result: {} };
+  },
+};
