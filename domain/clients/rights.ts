@@ -41,7 +41,7 @@ export const operationNames: ReadonlySet<string> = new Set([
   ...verbsOf('network', 'list get create remove'),
   ...verbsOf('secret', 'list get create update remove'),
   ...verbsOf('config', 'list get create update remove'),
-  ...verbsOf('volume', 'list get move restore cancel adopt release prune backup'),
+  ...verbsOf('volume', 'list get move restore cancel adopt release prune backup snapshots'),
   ...verbsOf('proxy', 'list enable disable retry'),
   ...verbsOf('registry', 'list login logout'),
 ]);

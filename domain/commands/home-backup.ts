@@ -1,23 +1,29 @@
 import { daemonFault } from '../errors.ts';
+import { copiesLevel } from '../format/levels.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { backupLabels, backupPlanOf } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
+import { putHome } from '../volumes/copies.ts';
+import { chosen } from '../volumes/lifecycle.ts';
 import { Body } from './body.ts';
 import type { Command } from './command.ts';
-import { requireLiveCopy } from './home.ts';
+import { requireFeature } from './feature.ts';
+import { requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
 import { serviceCreate, serviceUpdate } from './service.ts';
 
 /**
- * `{id, secret?, schedule?, method?, command?, service?, keep?}` → `{id}` of the job. Creates or changes the volume's backup job; absent
- * settings stay. Without `schedule`, it also runs the job now.
+ * `{id, secret?, schedule?, method?, command?, service?, keep?, maxDowntime?, newHistory?}` → `{id}` of the job. Creates or changes the
+ * volume's backup job; absent settings stay. Without `schedule`, it also runs the job now.
  */
 export const homeBackup: Command = {
   decide(view, ctx, input) {
     const body = new Body('home.backup', input);
-    requireLiveCopy(view, body.id());
+    const { nodeId } = requireLiveCopy(view, body.id());
+    if (body.text('maxDowntime')) requireStorageNode(view, nodeId, copiesLevel);
+    const history = body.flag('newHistory') ? [newHistory(view, body.id())] : [];
     const job = backupJobOf(view, body.id());
     const spec = withSettings(view, job?.spec ?? newJob(view, body.id(), ctx), body);
     if (job !== undefined) {
@@ -26,7 +32,7 @@ export const homeBackup: Command = {
         version: job.meta.version,
         spec,
       });
-      return { changes, result: { id: job.id } };
+      return { changes: [...history, ...changes], result: { id: job.id } };
     }
     const id = ctx.newId();
     const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
@@ -36,9 +42,19 @@ export const homeBackup: Command = {
       id,
       fields: { runVersion: 1, executedAt: ctx.now },
     };
-    return { changes: body.text('schedule') ? changes : [...changes, run], result: { id } };
+    const runs = body.text('schedule') ? [] : [run];
+    return { changes: [...history, ...changes, ...runs], result: { id } };
   },
 };
+
+/** Lets the next backup begin beside the snapshots of other data, or in place of a repository that is gone. */
+function newHistory(view: View, volume: string): Change {
+  const copy = requireLiveCopy(view, volume);
+  requireFeature(view, copiesLevel, 'backup histories');
+  requireStorageNode(view, copy.nodeId, copiesLevel);
+  const home = chosen(requireHome(view, volume), copy, true);
+  return putHome({ ...home, backup: { ...home.backup, repository: '' } });
+}
 
 function newJob(view: View, volume: string, ctx: Context): ServiceSpec {
   const name = `${volume.replaceAll('.', '-').slice(0, 48)}-backup`;

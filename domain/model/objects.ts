@@ -303,6 +303,17 @@ export interface TaskStatus {
   readonly ports?: readonly PortConfig[];
 }
 
+export interface BackupTerms {
+  /** The repository has held a backup of this volume, so it must exist. */
+  readonly isRepositoryUsed: boolean;
+  /** The last backup was of the present data, which may therefore continue snapshots that carry no identity. */
+  readonly mayInherit: boolean;
+  /** A user has chosen the present data, which may therefore begin a history beside those of other data. */
+  readonly mayBranch: boolean;
+  /** The identity of the present data. The two permissions apply to no other. */
+  readonly dataId?: string;
+}
+
 export interface Task extends Stored {
   readonly id: string;
   readonly serviceId: string;
@@ -325,6 +336,8 @@ export interface Task extends Stored {
   readonly startAfter?: number;
   /** A task of higher priority needs its place, or an operation its volume, so it stops, and its replacement waits for a node. */
   readonly displaced?: true;
+  /** A user has stopped this run of a backup, so it is not retried. */
+  readonly isCancelled?: true;
   /** The task that this one replaces, which must stop before this one starts. */
   readonly replaces?: string;
   /** Created by a rolling update or rollback, not by a restart, and watched by its monitor. */
@@ -338,6 +351,8 @@ export interface Task extends Stored {
   readonly volumes?: readonly VolumeAttachment[];
   /** Local volumes that should exist on its node. Without a required one, the node rejects the task. */
   readonly localVolumes?: readonly { readonly name: string; readonly isRequired: boolean }[];
+  /** For a backup: what the swarm knows about earlier ones. Leaders of earlier versions do not set it. */
+  readonly backup?: BackupTerms;
   /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */
   readonly registryAuth?: string;
   readonly proxyRole?: 'proxy' | 'backend';

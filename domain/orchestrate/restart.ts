@@ -142,6 +142,7 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
 /** Whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
 function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
+  if (task.isCancelled) return false;
   if ((task.displaced || task.owner) && !endedItself(task)) return true;
   if (Condition === 'none') return false;
   const node = builder.nodeOf(task);

@@ -1,4 +1,5 @@
-import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
+import { durationIn } from '../duration.ts';
+import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
 import { isVolumeName } from './volume-labels.ts';
@@ -9,6 +10,7 @@ export const backupLabels = {
   method: 'natswarm.backup',
   keep: 'natswarm.backup.keep',
   service: 'natswarm.backup.service',
+  maxDowntime: 'natswarm.backup.max-downtime',
 } as const;
 
 /** `stop` copies the files while their users are stopped. The others store a command's output: a file, or a tar archive of the volume. */
@@ -23,6 +25,8 @@ export interface BackupPlan {
   readonly service: string | undefined;
   /** Such as `daily=7`. */
   readonly keep: readonly string[];
+  /** How long `stop` may keep the users stopped; 0 for no limit, undefined if it is invalid. */
+  readonly maxDowntimeMs: number | undefined;
 }
 
 export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined {
@@ -38,6 +42,7 @@ export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined
     keep: (labelOf(labels, backupLabels.keep) ?? 'last=3,daily=7,weekly=4,monthly=6').split(
       /\s*,\s*/,
     ),
+    maxDowntimeMs: durationIn(labelOf(labels, backupLabels.maxDowntime) ?? '0s'),
   };
 }
 
@@ -67,30 +72,9 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean 
     throw invalid(
       'the retention of a backup must be a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2',
     );
-  return true;
-}
-
-/** Other variables could make restic run programs or read files of the node. */
-const settingName =
-  /^(RESTIC_(REPOSITORY|PASSWORD|REST_USERNAME|REST_PASSWORD)|AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|DEFAULT_REGION)|(B2|AZURE)_ACCOUNT_(ID|NAME|KEY|SAS))$/;
-
-/** Reads restic's environment from a secret. Each volume has its own repository, so backups do not lock each other out. Errors never quote the text. */
-export function resticEnvironment(text: string, volume: string): Labels {
-  const env: Record<string, string> = {};
-  for (const [i, line] of text.split('\n').entries()) {
-    if (/^\s*(#|$)/.test(line)) continue;
-    const [, name = '', value = ''] = /^(?:export )?(\w+) ?=([^\0]*)$/.exec(line.trim()) ?? [];
-    if (!settingName.test(name))
-      throw invalid(
-        `line ${i + 1} of the secret must set RESTIC_REPOSITORY, RESTIC_PASSWORD or a storage credential, as NAME=VALUE`,
-      );
-    env[name] = value.trim().replace(/^(["'])(.*)\1$/, '$2');
-  }
-  const { RESTIC_REPOSITORY: base = '', RESTIC_PASSWORD: password } = env;
-  if (!password || !/^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(base))
+  if (plan.maxDowntimeMs === undefined)
     throw invalid(
-      'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
+      'the maximum downtime of a backup must be a duration such as 90s or 5m, or 0s for no limit',
     );
-  const separator = /^(b2|azure):[^:]*$/.test(base) ? ':' : '/';
-  return { ...env, RESTIC_REPOSITORY: base.replace(/\/$/, '') + separator + volume };
+  return true;
 }

@@ -166,6 +166,11 @@ export const labelDescriptions = {
     value: 'default `last=3,daily=7,weekly=4,monthly=6`',
     description: 'Backup retention policy.',
   },
+  'natswarm.backup.max-downtime': {
+    value: 'duration; default `0s`, no limit',
+    description:
+      'A `stop` backup fails, and its services resume, when they have been stopped for this long.',
+  },
   'natswarm.backup.service': {
     value: 'full service name',
     description: "Service whose container runs the backup's dump command.",

@@ -22,7 +22,7 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
       since: last.status.at,
-      why: `${failure ? failureText(last) : `${taskName(last)} has lost its node`}. Run it again with docker service update --force ${service.spec.Name}.`,
+      why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : 'has lost its node'}`}. Run it again with docker service update --force ${service.spec.Name}.`,
       missing: failed.length,
     });
   const dueAt = scheduleOf(service.spec) && service.nextRunAt;

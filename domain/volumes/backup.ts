@@ -1,10 +1,25 @@
 import { daemonFault } from '../errors.ts';
-import type { Service } from '../model/objects.ts';
-import { resticEnvironment } from '../spec/backup-labels.ts';
+import type { BackupTerms, Service, Task } from '../model/objects.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { compact } from '../spec/compact.ts';
+import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
 import type { View } from '../store/view.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { copyOn, type Home, homesOf } from './copies.ts';
+import { chosen } from './lifecycle.ts';
 
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   [...view.where('service', 'backup', volume)][0];
+
+/** The task of a backup that runs, or waits for its start or its next attempt. */
+export const activeBackupOf = (view: View, volume: string): Task | undefined =>
+  [...view.tasksOfService(backupJobOf(view, volume)?.id ?? '')].find(
+    ({ desired, status }) =>
+      isWanted(desired) && (desired === 'ready' || !isTerminal(status.state)),
+  );
+
+const textOf = (base64: string): string =>
+  new TextDecoder().decode(Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0)));
 
 /** The secret with restic's settings. Throws if it is missing or invalid. */
 export function repositorySecret(
@@ -13,9 +28,57 @@ export function repositorySecret(
 ): { readonly id: string; readonly name: string; readonly text: string } {
   const [secret] = view.where('secret', 'name', name.toLowerCase());
   if (secret === undefined) throw daemonFault('NotFound', `secret ${name} not found`);
-  const text = new TextDecoder().decode(
-    Uint8Array.from(atob(secret.spec.Data), (sign) => sign.charCodeAt(0)),
-  );
-  resticEnvironment(text, '');
+  const text = textOf(secret.spec.Data);
+  resticSettings(text, '');
   return { id: secret.id, name: secret.spec.Name, text };
+}
+
+/** The given secret, or else that of the volume's backup job. */
+export function secretOfBackups(view: View, volume: string, given: string): string {
+  const secret = given || backupPlanOf(backupJobOf(view, volume)?.spec.TaskTemplate)?.secret;
+  if (secret) return secret;
+  throw daemonFault(
+    'FailedPrecondition',
+    `volume ${volume} has no backup job: name the secret with its repository (--secret)`,
+  );
+}
+
+function repositoryOf(view: View, { spec }: Task): string | undefined {
+  const secret = view.get('secret', spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '');
+  return secret && repositoryLocation(textOf(secret.spec.Data));
+}
+
+/** When the volume's present data was last backed up, ms. Backups of the data that it had before do not count. */
+export function lastBackupOf(home: Home): number | undefined {
+  const { dataId } = home.backup ?? {};
+  const homes = homesOf(home);
+  const isPresent =
+    dataId === undefined || homes.length === 0 || homes.some((copy) => copy.dataId === dataId);
+  return isPresent ? home.lastBackupAt : undefined;
+}
+
+export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
+  const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
+  const repository = repositoryOf(view, task);
+  const isRepositoryUsed =
+    home.lastBackupAt !== undefined && (home.backup?.repository ?? repository) === repository;
+  const mayInherit = isRepositoryUsed && lastBackupOf(home) !== undefined;
+  return compact({ isRepositoryUsed, mayInherit, mayBranch: isChosen, dataId });
+}
+
+/** Records a backup task that has completed. */
+export function backedUp(view: View, home: Home, task: Task): Home {
+  const { lastBackupAt = 0, backup } = home;
+  const { at, err: warning } = task.status;
+  const isRecorded = at < lastBackupAt || (at === lastBackupAt && backup?.repository !== undefined);
+  if (isRecorded) return home;
+  const repository = repositoryOf(view, task) ?? '';
+  // an earlier version has recorded only the time
+  if (at === lastBackupAt) return { ...home, backup: { ...backup, repository } };
+  const copy = copyOn(home, task.nodeId);
+  const dataId = task.backup?.dataId ?? copy?.dataId;
+  const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning } };
+  return copy && task.backup?.mayBranch && copy.dataId === dataId
+    ? chosen(next, copy, false)
+    : next;
 }

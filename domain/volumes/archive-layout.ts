@@ -1,0 +1,91 @@
+import { entryIn } from '../maps.ts';
+
+/*
+ * Where the files of a dump's tar archive belong in the volume. `pg_basebackup` archives a directory that may lie deep in the volume,
+ * and `tar c /data` prefixes every name, so the archive's root is found by comparing both.
+ */
+
+export interface FileEntry {
+  readonly path: string;
+  readonly size: number;
+  /** Seconds since 1970. */
+  readonly modifiedAt: number;
+}
+
+/** The archive's directory `from` is the volume's directory `into`; '' is the root. */
+export interface ArchiveRoot {
+  readonly from: string;
+  readonly into: string;
+}
+
+/** Enough to tell directories apart. */
+const samplesMax = 2_000;
+
+const partsOf = (path: string): readonly string[] =>
+  path.split('/').filter((part) => part !== '' && part !== '.');
+
+/** Takes all entries of the archive, and then all files of the volume. Its memory does not grow with either. */
+export class ArchiveMatcher {
+  /** The directory that contains all entries. */
+  #common: readonly string[] | undefined;
+  readonly #samples = new Map<string, FileEntry[]>();
+  #count = 0;
+  readonly #votes = new Map<string, { root: ArchiveRoot; files: number; score: number }>();
+  #hasVolumeFiles = false;
+
+  /** @param isFile false for links and other entries that are no directory */
+  addArchived(entry: FileEntry, isFile: boolean): void {
+    const parts = partsOf(entry.path);
+    if (parts.includes('..'))
+      throw new Error('the archive has a name with "..", which tar does not extract');
+    const dirs = parts.slice(0, -1);
+    const common = this.#common ?? dirs;
+    const end = common.findIndex((part, i) => part !== dirs[i]);
+    this.#common = end < 0 ? common : common.slice(0, end);
+    if (!isFile || this.#count >= samplesMax) return;
+    this.#count += 1;
+    entryIn(this.#samples, parts.at(-1) ?? '', () => []).push({ ...entry, path: parts.join('/') });
+  }
+
+  addPresent({ path, size, modifiedAt }: FileEntry): void {
+    const common = this.#common ?? [];
+    const whole = `/${path}`;
+    this.#hasVolumeFiles = true;
+    for (const sample of this.#samples.get(whole.slice(whole.lastIndexOf('/') + 1)) ?? []) {
+      const rest = `/${sample.path.split('/').slice(common.length).join('/')}`;
+      if (!whole.endsWith(rest)) continue;
+      const root = shortest(common, partsOf(whole.slice(0, -rest.length)));
+      if (!this.#votes.has(root.into + '//' + root.from) && this.#votes.size >= 100 * samplesMax)
+        continue;
+      const vote = entryIn(this.#votes, `${root.into}//${root.from}`, () => ({
+        root,
+        files: 0,
+        score: 0,
+      }));
+      vote.files += 1;
+      vote.score += 1 + Number(sample.size === size) + Number(sample.modifiedAt === modifiedAt);
+    }
+  }
+
+  /** The root, or why there is none. */
+  result(): ArchiveRoot | string {
+    if (this.#count === 0)
+      return this.#hasVolumeFiles
+        ? 'the archive has no files, but the volume has'
+        : { from: '', into: '' };
+    const [best, second] = [...this.#votes.values()]
+      .filter(({ files }) => files * 2 >= this.#count)
+      .sort((a, b) => b.score - a.score);
+    if (best === undefined) return 'most files of the archive are not in the volume';
+    return second?.score === best.score
+      ? `the archive matches both /${best.root.into} and /${second.root.into} of the volume`
+      : best.root;
+  }
+}
+
+/** Keeps the directories that both have in the archive, with their owners and modes. */
+function shortest(from: readonly string[], into: readonly string[]): ArchiveRoot {
+  return from.length > 0 && from.at(-1) === into.at(-1)
+    ? shortest(from.slice(0, -1), into.slice(0, -1))
+    : { from: from.join('/'), into: into.join('/') };
+}
