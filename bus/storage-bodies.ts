@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
-import { isVolumeName } from '../domain/spec/volume-labels.ts';
+import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { leaderTerm } from './protocol.ts';
-import { count, countWithin, cutLabels, name, reader, shortText } from './wire.ts';
+import { count, countWithin, cutLabels, cutLine, name, reader, shortText } from './wire.ts';
 
 /* The leader's requests about a node's local volumes, and the node's responses. */
 
@@ -13,10 +13,20 @@ const port = countWithin(1, 65_535);
 const perVolume = <Schema extends v.GenericSchema>(schema: Schema) =>
   v.pipe(v.array(v.unknown()), v.maxLength(limits.volumeHomesMax), v.array(schema), v.readonly());
 
+const dataId = v.exactOptional(v.pipe(v.string(), v.check(isDataId)));
+const settings = shortText(65_536);
+const contents = v.object({ dataId, isEmpty: v.exactOptional(v.boolean()) });
+/** With it, the request's volume is the spare in which this transfer stages the data for that volume. */
+const target = v.exactOptional(
+  v.object({ volume, transferId: v.pipe(v.string(), v.check(isDataId)) }),
+);
+
 const job = v.variant('do', [
-  v.object({ do: v.picklist(['inspect', 'import', 'activate', 'remove']) }),
+  v.object({ do: v.picklist(['inspect', 'import', 'activate']), target }),
+  v.object({ do: v.literal('remove'), target, dataId }),
   v.object({
     do: v.literal('prepare'),
+    target,
     bytes: count,
     labels,
     mayOverwrite: v.boolean(),
@@ -24,10 +34,11 @@ const job = v.variant('do', [
   }),
   v.object({
     do: v.literal('pull'),
+    target,
     peer: v.object({ nodeId: id, addr: id, port }),
     isFinal: v.boolean(),
   }),
-  v.object({ do: v.literal('restore'), source: volume, snapshot: id, settings: shortText(65_536) }),
+  v.object({ do: v.literal('restore'), target, source: volume, snapshot: id, settings, dataId }),
 ]);
 export type VolumeJob = Readonly<v.InferOutput<typeof job>>;
 
@@ -38,14 +49,24 @@ const offer = v.object({
   volume,
   peer: id,
   since: count,
+  dataId,
   isFinal: v.boolean(),
 });
 export type VolumeOffer = Readonly<v.InferOutput<typeof offer>>;
+
+const snapshots = v.object({
+  ask: v.literal('snapshots'),
+  volume,
+  settings,
+  timeoutMs: countWithin(1, limits.snapshotsTimeoutMs),
+});
+export type SnapshotsRequest = Readonly<Omit<v.InferOutput<typeof snapshots>, 'ask'>>;
 
 const storageAsk = v.variant('ask', [
   // names no volume, so that a node does not learn which ones it could claim
   v.object({ ask: v.literal('list') }),
   v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
+  snapshots,
   offer,
   // begins the job once for each key, and reports on it when repeated
   v.object({ ask: v.literal('run'), term: leaderTerm, volume, key: id, job }),
@@ -57,15 +78,35 @@ export const storageReplies = {
   list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
   measure: v.object({
     sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),
+    contents: v.exactOptional(perVolume(contents)),
+  }),
+  snapshots: v.object({
+    snapshots: v.pipe(
+      v.array(v.unknown()),
+      v.maxLength(limits.snapshotsListedMax),
+      v.array(
+        v.object({
+          id: cutLine(64),
+          at: countWithin(0, 8.64e15),
+          method: cutLine(32),
+          history: cutLine(32),
+          bytes: v.exactOptional(count),
+        }),
+      ),
+    ),
   }),
   offer: v.object({ port }),
   run: v.object({
     isDone: v.boolean(),
     copiedBytes: v.exactOptional(count),
     isEmpty: v.exactOptional(v.boolean()),
-    facts: v.exactOptional(v.object({ bytes: count, labels, at: count })),
+    facts: v.exactOptional(v.object({ bytes: count, labels, at: count, dataId })),
+    dataId,
+    displaced: v.exactOptional(contents),
+    warning: v.exactOptional(cutLine(limits.statusTextLengthMax)),
   }),
 };
+export type ListedSnapshot = v.InferOutput<typeof storageReplies.snapshots>['snapshots'][number];
 export type StorageReply<Ask extends StorageAsk> = v.InferOutput<
   (typeof storageReplies)[Ask['ask']]
 >;

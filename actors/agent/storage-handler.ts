@@ -1,13 +1,19 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { isNewer, type LeaderTerm } from '../../bus/protocol.ts';
-import { type StorageAsk, storageAskFrom } from '../../bus/storage-bodies.ts';
+import {
+  type SnapshotsRequest,
+  type StorageAsk,
+  storageAskFrom,
+} from '../../bus/storage-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
-import { Fault } from '../../domain/errors.ts';
+import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { entryIn } from '../../domain/maps.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { tagOf } from '../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../domain/volumes/transfer.ts';
 import { ChangeSignal, KeyedQueue, Queue } from '../../lib/async.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, timeoutOn } from '../../lib/clock.ts';
 import type { JobResult, JobRun, VolumeStorage } from './ports/storage.ts';
 import type { LeaderTermStore } from './term-gate.ts';
 
@@ -38,6 +44,7 @@ export class StorageHandler {
   readonly #jobs = new Map<string, Job>();
   readonly #byVolume = new KeyedQueue();
   readonly #running = new Queue(limits.volumeJobsMax);
+  readonly #listing = new Queue(limits.volumeJobsMax);
   #term: LeaderTerm = { generation: 0, epoch: 0 };
 
   constructor(ports: StorageHandlerPorts) {
@@ -56,13 +63,31 @@ export class StorageHandler {
         throw new Fault('InvalidArgument', 'not a request about local volumes');
       if (ask.ask === 'list') return { volumes: (await storage?.list()) ?? [] };
       if (storage === undefined) throw new Fault('FailedPrecondition', 'this node has no volumes');
-      if (ask.ask === 'measure')
-        return { sizes: await Promise.all(ask.volumes.map((one) => storage.measure(one))) };
+      if (ask.ask === 'measure') return measure(storage, ask.volumes);
+      if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
         throw new Fault('Aborted', 'the request comes from a former leader');
       this.#term = ask.term;
       return ask.ask === 'offer' ? { port: await storage.offer(ask) } : this.#follow(storage, ask);
     });
+  }
+
+  async #snapshots(
+    storage: VolumeStorage,
+    { volume, settings, timeoutMs }: SnapshotsRequest,
+  ): Promise<object> {
+    const limit = timeoutOn(this.#ports.clock, timeoutMs);
+    const all = await this.#listing
+      .run(() => storage.snapshots(volume, settings, limit), limit)
+      .catch((error: unknown) => {
+        const why = limit.aborted ? 'the backup repository does not respond' : errorText(error);
+        throw new Fault('FailedPrecondition', why);
+      });
+    const snapshots = all.slice(-limits.snapshotsListedMax).map((one) => {
+      const { id, at, history, bytes } = one;
+      return compact({ id, at, history, bytes, method: tagOf(one, 'method') ?? '' });
+    });
+    return { snapshots };
   }
 
   async #follow(
@@ -110,4 +135,13 @@ export class StorageHandler {
     this.#ports.clock.clearTimeout(job?.lease);
     job?.end.abort();
   }
+}
+
+/** Leaders of earlier versions read only the sizes. */
+async function measure(storage: VolumeStorage, volumes: readonly string[]): Promise<object> {
+  const found = await Promise.all(volumes.map((one) => storage.measure(one)));
+  return {
+    sizes: found.map(({ size }) => size),
+    contents: found.map(({ dataId, isEmpty }) => compact({ dataId, isEmpty })),
+  };
 }

@@ -71,12 +71,13 @@ export function liveStatus(
 export function endStatus(last: Progress, end: End): Progress | undefined {
   const container = containerOf(end.exit?.container ?? last.container);
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
+  const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   const status: Progress =
     failure !== undefined
       ? { state: failureState(last.state), message: last.message, err: failure, ...container }
       : end.stopped
         ? { state: 'shutdown', message: 'shutdown', ...container }
-        : { state: 'complete', message: 'finished', ...container };
+        : { state: 'complete', message: 'finished', ...container, ...warning };
   return isAdvance(last.state, status.state) ? status : undefined;
 }
 

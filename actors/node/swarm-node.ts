@@ -1,3 +1,4 @@
+import type { SnapshotsRequest } from '../../bus/storage-bodies.ts';
 import { waitFor } from 'xstate';
 import type { NodeLoad } from '../../bus/protocol.ts';
 import type { TunnelTarget } from '../../bus/tunnel-bodies.ts';
@@ -31,7 +32,7 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
-import { inventoriesOf } from '../manager/remote/storage.ts';
+import { inventoriesOf, snapshotsOn } from '../manager/remote/storage.ts';
 import { type LogReading, type NodeAway, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
@@ -339,6 +340,8 @@ export class SwarmNode {
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
   readonly inventories = async () => inventoriesOf(this.#reach.bus, await this.read());
+  readonly snapshots = (nodeId: string, request: SnapshotsRequest) =>
+    snapshotsOn(this.#reach.bus, nodeId, request);
 
   watch(listener: (changes: readonly Applied[]) => void): () => void {
     this.#listeners.add(listener);

@@ -1,11 +1,17 @@
 import { existsSync } from 'node:fs';
+import { opendir } from 'node:fs/promises';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { removeContainer } from '../../engine/docker-controller.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
-import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
+import { spaceOf } from '../disk-space.ts';
+import { readNote } from './identity.ts';
+
+/** How long containers that the leader has stopped may take to be gone, ms. */
+export const stopTimeoutMs = 2_000;
 
 export const volumeRefusal = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
@@ -23,6 +29,32 @@ export function directoryOf(name: string, volume: EngineVolume | undefined): str
   return dir;
 }
 
+/** A volume whose directory belongs to the engine. */
+export async function plainVolume({ docker }: EngineClient, name: string): Promise<EngineVolume> {
+  const volume = await findVolume(docker, name);
+  if (volume?.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0) return volume;
+  throw volumeRefusal(
+    volume
+      ? `volume ${name} has driver options: copy its data yourself, then run "natswarm volume adopt"`
+      : `volume ${name} does not exist on its node`,
+  );
+}
+
+export async function isEmptyDir(path: string): Promise<boolean> {
+  // leaving the loop closes the directory
+  for await (const _ of await opendir(path)) return false;
+  return true;
+}
+
+export async function requireSpace(dir: string, bytes: number): Promise<void> {
+  const { free } = await spaceOf(dir);
+  const needed = bytes * 1.05;
+  if (free < needed)
+    throw volumeRefusal(
+      `the target needs ${Math.ceil(needed / 1e6)} MB of free space, and has ${Math.floor(free / 1e6)} MB`,
+    );
+}
+
 /** The containers that mount the volume, running or not. */
 export const containersUsing = ({ docker }: EngineClient, name: string) =>
   docker.listContainers({ all: true, filters: { volume: [name] } });
@@ -34,10 +66,10 @@ export const isActiveContainer = ({ State }: { readonly State: string }): boolea
 export async function untilUnused(
   engine: EngineClient,
   name: string,
-  patienceMs: number,
+  timeoutMs: number,
   scope: AbortSignal,
 ): Promise<void> {
-  const end = systemClock.now() + patienceMs;
+  const end = systemClock.now() + timeoutMs;
   for (;;) {
     const user = (await containersUsing(engine, name)).find(isActiveContainer);
     scope.throwIfAborted();
@@ -48,12 +80,21 @@ export async function untilUnused(
   }
 }
 
-/** Removes a volume, and the stopped containers of past tasks that still refer to it. */
-export async function removeVolume(
+/**
+ * The only function that erases a copy (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped containers of past
+ * tasks that still refer to the volume. A refusal means that the files are untouched.
+ * @param dataId the data that the leader means
+ */
+export async function eraseVolume(
   engine: EngineClient,
   name: string,
   scope: AbortSignal,
+  dataId?: string,
 ): Promise<void> {
+  const volume = await findVolume(engine.docker, name);
+  if (volume === undefined) return;
+  const present = dataId && (await readNote(volume, 'id'));
+  if (present && present !== dataId) throw volumeRefusal(`volume ${name} has other data now`);
   await untilUnused(engine, name, 0, scope);
   const containers = await containersUsing(engine, name);
   const foreign = containers.find(({ Labels }) => Labels[swarmLabels.taskId] === undefined);

@@ -1,6 +1,4 @@
-import { existsSync } from 'node:fs';
-import { mkdir, rename } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type {
   ByteStream,
   JobResult,
@@ -9,39 +7,67 @@ import type {
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { Observation } from '../../domain/model/volume-home.ts';
+import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
-import type { Measurement } from '../../domain/volumes/sizes.ts';
+import { spareName } from '../../domain/volumes/copies.ts';
+import { completeSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
 import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
-import { spaceOf } from '../disk-space.ts';
 import { engineRootDir } from '../engine-root.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
-import { directoryOf, removeVolume, untilUnused, volumeRefusal } from './engine-volumes.ts';
+import {
+  directoryOf,
+  eraseVolume,
+  isEmptyDir,
+  plainVolume,
+  requireSpace,
+  stopTimeoutMs,
+  untilUnused,
+  volumeRefusal,
+} from './engine-volumes.ts';
+import { dataIdOf, writeNote } from './identity.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { Repository } from './restic.ts';
+import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
+import { Spares } from './spares.ts';
 
-/** How long containers that the leader has stopped may take to be gone, ms. */
-const stopPatienceMs = 2_000;
 const measureWaitMs = 1_000;
 /** A volume is measured during at most this share of the time. */
 const measuringShare = 0.01;
 
 interface Size {
-  readonly known: Measurement;
+  readonly known: Observation['size'];
   readonly until: number;
 }
 
-/** The volumes of the engine's local driver. Imports and restores fill a directory beside the volume's own, and then exchange both. */
+/** Data is written to the volume `spare`, and then exchanged with `volume`. */
+interface Destination {
+  readonly spare: string;
+  readonly volume: string;
+  readonly transferId: string;
+}
+
+type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
+
+/**
+ * While a manager runs an earlier version, the leader names no spare, and has no step for the exchange of a move. The node then uses
+ * a spare of its own, and erases it at the end, as the leader expects.
+ */
+const unnamed = 'incoming';
+
+/** The volumes of the engine's local driver. */
 export class LocalVolumes implements VolumeStorage {
   readonly sender: VolumeSender;
   /** Of the listener that `sender` is behind. */
   port: number | undefined;
   readonly #engine: EngineClient;
   readonly #peers: PeerPorts;
+  readonly #spares: Spares;
   readonly #sizes = new Map<string, Size>();
   readonly #measuring = new Queue();
   readonly #imports = new Map<string, ByteStream>();
@@ -52,21 +78,34 @@ export class LocalVolumes implements VolumeStorage {
   constructor(engine: EngineClient, peers: PeerPorts) {
     this.#engine = engine;
     this.#peers = peers;
+    this.#spares = new Spares(engine);
     this.sender = new VolumeSender(peers.memberOf);
   }
 
   async list(): ReturnType<VolumeStorage['list']> {
+    await this.#spares.recover();
     const { Volumes } = await this.#engine.docker.listVolumes();
     return (Volumes ?? [])
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
       .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
   }
 
-  async measure(name: string): Promise<Measurement> {
+  async measure(name: string): Promise<Observation> {
+    await this.#spares.recover();
     const volume = await findVolume(this.#engine.docker, name);
     if (volume === undefined) this.#sizes.delete(name);
     if (volume === undefined || !isNodeLocal(volume.Driver, volume.Options))
-      return volume ? 'shared' : 'missing';
+      return { size: volume ? 'shared' : 'missing' };
+    const size = await this.#size(name);
+    // what cannot be read stays unknown
+    const dataId = await dataIdOf(volume).catch(() => undefined);
+    const isEmpty = await this.#dir(name)
+      .then(isEmptyDir)
+      .catch(() => undefined);
+    return { size, dataId, isEmpty };
+  }
+
+  async #size(name: string): Promise<Observation['size']> {
     const { known = 'unknown', until = 0 } = this.#sizes.get(name) ?? {};
     if (systemClock.now() < until) return known;
     this.#sizes.set(name, { known, until: Number.POSITIVE_INFINITY });
@@ -87,9 +126,21 @@ export class LocalVolumes implements VolumeStorage {
   async offer(offer: VolumeOffer): Promise<number> {
     if (this.port === undefined)
       throw volumeRefusal('the source does not listen for other nodes (--image-port)');
-    if (offer.isFinal) await untilUnused(this.#engine, offer.volume, stopPatienceMs, this.#forever);
-    this.sender.offer(offer, await this.#dir(offer.volume));
+    if (offer.isFinal) await untilUnused(this.#engine, offer.volume, stopTimeoutMs, this.#forever);
+    const volume = await plainVolume(this.#engine, offer.volume);
+    const dataId = await dataIdOf(volume);
+    if ((offer.dataId ?? dataId) !== dataId)
+      throw volumeRefusal(`volume ${offer.volume} was deleted and created again during the move`);
+    this.sender.offer({ ...offer, ...compact({ dataId }) }, directoryOf(offer.volume, volume));
     return this.port;
+  }
+
+  async snapshots(
+    volume: string,
+    settings: string,
+    scope: AbortSignal,
+  ): Promise<readonly Snapshot[]> {
+    return completeSnapshots(await new Repository(settings, volume).open(scope));
   }
 
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
@@ -103,137 +154,116 @@ export class LocalVolumes implements VolumeStorage {
 
   async run(name: string, job: VolumeJob, run: JobRun): Promise<JobResult> {
     const { scope } = run;
-    this.#sizes.delete(name);
+    const to: Destination = job.target
+      ? { spare: name, ...job.target }
+      : { spare: spareName(name, unnamed), volume: name, transferId: unnamed };
+    await this.#spares.recover();
     this.sender.withdraw(name);
+    this.#sizes.delete(name);
     switch (job.do) {
       case 'inspect':
         return this.#inspect(name, scope);
       case 'prepare':
-        return this.#prepare(name, job, scope);
+        return this.#prepare(to, job, scope);
       case 'pull':
-        await untilUnused(this.#engine, name, 0, scope);
-        await pullVolume(this.#peers, {
-          ...job,
-          ...run,
-          volume: name,
-          dir: await this.#dir(name),
-          isSuspect: !this.#intact.has(name),
-        });
-        if (job.isFinal) this.#intact.delete(name);
-        break;
+        return this.#pull(to, job, run);
       case 'import':
-        await this.#stage(name, scope, (dir) =>
-          receiveArchive(dir, run, (stream) => this.#imports.set(name, stream)),
-        );
-        break;
-      case 'restore':
-        await this.#stage(name, scope, (dir) =>
-          new Repository(job.settings, job.source).restore(job.snapshot, dir, name, scope),
-        );
-        break;
+        return this.#stage(to, scope, async ({ Mountpoint }) => {
+          await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
+          return {};
+        });
+      case 'restore': {
+        const present = await findVolume(this.#engine.docker, to.volume);
+        const given = { ...run, job, volume: to.volume, presentDir: present?.Mountpoint };
+        return this.#stage(to, scope, (spare) => restoreSnapshot({ ...given, spare }));
+      }
       case 'activate':
-        await this.#activate(name, scope);
-        break;
+        return this.#activate(to, scope);
       case 'remove':
-        this.#intact.delete(name);
-        await removeVolume(this.#engine, name, scope);
+        await eraseVolume(this.#engine, name, scope, job.dataId);
+        await eraseVolume(this.#engine, to.spare, scope);
+        for (const one of [name, to.spare]) this.#intact.delete(one);
+        return {};
     }
-    return {};
   }
 
   async #dir(name: string): Promise<string> {
     return directoryOf(name, await findVolume(this.#engine.docker, name));
   }
 
-  /** A volume whose directory belongs to the engine. */
-  async #plain(name: string): Promise<EngineVolume> {
-    const volume = await findVolume(this.#engine.docker, name);
-    if (volume?.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0) return volume;
-    throw volumeRefusal(
-      volume
-        ? `volume ${name} has driver options: copy its data yourself, then run "natswarm volume adopt"`
-        : `volume ${name} does not exist on its node`,
-    );
-  }
-
   async #inspect(name: string, scope: AbortSignal): Promise<JobResult> {
-    const volume = await this.#plain(name);
+    const volume = await plainVolume(this.#engine, name);
     const [dir, at] = [directoryOf(name, volume), Date.now()];
     await requireRsync('source', scope);
     // only the first write to a clean page of a mapped file changes the file's times
     await flushDisk(dir, scope);
-    return { facts: { at, labels: volume.Labels ?? {}, bytes: await diskUsage(dir, scope) } };
+    const bytes = await diskUsage(dir, scope);
+    return {
+      facts: compact({ at, labels: volume.Labels ?? {}, bytes, dataId: await dataIdOf(volume) }),
+    };
   }
 
-  async #prepare(
-    name: string,
-    job: Extract<VolumeJob, { do: 'prepare' }>,
-    scope: AbortSignal,
-  ): Promise<JobResult> {
-    const { free } = await spaceOf(join(await engineRootDir(this.#engine, scope), 'volumes'));
-    const needed = job.bytes * 1.05;
-    if (free < needed)
-      throw volumeRefusal(
-        `the target needs ${Math.ceil(needed / 1e6)} MB of free space, and has ${Math.floor(free / 1e6)} MB`,
-      );
+  async #prepare(to: Destination, job: JobOf<'prepare'>, scope: AbortSignal): Promise<JobResult> {
+    const engine = this.#engine;
+    await requireSpace(join(await engineRootDir(engine, scope), 'volumes'), job.bytes);
     if (job.isMove) await requireRsync('target', scope);
-    await this.#engine.post('/volumes/create', { Name: name, Labels: job.labels });
-    const options = { cwd: directoryOf(name, await this.#plain(name)), scope };
-    const isEmpty =
-      (await outputOf(['find', '.', '-mindepth', '1', '-print', '-quit'], options)) === '';
+    const target =
+      (await findVolume(engine.docker, to.volume)) && (await plainVolume(engine, to.volume));
+    const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
     if (!isEmpty && !job.mayOverwrite)
       throw volumeRefusal(
-        `the target already has data in volume ${name}: replace it with --overwrite`,
+        `the target already has data in volume ${to.volume}: replace it with --overwrite`,
       );
-    if (!job.isMove) return { isEmpty };
-    await untilUnused(this.#engine, name, 0, scope);
-    await outputOf(['find', '.', '-xdev', '-mindepth', '1', '-delete'], options);
-    this.#intact.add(name);
-    return { isEmpty: true };
+    if (job.isMove) await untilUnused(engine, to.volume, 0, scope);
+    if (target) await writeNote(target, 'transfer', undefined);
+    await eraseVolume(engine, to.spare, scope);
+    await this.#spares.create(to.spare, to.volume, job.labels);
+    if (job.isMove) this.#intact.add(to.spare);
+    return { isEmpty };
+  }
+
+  async #pull(to: Destination, job: JobOf<'pull'>, run: JobRun): Promise<JobResult> {
+    const isUnnamed = to.transferId === unnamed;
+    // an earlier version of this node may have begun the move
+    const spare = await (isUnnamed
+      ? this.#spares.create(to.spare, to.volume, {})
+      : this.#spares.get(to.spare, to.volume));
+    await untilUnused(this.#engine, to.spare, 0, run.scope);
+    const isSuspect = !this.#intact.has(to.spare);
+    const pull = { ...job, ...run, volume: to.volume, dir: spare.Mountpoint, isSuspect };
+    const dataId = await pullVolume(this.#peers, pull);
+    if (!job.isFinal) return {};
+    this.#intact.delete(to.spare);
+    await writeNote(spare, 'id', dataId);
+    return isUnnamed ? this.#activate(to, run.scope) : {};
   }
 
   async #stage(
-    name: string,
+    to: Destination,
     scope: AbortSignal,
-    fill: (dir: string) => Promise<void>,
-  ): Promise<void> {
-    const { incoming, outgoing } = besides(await this.#plain(name));
-    await this.#erase(incoming, outgoing);
-    await mkdir(incoming);
+    fill: (spare: EngineVolume) => Promise<JobResult>,
+  ): Promise<JobResult> {
+    const spare = await this.#spares.renew(to.spare, to.volume, scope);
     try {
-      await fill(incoming);
-      await flushDisk(incoming, scope);
+      const result = await fill(spare);
+      await flushDisk(spare.Mountpoint, scope);
+      return result;
     } catch (error) {
-      await this.#erase(incoming);
+      if (to.transferId === unnamed && !scope.aborted)
+        await eraseVolume(this.#engine, to.spare, scope);
       throw volumeRefusal(errorText(error));
     } finally {
-      this.#imports.delete(name);
+      this.#imports.delete(to.volume);
     }
   }
 
-  async #activate(name: string, scope: AbortSignal): Promise<void> {
-    const volume = await this.#plain(name);
-    const { incoming, outgoing } = besides(volume);
-    if (existsSync(incoming)) {
-      if (!existsSync(outgoing)) {
-        await untilUnused(this.#engine, name, stopPatienceMs, scope);
-        await rename(volume.Mountpoint, outgoing);
-      }
-      await rename(incoming, volume.Mountpoint);
-    }
-    await flushDisk(volume.Mountpoint, scope);
-    await this.#erase(outgoing);
-  }
-
-  #erase(...dirs: readonly string[]): Promise<unknown> {
-    return outputOf(['rm', '-rf', '--one-file-system', ...dirs], { scope: this.#forever });
+  async #activate(to: Destination, scope: AbortSignal): Promise<JobResult> {
+    const result = await this.#spares.exchange(to.spare, to.volume, to.transferId, scope);
+    this.#sizes.delete(to.volume);
+    if (to.transferId === unnamed) await eraseVolume(this.#engine, to.spare, scope);
+    return result;
   }
 }
-
-const besides = ({ Mountpoint }: EngineVolume): Record<'incoming' | 'outgoing', string> => ({
-  incoming: join(dirname(Mountpoint), 'natswarm-incoming'),
-  outgoing: join(dirname(Mountpoint), 'natswarm-outgoing'),
-});
 
 const requireRsync = (side: string, scope: AbortSignal): Promise<unknown> =>
   outputOf(['rsync', '--version'], { scope }).catch(() => {

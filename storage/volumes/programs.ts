@@ -10,6 +10,8 @@ import { firstToEnd } from '../../lib/scopes.ts';
 export interface LaunchOptions {
   readonly scope: AbortSignal;
   readonly cwd?: string;
+  /** For errors; by default the program. */
+  readonly name?: string;
   readonly env?: Labels;
   /** An exit code that also means success. */
   readonly tolerated?: number | undefined;
@@ -22,7 +24,7 @@ export interface Launched {
   readonly stdout: Readable;
   /** Its file descriptor 3. */
   readonly channel: Socket;
-  /** Settles when the program has ended. Rejects with the start of its error output. */
+  /** Settles when the program has ended. Rejects with the end of its error output. */
   readonly done: Promise<void>;
 }
 
@@ -42,12 +44,12 @@ printf '%s\n' 'log file=/dev/null' 'reverse lookup=no' '[volume]' path=/volume '
 mount -o remount,ro /tmp
 exec unshare --root=/tmp --wd=/volume "$@"`;
 const namespaces = ['unshare', '--mount', '--net', '--pid', '--kill-child'];
-const errorBytesMax = 600;
+const errorBytesMax = 1_000;
 
 /** Starts a program that ends with the scope, and with this process. */
 export function launch(
   command: readonly string[],
-  { scope, cwd, env, tolerated = 0, sandbox }: LaunchOptions,
+  { scope, cwd, env, name = command[0], tolerated = 0, sandbox }: LaunchOptions,
 ): Launched {
   scope.throwIfAborted();
   const wrapper = sandbox ? [...namespaces, 'sh', '-ec', sandboxScript, sandbox] : [];
@@ -68,7 +70,7 @@ export function launch(
   let said = '';
   child.stderr.on(
     'data',
-    (chunk: Buffer) => (said = (said + chunk.toString()).slice(0, errorBytesMax)),
+    (chunk: Buffer) => (said = (said + chunk.toString()).slice(-errorBytesMax - 1)),
   );
   // the exit code explains a broken pipe
   for (const stream of [child.stdin, channel, stdout]) stream.on('error', () => undefined);
@@ -76,8 +78,10 @@ export function launch(
     scope.removeEventListener('abort', kill);
     scope.throwIfAborted();
     if (code === 0 || code === tolerated) return;
+    // a part of a line could be the end of a URL's password
+    const tail = said.length > errorBytesMax ? said.replace(/^\S*/, '…') : said;
     throw new Error(
-      `${command[0]} failed: ${said.trim().replaceAll(/\s+/g, ' ') || `exit code ${String(code)}`}`,
+      `${name} failed: ${tail.trim().replaceAll(/\s+/g, ' ') || `exit code ${String(code)}`}`,
     );
   });
   // callers may read the output first
@@ -94,15 +98,10 @@ export async function outputOf(
   return (await Promise.all([text(stdout), done]))[0];
 }
 
-/** Passes one program's output to another, which sees its end only if the first has succeeded. */
-export async function feed(from: Launched, to: Launched): Promise<void> {
-  from.stdin.end();
-  from.stdout.pipe(to.stdin, { end: false });
-  await Promise.all([
-    Promise.all([once(from.stdout, 'end'), from.done]).then(() => to.stdin.end()),
-    to.done,
-  ]);
-}
+export const writeTo = (stream: Writable, data: Uint8Array): Promise<void> =>
+  new Promise((resolve, reject) => {
+    stream.write(data, (error) => (error ? reject(error) : resolve()));
+  });
 
 /** Runs work in a scope that ends with it, and so do its programs. */
 export async function withPrograms<T>(
@@ -113,6 +112,27 @@ export async function withPrograms<T>(
   try {
     return await work(firstToEnd([scope, end.signal]));
   } finally {
+    end.abort();
+  }
+}
+
+/** As `withPrograms`, but fails with `why` after `ms`. `extend` starts that time anew. */
+export async function withTimeLimit<T>(
+  scope: AbortSignal,
+  ms: number | undefined,
+  why: string,
+  work: (scope: AbortSignal, extend: () => void) => Promise<T>,
+): Promise<T> {
+  const end = new AbortController();
+  const expired = new Error(why);
+  const timer =
+    ms === undefined ? undefined : setTimeout(() => end.abort(expired), Math.min(ms, 2 ** 31 - 1));
+  try {
+    return await work(firstToEnd([scope, end.signal]), () => timer?.refresh());
+  } catch (error) {
+    throw end.signal.aborted ? expired : error;
+  } finally {
+    clearTimeout(timer);
     end.abort();
   }
 }

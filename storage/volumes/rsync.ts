@@ -9,6 +9,7 @@ import type { BusTls } from '../../bus/nats/dialer.ts';
 import type { VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
+import { isDataId } from '../../domain/spec/volume-labels.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import type { MemberOf } from '../images/member.ts';
 import { flushDisk, launch, type LaunchOptions, withPrograms } from './programs.ts';
@@ -16,7 +17,8 @@ import { Relay } from './relay.ts';
 
 /*
  * rsync between nodes, on the image port. `GET /volumes/NAME/rsync` upgrades to rsync's daemon protocol. `GET /volumes/NAME/changes`
- * lists the files whose inode has changed since the move began, which size and modification time need not show.
+ * lists the files whose inode has changed since the move began, which size and modification time need not show. A header of that
+ * response has the identity of the data.
  */
 
 export interface PeerPorts {
@@ -35,6 +37,7 @@ const connectionsPerOfferMax = 4;
 /** rsync's exit code for files that were deleted while it ran. */
 const vanished = 24;
 const upgrade = 'Connection: Upgrade\r\nUpgrade: rsync\r\n\r\n';
+const dataIdHeader = 'natswarm-data-id';
 const refused = 'the source refuses the transfer';
 /** Its "remote shell" is file descriptor 3. */
 const rsyncClient = [
@@ -102,7 +105,7 @@ export class VolumeSender {
     await withPrograms(offer.end.signal, async (scope) => {
       const options = { cwd: offer.dir, scope, sandbox: 'ro' } as const;
       const sent =
-        res instanceof Socket ? sendFiles(res, options) : sendChanges(res, offer.since, options);
+        res instanceof Socket ? sendFiles(res, options) : sendChanges(res, offer, options);
       await Promise.race([sent, once(res, 'close')]);
       res.end();
     }).finally(() => (offer.connections -= 1));
@@ -125,9 +128,10 @@ async function sendFiles(socket: Socket, options: LaunchOptions): Promise<void> 
 
 async function sendChanges(
   res: ServerResponse,
-  since: number,
+  { since, dataId = '' }: VolumeOffer,
   options: LaunchOptions,
 ): Promise<void> {
+  res.setHeader(dataIdHeader, dataId);
   const { stdout, done } = launch(
     ['find', '.', '-type', 'f', '-newerct', `@${Math.floor(since / 1_000) - 1}`, '-print0'],
     options,
@@ -171,15 +175,20 @@ export interface Pull extends JobRun {
   readonly isSuspect: boolean;
 }
 
-export const pullVolume = (ports: PeerPorts, pull: Pull): Promise<void> =>
+/** The final pass resolves with the identity of the data, if the source knows it. */
+export const pullVolume = (ports: PeerPorts, pull: Pull): Promise<string | undefined> =>
   withPrograms(pull.scope, async (scope) => {
-    if (pull.isFinal) await outdateChanged(ports, { ...pull, scope });
+    const dataId = pull.isFinal ? await outdateChanged(ports, { ...pull, scope }) : '';
     await receiveFiles(ports, { ...pull, scope });
     await flushDisk(pull.dir, scope);
+    return isDataId(dataId) ? dataId : undefined;
   });
 
-/** Makes rsync compare the contents of the files that have changed. */
-async function outdateChanged(ports: PeerPorts, { volume, dir, peer, scope }: Pull): Promise<void> {
+/** Makes rsync compare the contents of the files that have changed. Resolves with the source's header. */
+async function outdateChanged(
+  ports: PeerPorts,
+  { volume, dir, peer, scope }: Pull,
+): Promise<string> {
   const socket = await connectPeer(ports, peer, scope);
   const [names] = (await once(
     get({ path: `/volumes/${volume}/changes`, createConnection: () => socket }).on(
@@ -197,6 +206,7 @@ async function outdateChanged(ports: PeerPorts, { volume, dir, peer, scope }: Pu
     tolerated: 123,
   });
   await Promise.all([pipeline(names, touch.stdin), touch.done]);
+  return String(names.headers[dataIdHeader] ?? '');
 }
 
 async function receiveFiles(ports: PeerPorts, pull: Pull): Promise<void> {

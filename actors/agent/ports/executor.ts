@@ -25,6 +25,8 @@ export interface ContainerRun {
 export interface ContainerExit {
   readonly container: ContainerStatus;
   readonly reason?: string;
+  /** What went wrong although the task is complete. */
+  readonly warning?: string;
 }
 
 /**

@@ -1,10 +1,11 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
-import type { Measurement } from '../../../domain/volumes/sizes.ts';
+import type { Observation } from '../../../domain/model/volume-home.ts';
+import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';
 
 export type { ByteStream } from '../../byte-stream.ts';
 
-export type JobResult = Pick<StepReport, 'facts' | 'isEmpty'>;
+export type JobResult = Omit<StepReport, 'isDone' | 'copiedBytes'>;
 
 export interface JobRun {
   readonly scope: AbortSignal;
@@ -15,8 +16,10 @@ export interface JobRun {
 export interface VolumeStorage {
   /** The named volumes, each with whether its data is outside of this node. */
   list(): Promise<readonly (readonly [name: string, isShared: boolean])[]>;
-  /** Resolves soon, with an earlier result if necessary. */
-  measure(volume: string): Promise<Measurement>;
+  /** Resolves soon, with an earlier size if necessary. The rest is current. */
+  measure(volume: string): Promise<Observation>;
+  /** The complete backups of a volume, the oldest first. `settings` is the text of the secret. */
+  snapshots(volume: string, settings: string, scope: AbortSignal): Promise<readonly Snapshot[]>;
   /** Resolves with the port at which the peer can read. */
   offer(offer: VolumeOffer): Promise<number>;
   /** May be repeated after any interruption. What it has written is durable when it resolves. */

@@ -1,15 +1,25 @@
 import type { Bus } from '../../../bus/ports.ts';
-import { type StorageAsk, storageReplies, type StorageReply } from '../../../bus/storage-bodies.ts';
+import {
+  type ListedSnapshot,
+  type SnapshotsRequest,
+  type StorageAsk,
+  storageReplies,
+  type StorageReply,
+} from '../../../bus/storage-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { refusalBody } from '../../../bus/wire-fault.ts';
 import { readAs } from '../../../bus/wire.ts';
 import { daemonFault } from '../../../domain/errors.ts';
 import { homesLevel, levelOf } from '../../../domain/format/levels.ts';
 import { limits } from '../../../domain/limits.ts';
+import { groupBy } from '../../../domain/maps.ts';
 import type { Node } from '../../../domain/model/objects.ts';
+import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.ts';
 import { isDown } from '../../../domain/network/table.ts';
 import { printableLine } from '../../../domain/printable.ts';
 import type { View } from '../../../domain/store/view.ts';
+import { type Home, isNodeUp, volumeOfCopy } from '../../../domain/volumes/copies.ts';
+import type { Reports } from '../../../domain/volumes/sizes.ts';
 import type { Inventories } from '../../../domain/volumes/tracking.ts';
 import { Queue } from '../../../lib/async.ts';
 
@@ -22,8 +32,9 @@ export async function askStorage<Ask extends StorageAsk>(
   bus: StorageBus,
   nodeId: string,
   ask: Ask,
+  timeoutMs = answerMs,
 ): Promise<StorageReply<Ask>> {
-  const body = await bus.request(subjects.node(nodeId, 'storage'), ask, answerMs);
+  const body = await bus.request(subjects.node(nodeId, 'storage'), ask, timeoutMs);
   const reply = readAs(storageReplies[ask.ask], body);
   if (reply !== undefined) return reply;
   const { code = 'Internal', message = 'malformed response' } =
@@ -50,4 +61,34 @@ export async function inventoriesOf(bus: StorageBus, view: View): Promise<Invent
       ),
     ),
   );
+}
+
+/** Asks the nodes about these copies. Never rejects. */
+export async function observeCopies(
+  bus: StorageBus,
+  view: View,
+  copies: readonly (readonly [Home, VolumeCopy])[],
+): Promise<(home: Home) => Reports> {
+  const reports = new Map<string, Observation>();
+  const reachable = copies.filter(([, { nodeId }]) => isNodeUp(view, nodeId));
+  // the copies of a node that does not respond stay unknown
+  await Promise.allSettled(
+    [...groupBy(reachable, ([, { nodeId }]) => nodeId)].map(async ([nodeId, own]) => {
+      const volumes = own.map(([home, copy]) => volumeOfCopy(home, copy));
+      const { sizes, contents } = await askStorage(bus, nodeId, { ask: 'measure', volumes });
+      for (const [i, size] of sizes.entries())
+        reports.set(`${nodeId}/${volumes[i]}`, { size, ...contents?.[i] });
+    }),
+  );
+  return (home) => (copy) => reports.get(`${copy.nodeId}/${volumeOfCopy(home, copy)}`);
+}
+
+/** Has a node list the backups of a volume. */
+export async function snapshotsOn(
+  bus: StorageBus,
+  nodeId: string,
+  request: SnapshotsRequest,
+): Promise<readonly ListedSnapshot[]> {
+  const ask = { ask: 'snapshots', ...request } as const;
+  return (await askStorage(bus, nodeId, ask, request.timeoutMs + answerMs)).snapshots;
 }

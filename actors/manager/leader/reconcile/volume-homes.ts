@@ -1,18 +1,17 @@
 import type { LeaderTerm } from '../../../../bus/protocol.ts';
-import { groupBy } from '../../../../domain/maps.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
-import { isNodeUp } from '../../../../domain/volumes/copies.ts';
-import { measured, type Measurement } from '../../../../domain/volumes/sizes.ts';
+import { copiesIn } from '../../../../domain/volumes/copies.ts';
+import { measured } from '../../../../domain/volumes/sizes.ts';
 import {
   mayUseVolumes,
   planHomes,
   surveyDue,
   surveyed,
 } from '../../../../domain/volumes/tracking.ts';
-import { askStorage, inventoriesOf, type StorageBus } from '../../remote/storage.ts';
+import { inventoriesOf, observeCopies, type StorageBus } from '../../remote/storage.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
@@ -75,6 +74,14 @@ const layoutOf = (home: VolumeHome | undefined): string =>
     home?.copies.map(({ nodeId, state, confirmedAt }) => [nodeId, state, confirmedAt]),
   );
 
+/** The task has not found a volume, or has created one that was missing. */
+const castsDoubt = (view: View, task: Task): boolean =>
+  task.status.state === 'running'
+    ? (task.localVolumes ?? []).some(
+        ({ name }) => copiesIn(view.get('home', name), 'missing').length > 0,
+      )
+    : task.status.state === 'rejected' && mayUseVolumes(view, task);
+
 /** Records the size of each copy, and notices copies that users have removed. */
 export function volumeSizesOf(ports: StoragePorts): ClusterReconciler {
   const { bus, view, now } = ports;
@@ -85,40 +92,20 @@ export function volumeSizesOf(ports: StoragePorts): ClusterReconciler {
       applied.some(({ kind, before, after }) =>
         kind === 'home'
           ? layoutOf(before) !== layoutOf(after)
-          : kind === 'task' && after?.status.state === 'rejected' && mayUseVolumes(view, after),
+          : kind === 'task' && after !== undefined && castsDoubt(view, after),
       ),
     async plan() {
       const homes = [...view.list('home')];
       if (homes.length === 0) return nothing;
-      const copies = homes.flatMap(({ id, copies: all }) =>
-        all.map(({ nodeId }) => ({ id, nodeId })),
+      const copies = homes.flatMap((home) =>
+        // a report would give a half-erased volume a new identity
+        home.copies.flatMap((copy) => (copy.erasingAt ? [] : [[home, copy] as const])),
       );
-      const reports = new Map<string, Measurement | undefined>();
-      const byNode = groupBy(
-        copies.filter(({ nodeId }) => isNodeUp(view, nodeId)),
-        ({ nodeId }) => nodeId,
-      );
-      // the copies of a node that does not respond stay unknown
-      await Promise.allSettled(
-        [...byNode].map(async ([nodeId, own]) => {
-          const { sizes } = await askStorage(bus, nodeId, {
-            ask: 'measure',
-            volumes: own.map(({ id }) => id),
-          });
-          for (const [i, { id }] of own.entries()) reports.set(`${nodeId}/${id}`, sizes[i]);
-        }),
-      );
+      const reportsOn = await observeCopies(bus, view, copies);
       const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
         changes: homes
           .filter(({ id, meta }) => state.get('home', id)?.meta.version === meta.version)
-          .flatMap((home) =>
-            measured(
-              state,
-              home,
-              (nodeId) => reports.get(`${nodeId}/${home.id}`) ?? 'unknown',
-              ctx.now,
-            ),
-          ),
+          .flatMap((home) => measured(state, home, reportsOn(home), ctx.now)),
       }));
       return { ...outcome, wakeAt: now() + measureEveryMs };
     },

@@ -1,13 +1,23 @@
 import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
 import { errorText, Fault } from '../../../../domain/errors.ts';
-import type { VolumeHome, VolumeTransfer } from '../../../../domain/model/volume-home.ts';
+import type {
+  VolumeCopy,
+  VolumeHome,
+  VolumeTransfer,
+} from '../../../../domain/model/volume-home.ts';
+import { compact } from '../../../../domain/spec/compact.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { repositorySecret } from '../../../../domain/volumes/backup.ts';
-import { isNodeUp } from '../../../../domain/volumes/copies.ts';
+import { homesOf, volumeOfCopy } from '../../../../domain/volumes/copies.ts';
+import {
+  copyErased,
+  dueErasures,
+  judgeErasure,
+  witnessesOf,
+} from '../../../../domain/volumes/erasure.ts';
 import {
   advanceTransfer,
-  copyPruned,
   isPastReturn,
   type StepReport,
   transferFailed,
@@ -15,7 +25,7 @@ import {
   type Transferred,
   volumesOfTransfer,
 } from '../../../../domain/volumes/transfer.ts';
-import { askStorage } from '../../remote/storage.ts';
+import { askStorage, observeCopies } from '../../remote/storage.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
@@ -24,7 +34,7 @@ import type { StoragePorts } from './volume-homes.ts';
 const retries = { max: 6, pauseMs: 1_000, forgetMs: 180_000 } as const;
 const pollMs = 50;
 
-/** Has nodes carry out the steps of transfers, and delete pruned copies. */
+/** Has nodes carry out the steps of transfers, and erase pruned copies. */
 export class VolumeTransfers implements ClusterReconciler {
   readonly name = 'volume-transfers';
   readonly pace = promptPace;
@@ -49,11 +59,7 @@ export class VolumeTransfers implements ClusterReconciler {
     for (const id of this.#failures.keys()) if (!transfers.has(id)) this.#failures.delete(id);
     const work = [
       ...[...transfers.values()].map((transfer) => this.#advance(transfer)),
-      ...homes.flatMap((home) =>
-        home.copies
-          .filter(({ isPruned, nodeId }) => isPruned && isNodeUp(view, nodeId))
-          .map(({ nodeId }) => this.#prune(home, nodeId)),
-      ),
+      ...homes.flatMap((home) => dueErasures(view, home).map((copy) => this.#erase(home, copy))),
     ];
     await Promise.all(work);
     return { gone: false, idle: true, ...(work.length > 0 && { wakeAt: now() + pollMs }) };
@@ -75,46 +81,40 @@ export class VolumeTransfers implements ClusterReconciler {
   }
 
   /** @param bytes of all volumes that move together */
-  async #step({ id: volume, transfer }: Transferred, bytes: number): Promise<StepReport> {
+  async #step(home: Transferred, bytes: number): Promise<StepReport> {
     const { bus, view, term } = this.#ports;
-    const { id, source, step, to, facts, mayOverwrite } = transfer;
-    const run = (job: VolumeJob, nodeId = to): Promise<StepReport> =>
-      askStorage(bus, nodeId, { ask: 'run', term, volume, key: `${id}-${step}`, job });
+    const { id: volume, transfer } = home;
+    const { id, source, step, to, spare, facts, mayOverwrite } = transfer;
+    const key = `${id}-${step}`;
+    const target = spare !== undefined && { target: { volume, transferId: id } };
+    const run = (job: VolumeJob): Promise<StepReport> =>
+      askStorage(bus, to, {
+        ask: 'run',
+        term,
+        volume: spare ?? volume,
+        key,
+        job: { ...job, ...target },
+      });
     const isFinal = step === 'finish';
+    const isMove = source.kind === 'move';
     if (step === 'stop') return { isDone: true };
     if (step === 'prepare')
-      return run({
-        do: step,
-        bytes,
-        labels: facts?.labels ?? {},
-        mayOverwrite,
-        isMove: source.kind === 'move',
-      });
-    if (source.kind === 'move') {
-      const { from } = source;
-      if (step === 'inspect') return run({ do: step }, from);
-      const { port } = await askStorage(bus, from, {
-        ask: 'offer',
-        term,
-        volume,
-        peer: to,
-        since: facts?.at ?? 0,
-        isFinal,
-      });
-      return run({
-        do: 'pull',
-        peer: { nodeId: from, addr: view.node(from)?.status.addr ?? '', port },
-        isFinal,
-      });
+      return run({ do: step, bytes, labels: facts?.labels ?? {}, mayOverwrite, isMove });
+    if (step === 'activate' || (isFinal && !isMove)) return run({ do: 'activate' });
+    if (source.kind === 'restore') {
+      const { volume: from, snapshot, secret } = source;
+      const dataId = from === volume ? homesOf(home)[0]?.dataId : undefined;
+      const settings = repositorySecret(view, secret).text;
+      return run(compact({ do: 'restore' as const, source: from, snapshot, settings, dataId }));
     }
-    if (isFinal) return run({ do: 'activate' });
-    if (source.kind === 'import') return run({ do: 'import' });
-    return run({
-      do: 'restore',
-      source: source.volume,
-      snapshot: source.snapshot,
-      settings: repositorySecret(view, source.secret).text,
-    });
+    if (!isMove) return run({ do: 'import' });
+    const { from } = source;
+    if (step === 'inspect')
+      return askStorage(bus, from, { ask: 'run', term, volume, key, job: { do: step } });
+    const offer = { term, volume, peer: to, since: facts?.at ?? 0, isFinal, dataId: facts?.dataId };
+    const { port } = await askStorage(bus, from, { ask: 'offer', ...compact(offer) });
+    const peer = { nodeId: from, addr: view.node(from)?.status.addr ?? '', port };
+    return run({ do: 'pull', peer, isFinal });
   }
 
   async #fail(transfer: VolumeTransfer, error: unknown): Promise<void> {
@@ -129,16 +129,23 @@ export class VolumeTransfers implements ClusterReconciler {
       await this.#commit((state) => transferFailed(state, id, errorText(error)));
   }
 
-  async #prune({ id: volume, meta }: VolumeHome, nodeId: string): Promise<void> {
-    const { bus, term } = this.#ports;
-    const record = (error?: string): Promise<unknown> =>
-      this.#commit((state) => copyPruned(state, volume, nodeId, error));
-    await askStorage(bus, nodeId, {
+  /** Each request to the node follows a new confirmation, because the home may be lost between two of them. */
+  async #erase(home: VolumeHome, asked: VolumeCopy): Promise<void> {
+    const { bus, view, term, propose } = this.#ports;
+    const witnesses = witnessesOf(view, home, asked).map((one) => [home, one] as const);
+    const reportOf = (await observeCopies(bus, view, witnesses))(home);
+    const { result: copy } = await propose((state, { now }) =>
+      judgeErasure(state, home, asked, reportOf, now),
+    );
+    if (copy === undefined) return;
+    const record = (refusal?: string): Promise<unknown> =>
+      this.#commit((state) => copyErased(state, home.id, copy, refusal));
+    await askStorage(bus, copy.nodeId, {
       ask: 'run',
       term,
-      volume,
-      key: `${meta.version}`,
-      job: { do: 'remove' },
+      volume: volumeOfCopy(home, copy),
+      key: `${copy.erasingAt}`,
+      job: compact({ do: 'remove' as const, dataId: copy.dataId }),
     }).then(
       ({ isDone }) => isDone && record(),
       (error: unknown) => isRefusal(error) && record(errorText(error)),

@@ -1,0 +1,183 @@
+import { existsSync } from 'node:fs';
+import { rename, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { JobResult } from '../../actors/agent/ports/storage.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { sharedScope } from '../../lib/scopes.ts';
+import {
+  eraseVolume,
+  isEmptyDir,
+  plainVolume,
+  requireSpace,
+  stopTimeoutMs,
+  untilUnused,
+  volumeRefusal,
+} from './engine-volumes.ts';
+import { besideData, dataIdOf, newDataId, readNote, writeNote } from './identity.ts';
+import { diskUsage, flushDisk, outputOf } from './programs.ts';
+
+/** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
+const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
+
+/** Noted in the spare before the first change, so that an interrupted exchange can be completed. */
+interface Intent {
+  readonly transferId: string;
+  readonly incomingId: string;
+  readonly outgoingId: string;
+}
+
+/**
+ * Incoming data is written to a volume of its own, and then exchanged with its target. The target need not exist until then, so a
+ * failed transfer leaves no empty volume on which a task could start.
+ */
+export class Spares {
+  readonly #engine: EngineClient;
+  /** An exchange that has begun is never abandoned. */
+  readonly #forever = sharedScope().signal;
+  #recovered: Promise<void> | undefined;
+
+  constructor(engine: EngineClient) {
+    this.#engine = engine;
+  }
+
+  /** Leaves an existing spare as it is. */
+  async create(name: string, of: string, labels: Labels): Promise<EngineVolume> {
+    const Labels = { [spareLabels.of]: of, [spareLabels.labels]: JSON.stringify(labels) };
+    await this.#engine.post('/volumes/create', { Name: name, Labels });
+    return this.get(name, of);
+  }
+
+  async get(name: string, of: string): Promise<EngineVolume> {
+    const spare = await findVolume(this.#engine.docker, name);
+    if (spare?.Labels?.[spareLabels.of] === of) return spare;
+    throw volumeRefusal(`volume ${name}, which holds the incoming data, was removed`);
+  }
+
+  /** Discards what an interrupted attempt has written. */
+  async renew(name: string, of: string, scope: AbortSignal): Promise<EngineVolume> {
+    const labels = labelsIn(await this.get(name, of));
+    await eraseVolume(this.#engine, name, scope);
+    return this.create(name, of, labels);
+  }
+
+  /** Completes the exchanges that a crash has interrupted. Nothing may look at a volume before that. */
+  recover(): Promise<void> {
+    return (this.#recovered ??= this.#recover().catch((error: unknown) => {
+      this.#recovered = undefined;
+      throw error;
+    }));
+  }
+
+  async #recover(): Promise<void> {
+    const { Volumes } = await this.#engine.docker.listVolumes({
+      filters: { label: [spareLabels.of] },
+    });
+    // one that fails here fails again when the leader repeats its request
+    await Promise.allSettled((Volumes ?? []).map((spare) => this.#complete(spare)));
+  }
+
+  /** Exchanges the contents of the spare and the volume `of`, once for each transfer. It refuses only before it has changed anything. */
+  async exchange(
+    name: string,
+    of: string,
+    transferId: string,
+    scope: AbortSignal,
+  ): Promise<JobResult> {
+    if (!(await this.isExchanged(of, transferId))) {
+      const spare = await this.get(name, of);
+      if ((await readNote(spare, 'intent')) === undefined)
+        await this.#begin(name, spare, of, transferId, scope);
+    }
+    const spare = await findVolume(this.#engine.docker, name);
+    if (spare) await this.#complete(spare);
+    return compact({
+      dataId: await dataIdOf(await plainVolume(this.#engine, of)),
+      displaced:
+        spare &&
+        compact({ dataId: await dataIdOf(spare), isEmpty: await isEmptyDir(spare.Mountpoint) }),
+    });
+  }
+
+  async isExchanged(of: string, transferId: string): Promise<boolean> {
+    const target = await findVolume(this.#engine.docker, of);
+    return target !== undefined && (await readNote(target, 'transfer')) === transferId;
+  }
+
+  async #begin(
+    name: string,
+    spare: EngineVolume,
+    of: string,
+    transferId: string,
+    scope: AbortSignal,
+  ): Promise<void> {
+    const target =
+      (await findVolume(this.#engine.docker, of)) && (await plainVolume(this.#engine, of));
+    await untilUnused(this.#engine, of, stopTimeoutMs, scope);
+    await untilUnused(this.#engine, name, 0, scope);
+    if (target && (await isOnOtherDisk(spare, target))) {
+      const outgoing = await diskUsage(target.Mountpoint, scope);
+      await requireSpace(spare.Mountpoint, outgoing);
+      await requireSpace(target.Mountpoint, await diskUsage(spare.Mountpoint, scope));
+    }
+    const intent: Intent = {
+      transferId,
+      incomingId: (await dataIdOf(spare)) ?? newDataId(),
+      outgoingId: (target && (await dataIdOf(target))) ?? newDataId(),
+    };
+    await writeNote(spare, 'intent', JSON.stringify(intent));
+  }
+
+  /** Each step can be repeated, and shows on the disk whether it is done. */
+  async #complete(spare: EngineVolume): Promise<void> {
+    const text = await readNote(spare, 'intent');
+    if (text === undefined) return;
+    const { transferId, incomingId, outgoingId } = JSON.parse(text) as Intent;
+    const of = spare.Labels?.[spareLabels.of] ?? '';
+    await this.#engine.post('/volumes/create', { Name: of, Labels: labelsIn(spare) });
+    const target = await plainVolume(this.#engine, of);
+    const incoming = besideData(spare, `incoming-${transferId}`);
+    if ((await readNote(target, 'transfer')) !== transferId) {
+      if (!existsSync(incoming)) await rename(spare.Mountpoint, incoming);
+      const outgoing = besideData(spare, 'outgoing');
+      if (!existsSync(spare.Mountpoint) && !(await renamed(target.Mountpoint, spare.Mountpoint))) {
+        await this.#mirror(target.Mountpoint, outgoing);
+        await rename(outgoing, spare.Mountpoint);
+      }
+      if (existsSync(target.Mountpoint)) await this.#mirror(incoming, target.Mountpoint);
+      await writeNote(target, 'transfer', transferId);
+    }
+    if (!existsSync(target.Mountpoint)) await rename(incoming, target.Mountpoint);
+    await writeNote(target, 'id', incomingId);
+    await writeNote(spare, 'id', outgoingId);
+    await flushDisk(dirname(target.Mountpoint), this.#forever);
+    await writeNote(spare, 'intent', undefined);
+  }
+
+  /** For a target on a file system of its own. */
+  async #mirror(from: string, to: string): Promise<void> {
+    const scope = this.#forever;
+    await outputOf(['rsync', '-aHAXSIx', '--numeric-ids', '--delete', `${from}/`, `${to}/`], {
+      scope,
+    });
+    await flushDisk(to, scope);
+  }
+}
+
+const labelsIn = ({ Labels }: EngineVolume): Labels =>
+  JSON.parse(Labels?.[spareLabels.labels] ?? '{}') as Labels;
+
+const isOnOtherDisk = async (a: EngineVolume, b: EngineVolume): Promise<boolean> =>
+  (await stat(a.Mountpoint)).dev !== (await stat(b.Mountpoint)).dev;
+
+/** False if the directory is a mount point, or on another file system. */
+const renamed = (from: string, to: string): Promise<boolean> =>
+  rename(from, to).then(
+    () => true,
+    (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EXDEV' && error.code !== 'EBUSY') throw error;
+      return false;
+    },
+  );
