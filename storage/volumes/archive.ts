@@ -1,11 +1,65 @@
-import { Readable } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
+import { constants, createGunzip, gunzipSync } from 'node:zlib';
 import type { ByteStream, JobRun } from '../../actors/agent/ports/storage.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
-import { launch, type Launched } from './programs.ts';
+import { launch, type Launched, writeTo } from './programs.ts';
 
 const tar = ['tar', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--file=-'];
-/** Every tar archive ends with so many zeros. tar itself accepts one that is cut between two files. */
-const trailerBytes = 1_024;
+
+/** Every tar archive ends with 1,024 zeros. tar itself accepts one that is cut between two files. */
+export class Trailer {
+  #zeros = 0;
+
+  add(data: Uint8Array): void {
+    const last = data.findLastIndex((byte) => byte !== 0);
+    this.#zeros = last < 0 ? this.#zeros + data.length : data.length - 1 - last;
+  }
+
+  get isComplete(): boolean {
+    return this.#zeros >= 1_024;
+  }
+}
+
+const isGzip = (head: Uint8Array): boolean => head[0] === 0x1f && head[1] === 0x8b;
+
+/** @param head the first kilobyte, or all of a shorter stream */
+export const isEmptyGzip = (head: Uint8Array): boolean =>
+  isGzip(head) &&
+  head.length < 1_024 &&
+  gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }).length === 0;
+
+/** Passes anything but gzip through. */
+export async function* gunzipped(input: Readable): AsyncGenerator<Uint8Array> {
+  const chunks = input[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
+  let head = Buffer.alloc(0);
+  while (head.length < 2) {
+    const next = await chunks.next();
+    if (next.done) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* whole(): AsyncGenerator<Buffer> {
+    yield head;
+    yield* chunks;
+  }
+  // an error ends the iteration
+  yield* isGzip(head) ? pipeline(whole(), createGunzip(), () => undefined) : whole();
+}
+
+/** Prints a line for each entry of the archive on its standard input. */
+export const listArchive = (cwd: string, scope: AbortSignal): Launched =>
+  launch(
+    [
+      ...tar,
+      '--list',
+      '--ignore-zeros',
+      '--no-xattrs',
+      '--verbose',
+      '--utc',
+      '--full-time',
+      '--quoting-style=literal',
+    ],
+    { cwd, scope, sandbox: 'ro' },
+  );
 
 export const extractInto = (cwd: string, scope: AbortSignal): Launched =>
   launch([...tar, '--extract', '--ignore-zeros'], { cwd, scope, sandbox: 'rw' });
@@ -44,21 +98,19 @@ export function receiveArchive(
   const fail = (): void => cut.abort(new Error('the archive is incomplete'));
   const timer = setTimeout(fail, silenceMs);
   const { stdin, done } = extractInto(dir, firstToEnd([scope, cut.signal]));
-  let [bytes, zeros] = [0, 0];
+  const trailer = new Trailer();
+  let bytes = 0;
   onReady({
     incoming: Readable.from([]),
     write(data) {
       timer.refresh();
       onProgress((bytes += data.length));
-      const last = data.findLastIndex((byte) => byte !== 0);
-      zeros = last < 0 ? zeros + data.length : data.length - 1 - last;
-      return new Promise((resolve, reject) => {
-        stdin.write(data, (error) => (error ? reject(error) : resolve()));
-      });
+      trailer.add(data);
+      return writeTo(stdin, data);
     },
     async end() {
       clearTimeout(timer);
-      if (zeros < trailerBytes) fail();
+      if (!trailer.isComplete) fail();
       stdin.end();
     },
     close() {

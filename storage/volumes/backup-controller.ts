@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type {
   ContainerExit,
@@ -7,40 +8,81 @@ import type {
 } from '../../actors/agent/ports/executor.ts';
 import type { ContainerParts } from '../../actors/agent/ports/hooks.ts';
 import { assert } from '../../domain/assert.ts';
-import type { ContainerStatus } from '../../domain/model/objects.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { BackupTerms, ContainerStatus } from '../../domain/model/objects.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
+import {
+  completeSnapshots,
+  expiredSnapshots,
+  hasTag,
+  historyTags,
+  initialHistory,
+  type Snapshot,
+  snapshotTags,
+  tagOf,
+} from '../../domain/volumes/snapshots.ts';
 import { findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { timeoutSignal } from '../../lib/clock.ts';
-import { firstToEnd } from '../../lib/scopes.ts';
-import { containersUsing, directoryOf, isActiveContainer, untilUnused } from './engine-volumes.ts';
-import { launch, type Launched, withPrograms } from './programs.ts';
-import { Repository } from './restic.ts';
+import { copyDump, copyTarDump, launchDump } from './dump.ts';
+import { containersUsing, directoryOf, isEmptyDir, untilUnused } from './engine-volumes.ts';
+import { dataIdOf } from './identity.ts';
+import { layoutOf, layoutTag, ownerOf } from './layout.ts';
+import {
+  diskUsage,
+  flushDisk,
+  type Launched,
+  outputOf,
+  withPrograms,
+  withTimeLimit,
+} from './programs.ts';
+import { placeholder, Repository } from './restic.ts';
 
 const container: ContainerStatus = { id: '', pid: 0, exitCode: 0 };
 /** Limit for the leader to stop the volume's users, ms. */
-const stopPatienceMs = 300_000;
-/** restic retries an unreachable repository for much longer, ms. */
-const openPatienceMs = 120_000;
+const stopTimeoutMs = 300_000;
+/** How long restic may make no progress while the volume's users run, and while they are stopped, ms. */
+const stallMs = { running: 600_000, stopped: 60_000 } as const;
+
+/** What `prepare` has established. */
+interface Run {
+  readonly repository: Repository;
+  readonly dir: string;
+  /** They name the run and its history. */
+  readonly tags: readonly string[];
+  /** The newest backup of the same history. */
+  readonly previous: Snapshot | undefined;
+  readonly firstPass?: { readonly id: string; readonly since: number };
+}
+
+/** What `start` has stored, and the tags that are known only afterwards. */
+interface Saved {
+  readonly id: string;
+  readonly tags: readonly string[];
+  readonly warning?: string | undefined;
+}
 
 /**
- * Runs a backup as a task. `prepare` opens the repository, `start` reads the volume, and `wait` applies the retention, so a service
- * stops only while the task is `starting`. An interrupted backup fails, and the job's restart policy repeats it.
+ * Runs a backup as a task. `prepare` opens the repository and makes a first pass, `start` reads the volume, and `wait` commits the
+ * snapshot and applies the retention. So a service stops only while the task is `starting`. An interrupted backup fails, and the
+ * job's restart policy repeats it.
  */
 export class BackupController implements Controller {
   readonly #engine: EngineClient;
   readonly #plan: BackupPlan;
+  readonly #terms: BackupTerms | undefined;
   readonly #files: (scope: AbortSignal) => Promise<ContainerParts>;
-  #repository: Repository | undefined;
-  #run = '';
+  #run: Run | undefined;
+  #saved: Saved | undefined;
 
   constructor(
     engine: EngineClient,
     plan: BackupPlan,
+    terms: BackupTerms | undefined,
     files: (scope: AbortSignal) => Promise<ContainerParts>,
   ) {
     this.#engine = engine;
     this.#plan = plan;
+    this.#terms = terms;
     this.#files = files;
   }
 
@@ -49,34 +91,50 @@ export class BackupController implements Controller {
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
+    const { volume: name, method } = this.#plan;
+    const volume = await findVolume(this.#engine.docker, name);
+    const dir = directoryOf(name, volume);
+    const dataId = (volume && (await dataIdOf(volume))) ?? initialHistory;
     const [secret] = (await this.#files(scope)).files ?? [];
-    this.#repository = new Repository(
-      await readFile(secret?.source ?? '', 'utf8'),
-      this.#plan.volume,
+    const repository = new Repository(await readFile(secret?.source ?? '', 'utf8'), name);
+    const snapshots = await this.#open(repository, scope);
+    const tags = [`run=${randomUUID()}`, ...historyTags(snapshots, name, dataId, this.#terms)];
+    const isHeir = tags.includes(snapshotTags.inherits);
+    const previous = snapshots.findLast(
+      (one) => one.history === dataId || (isHeir && !hasTag(one, 'data')),
     );
-    const limit = timeoutSignal(openPatienceMs);
-    await this.#repository.open(firstToEnd([scope, limit])).catch((error: unknown) => {
-      throw limit.aborted ? new Error('the backup repository does not respond') : error;
-    });
+    await repository.unlock(scope);
+    const run = { repository, dir, tags, previous };
+    const needsPass = method === 'stop' && !(await isEmptyDir(dir));
+    this.#run = needsPass ? { ...run, firstPass: await firstPass(run, scope) } : run;
     return container;
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    const { volume, method } = this.#plan;
-    const repository = this.#opened();
-    const dir = directoryOf(volume, await findVolume(this.#engine.docker, volume));
-    if (method === 'stop') await untilUnused(this.#engine, volume, stopPatienceMs, scope);
-    const since = Date.now();
-    this.#run = await withPrograms(scope, async (own) =>
-      repository.save(method, dir, method === 'stop' ? undefined : await this.#dump(own), own),
-    );
-    if (method === 'stop') await this.#requireNoStart(since);
+    const run = this.#run;
+    assert(run !== undefined, 'the backup was not prepared');
+    const { method, maxDowntimeMs } = this.#plan;
+    const why = `the backup needs more than the maximum downtime of ${(maxDowntimeMs ?? 0) / 1_000} s`;
+    this.#saved = await (method === 'stop'
+      ? withTimeLimit(scope, maxDowntimeMs || undefined, why, (own) => this.#saveFiles(run, own))
+      : withPrograms(scope, (own) => this.#saveDump(run, own)));
     return { container, ports: [] };
   }
 
   async wait(scope: AbortSignal): Promise<ContainerExit> {
-    await this.#opened().commit(this.#run, this.#plan.keep, scope);
-    return { container };
+    assert(this.#run !== undefined && this.#saved !== undefined, 'the backup was not started');
+    const { repository, dir, tags } = this.#run;
+    const { method, keep } = this.#plan;
+    const { id, warning } = this.#saved;
+    const size = method === 'stop' ? [`size=${await diskUsage(dir, scope)}`] : [];
+    const more = [`method=${method}`, `root=${await ownerOf(dir)}`, ...size, ...this.#saved.tags];
+    const stored = await repository.commit(id, tags, more, scope);
+    const expired = expiredSnapshots(stored, tagOf({ tags }, 'run') ?? '', keep);
+    const failure = await repository
+      .forget(expired, scope)
+      .catch((error: unknown) => `expired snapshots were not removed: ${errorText(error)}`);
+    const warnings = [warning, failure].filter(Boolean).join('; ');
+    return warnings ? { container, warning: warnings } : { container };
   }
 
   /** Each program has ended with the scope of its call. */
@@ -84,31 +142,54 @@ export class BackupController implements Controller {
 
   async remove(): Promise<void> {}
 
-  #opened(): Repository {
-    assert(this.#repository !== undefined, 'the backup was not prepared');
-    return this.#repository;
+  async #open(repository: Repository, scope: AbortSignal): Promise<readonly Snapshot[]> {
+    const isUsed = this.#terms?.isRepositoryUsed ?? false;
+    const stored = await repository.open(scope, !isUsed).catch((error: unknown) => {
+      if (!isUsed) throw error;
+      throw new Error(
+        `cannot open the repository with the earlier backups: ${errorText(error)}. If it is gone for good, create it again with "natswarm volume backup ${this.#plan.volume} --new-history"`,
+      );
+    });
+    return completeSnapshots(stored);
   }
 
-  async #dump(scope: AbortSignal): Promise<Launched> {
-    const { volume, service, command } = this.#plan;
-    const running = (await containersUsing(this.#engine, volume)).filter(isActiveContainer);
-    const ids = new Map(
-      running.map(({ Id, Labels }) => [Labels['com.docker.swarm.service.name'], Id]),
+  async #saveFiles(
+    { repository, dir, tags, firstPass: first }: Run,
+    scope: AbortSignal,
+  ): Promise<Saved> {
+    await untilUnused(this.#engine, this.#plan.volume, stopTimeoutMs, scope);
+    const since = Date.now();
+    const isEmpty = await isEmptyDir(dir);
+    if (first) await markChanged(dir, first.since, scope);
+    const source = isEmpty ? placeholder : dir;
+    const id = await repository.save(
+      { tags, source, parent: first?.id, stallMs: stallMs.stopped },
+      scope,
     );
-    ids.delete(undefined);
-    if (service === undefined && ids.size > 1)
-      throw new Error(
-        `several services use volume ${volume}: choose one for the dump with --service`,
-      );
-    const id = service === undefined ? [...ids.values()][0] : ids.get(service);
-    if (id === undefined)
-      throw new Error(
-        `the dump needs a running task of ${service ?? 'a service'} with volume ${volume}`,
-      );
-    return launch(
-      ['docker', '--host', `unix://${this.#engine.socketPath}`, 'exec', id, ...command],
-      { scope },
-    );
+    await this.#requireNoStart(since);
+    return { id, tags: isEmpty ? [snapshotTags.empty] : [] };
+  }
+
+  async #saveDump({ repository, dir, tags, previous }: Run, scope: AbortSignal): Promise<Saved> {
+    const dump = await launchDump(this.#engine, this.#plan, scope);
+    const more: string[] = [];
+    let { warning } = dump;
+    const copyArchive = async ({ stdin }: Launched): Promise<void> => {
+      const root = await copyTarDump(dump, stdin, dir, scope);
+      // 60a07b41 accepted any archive, and its jobs continue
+      const wasAccepted =
+        previous && tagOf(previous, 'method') === 'dump-tar' && !hasTag(previous, 'layout');
+      if (typeof root !== 'string') more.push(layoutTag(await layoutOf(root, dir)));
+      else if (wasAccepted) warning = `${root}, so a restore may not work`;
+      else
+        throw new Error(
+          `${root}, so a restore would not bring the data back. Use --dump for output that is not a copy of the volume`,
+        );
+    };
+    const source =
+      this.#plan.method === 'dump' ? ({ stdin }: Launched) => copyDump(dump, stdin) : copyArchive;
+    const id = await repository.save({ tags, source }, scope);
+    return { id, tags: more, warning };
   }
 
   async #requireNoStart(since: number): Promise<void> {
@@ -119,3 +200,37 @@ export class BackupController implements Controller {
     }
   }
 }
+
+/** Uploads the files while their users run, so that little is left to do when they are stopped. */
+async function firstPass(
+  { repository, dir, tags, previous }: Run,
+  scope: AbortSignal,
+): Promise<NonNullable<Run['firstPass']>> {
+  const since = Date.now();
+  // only the first write to a clean page of a mapped file changes the file's times
+  await flushDisk(dir, scope);
+  // restic's own choice could be the first pass of a failed run
+  const parent = previous && tagOf(previous, 'method') === 'stop' ? previous.id : undefined;
+  const options = { tags, source: dir, parent, stallMs: stallMs.running, mayBeIncomplete: true };
+  return { id: await repository.save(options, scope), since };
+}
+
+/** Makes restic read the files that were written during the first pass again, which their times need not show. */
+const markChanged = (cwd: string, since: number, scope: AbortSignal): Promise<unknown> =>
+  outputOf(
+    [
+      'find',
+      '.',
+      '-xdev',
+      '-type',
+      'f',
+      '-newerct',
+      `@${Math.floor(since / 1_000) - 1}`,
+      '-exec',
+      'touch',
+      '-ac',
+      '{}',
+      '+',
+    ],
+    { cwd, scope, sandbox: 'rw', tolerated: 1 },
+  );

@@ -1,133 +1,221 @@
-import { randomUUID } from 'node:crypto';
-import { chmod, chown, stat } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { type BackupPlan, resticEnvironment } from '../../domain/spec/backup-labels.ts';
-import { extractInto } from './archive.ts';
-import { feed, launch, type Launched, withPrograms } from './programs.ts';
+import { resticSettings, withoutCredentials } from '../../domain/spec/restic-settings.ts';
+import {
+  completeSnapshots,
+  snapshotTags,
+  type StoredSnapshot,
+  tagOf,
+} from '../../domain/volumes/snapshots.ts';
+import { launch, type Launched, withPrograms, withTimeLimit } from './programs.ts';
 
-interface Snapshot {
+const host = '--host=natswarm';
+/** restic retries an unreachable repository for much longer, ms. */
+const listTimeoutMs = 120_000;
+const commitTimeoutMs = 600_000;
+/** restic's exit code for a snapshot without the files that it could not read. */
+const unreadable = 3;
+/** Passes the certificates as a file without writing one. */
+const withRoots = 'exec restic --cacert=/dev/fd/5 "$@" 5<<END\n$ROOTS\nEND';
+
+interface ListedSnapshot {
   readonly id: string;
+  readonly time: string;
   readonly tags?: readonly string[];
+  readonly summary?: { readonly total_bytes_processed: number };
 }
 
-/** restic also keeps the snapshots of failed backups. Only those with this tag are restored. */
-const complete = 'complete';
-const host = '--host=natswarm';
+export interface SaveOptions {
+  readonly tags: readonly string[];
+  /** A directory, or a function that writes to restic. restic stores nothing unless it resolves. */
+  readonly source: string | ((restic: Launched) => Promise<unknown>);
+  /** The snapshot whose unchanged files need not be read. */
+  readonly parent?: string | undefined;
+  /** Fails after so long without progress. */
+  readonly stallMs?: number;
+  readonly mayBeIncomplete?: boolean;
+}
 
-const tagOf = ({ tags = [] }: Snapshot, name: string): string | undefined =>
-  tags.find((tag) => tag.split('=')[0] === name)?.slice(name.length + 1);
-
-/** The restic repository of one volume. */
+/** The restic repository of one volume. `open` comes first. */
 export class Repository {
-  readonly #env: Labels;
-  readonly #volume: string;
+  readonly #readings: readonly Labels[];
+  readonly #roots: string;
+  #env: Labels;
 
   /** @param settings the text of the secret */
   constructor(settings: string, volume: string) {
-    this.#env = resticEnvironment(settings, volume);
-    this.#volume = volume;
+    const { readings, roots } = resticSettings(settings, volume);
+    this.#readings = readings;
+    this.#roots = roots;
+    this.#env = readings[0];
   }
 
-  /** Creates it if necessary, and clears the locks of interrupted runs. */
-  async open(scope: AbortSignal): Promise<void> {
-    await this.#run(['unlock'], scope).catch((error: unknown) =>
-      this.#run(['init'], scope).catch((second: unknown) => {
-        throw errorText(second).includes('already') ? error : second;
-      }),
+  /** Resolves with its snapshots. Rejects with the error of the secret's present reading. */
+  open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
+    const why = 'the backup repository does not respond';
+    return withTimeLimit(scope, listTimeoutMs, why, async (own) => {
+      let failure: unknown;
+      for (const env of [...this.#readings, undefined]) {
+        this.#env = env ?? this.#readings[0] ?? {};
+        const found =
+          env &&
+          (await this.snapshots(own).catch((error: unknown) => {
+            failure ??= error;
+          }));
+        if (found) return found;
+      }
+      if (!mayCreate) throw failure;
+      await this.#run(['init'], own).catch((error: unknown) => {
+        throw errorText(error).includes('already') ? failure : error;
+      });
+      return [];
+    });
+  }
+
+  async snapshots(scope: AbortSignal): Promise<readonly StoredSnapshot[]> {
+    const listed = JSON.parse(await this.#run(['snapshots', '--no-lock', '--json', host], scope)) as
+      | ListedSnapshot[]
+      | null;
+    return (listed ?? []).map(({ id, time, tags = [], summary }) => ({
+      id,
+      at: Date.parse(time),
+      tags,
+      bytes: summary?.total_bytes_processed,
+    }));
+  }
+
+  /** Clears the locks of interrupted runs. */
+  async unlock(scope: AbortSignal): Promise<void> {
+    await withTimeLimit(scope, listTimeoutMs, 'the backup repository does not respond', (own) =>
+      this.#run(['unlock'], own),
     );
   }
 
-  /** Stores the files of `dir`, or the output of `dump`. Resolves with the ID for `commit`. */
-  async save(
-    method: BackupPlan['method'],
-    dir: string,
-    dump: Launched | undefined,
+  /** Resolves with the ID of a snapshot that does not count until `commit`. */
+  save(
+    { tags, source, parent, stallMs, mayBeIncomplete }: SaveOptions,
     scope: AbortSignal,
   ): Promise<string> {
-    const { uid, gid, mode } = await stat(dir);
-    const [run, source] = [
-      randomUUID(),
-      dump ? ['--stdin', '--stdin-filename=dump'] : ['--one-file-system', '.'],
-    ];
-    const tags = `--tag=run=${run},method=${method},root=${uid}:${gid}:${mode & 0o7777}`;
-    const restic = this.#launch(['backup', host, tags, ...source], scope, dir);
-    restic.stdout.resume();
-    await (dump ? feed(dump, restic) : restic.done);
-    return run;
+    const why = `the backup has made no progress for ${(stallMs ?? 0) / 1_000} s`;
+    return withTimeLimit(scope, stallMs, why, async (own, extend) => {
+      const isDir = typeof source === 'string';
+      const what = isDir
+        ? [parent ? `--parent=${parent}` : '--force', '--one-file-system', '.']
+        : ['--stdin', '--stdin-filename=dump'];
+      const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
+        scope: own,
+        ...(isDir && { cwd: source }),
+        ...(mayBeIncomplete && { tolerated: unreadable }),
+      });
+      const written = isDir || source(restic).then(() => restic.stdin.end());
+      const [id] = await Promise.all([snapshotIdOf(restic, extend), restic.done, written]);
+      if (id === '') throw new Error('restic has stored no snapshot');
+      return id;
+    });
   }
 
-  /** Marks a backup as complete, and applies the retention. */
-  async commit(run: string, keep: readonly string[], scope: AbortSignal): Promise<void> {
-    await this.#run(['tag', `--tag=run=${run}`, `--add=${complete}`], scope);
-    const all = await this.#snapshots(scope);
-    const failed = all.filter((one) => tagOf(one, 'run') && tagOf(one, complete) === undefined);
-    if (!all.some((one) => tagOf(one, 'run') === run && !failed.includes(one)))
-      throw new Error('restic has stored no snapshot');
-    if (failed.length > 0) await this.#run(['forget', ...failed.map(({ id }) => id)], scope);
+  /**
+   * Makes a snapshot count, with further tags. Resolves with all snapshots.
+   * @param own the snapshot's tags that name its run and its data
+   */
+  commit(
+    id: string,
+    own: readonly string[],
+    more: readonly string[],
+    scope: AbortSignal,
+  ): Promise<readonly StoredSnapshot[]> {
+    const run = tagOf({ tags: own }, 'run');
+    const counts = (stored: readonly StoredSnapshot[]): boolean =>
+      completeSnapshots(stored).some((one) => tagOf(one, 'run') === run);
+    const why = 'the backup repository does not respond';
+    return withTimeLimit(scope, commitTimeoutMs, why, async (limited) => {
+      // its exit code proves nothing: an append-only server keeps the tagged copy although it refuses to delete the original
+      await this.#run(
+        ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
+        limited,
+      ).catch(() => undefined);
+      const tagged = await this.snapshots(limited);
+      if (counts(tagged)) return tagged;
+      const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
+      await this.save({ tags, source: placeholder }, limited);
+      const stored = await this.snapshots(limited);
+      if (!counts(stored)) throw new Error('the repository does not list the snapshot');
+      return stored;
+    });
+  }
+
+  async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
+    if (ids.length > 0)
+      await this.#run(['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)], scope);
+  }
+
+  /** The output that a dump has stored. */
+  dump(id: string, scope: AbortSignal): Launched {
+    return this.#launch(['--quiet', 'dump', '--no-lock', id, '/dump'], { scope });
+  }
+
+  async restore(id: string, dir: string, scope: AbortSignal): Promise<void> {
+    // restic 0.14 lacks the flag
+    const hasSparse = (await this.#run(['restore', '--help'], scope)).includes('--sparse');
     await this.#run(
-      [
-        'forget',
-        '--prune',
-        host,
-        `--tag=${complete}`,
-        '--group-by=host',
-        ...keep.map((rule) => `--keep-${rule}`),
-      ],
+      ['restore', '--no-lock', ...(hasSparse ? ['--sparse'] : []), id, '--target', dir],
       scope,
     );
   }
 
-  /** @param id the start of a snapshot's ID; '' for the latest */
-  async restore(id: string, dir: string, targetVolume: string, scope: AbortSignal): Promise<void> {
-    const snapshot = (await this.#snapshots(scope)).findLast(
-      (one) => one.id.startsWith(id) && tagOf(one, complete) !== undefined,
-    );
-    if (snapshot === undefined)
-      throw new Error(`volume ${this.#volume} has no complete backup ${id}`.trim());
-    const method = tagOf(snapshot, 'method');
-    if (method === 'dump' && targetVolume === this.#volume)
-      throw new Error(
-        `the backup is a dump, which cannot replace the volume's files: restore it to another volume with --source ${this.#volume}`,
-      );
-    await withPrograms(
-      scope,
-      (own): Promise<unknown> =>
-        method === 'dump-tar'
-          ? feed(
-              this.#launch(['dump', '--no-lock', snapshot.id, '/dump'], own),
-              extractInto(dir, own),
-            )
-          : this.#run(['restore', '--no-lock', snapshot.id, '--target', dir], own),
-    );
-    const [uid = 0, gid = 0, mode = 0o755] = tagOf(snapshot, 'root')?.split(':').map(Number) ?? [];
-    await chown(dir, uid, gid);
-    await chmod(dir, mode);
+  #run(args: readonly string[], scope: AbortSignal): Promise<string> {
+    return withPrograms(scope, async (own) => {
+      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], { scope: own });
+      stdin.end();
+      return (await Promise.all([text(stdout), done]))[0];
+    });
   }
 
-  /** The oldest first. */
-  async #snapshots(scope: AbortSignal): Promise<readonly Snapshot[]> {
-    return JSON.parse(
-      await this.#run(['snapshots', '--no-lock', '--json', host], scope),
-    ) as Snapshot[];
-  }
-
-  async #run(args: readonly string[], scope: AbortSignal): Promise<string> {
-    const { stdout, done } = this.#launch(args, scope);
-    return (await Promise.all([text(stdout), done]))[0];
-  }
-
-  #launch(args: readonly string[], scope: AbortSignal, cwd = '/'): Launched {
-    const restic = launch(['restic', '--quiet', '--no-cache', ...args], {
-      cwd,
-      scope,
-      env: this.#env,
+  #launch(
+    args: readonly string[],
+    options: { scope: AbortSignal; cwd?: string; tolerated?: number },
+  ): Launched {
+    const program = this.#roots ? ['sh', '-c', withRoots, 'restic'] : ['restic'];
+    const env = {
+      ...this.#env,
+      ROOTS: this.#roots,
+      RESTIC_PROGRESS_FPS: args[0] === 'backup' ? '2' : '',
+    };
+    const restic = launch([...program, '--no-cache', ...args], {
+      cwd: '/',
+      ...options,
+      env,
+      name: 'restic',
     });
     const done = restic.done.catch((error: unknown) => {
-      // the URL of a repository may contain a password
-      throw new Error(errorText(error).replaceAll(/\/\/[^\s/]*@/g, '//'));
+      throw new Error(withoutCredentials(readable(errorText(error))));
     });
+    done.catch(() => undefined);
     return { ...restic, done };
   }
+}
+
+/** The content of a snapshot that has only tags. restic refuses to store nothing. */
+export const placeholder = async ({ stdin }: Launched): Promise<unknown> => stdin.write('\n');
+
+/** With `--json`, restic also prints its errors as JSON. */
+const readable = (said: string): string =>
+  said
+    .replaceAll(/\{"message_type":.*?"message":"((?:[^"\\]|\\.)*)"[^{]*\}/g, '$1')
+    .replaceAll('\\n', ' ');
+
+/** Reads the messages of `backup --json`. */
+async function snapshotIdOf({ stdout }: Launched, onProgress: () => void): Promise<string> {
+  let id = '';
+  let amount = '';
+  for await (const line of createInterface({ input: stdout })) {
+    id = /"snapshot_id":"(\w+)"/.exec(line)?.[1] ?? id;
+    const next = line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? amount;
+    if (next !== amount) onProgress();
+    amount = next;
+  }
+  return id;
 }

@@ -1,0 +1,124 @@
+import type { Writable } from 'node:stream';
+import { errorText } from '../../domain/errors.ts';
+import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
+import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/archive-layout.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { gunzipped, isEmptyGzip, listArchive, Trailer } from './archive.ts';
+import { containersUsing, isActiveContainer } from './engine-volumes.ts';
+import { eachFile, readListing } from './layout.ts';
+import { launch, type Launched, outputOf, writeTo } from './programs.ts';
+
+/** Runs the dump command of a backup, and checks that its output can be restored. */
+
+export interface Dump extends Launched {
+  readonly warning?: string;
+}
+
+/** Shells that report a failure anywhere in a pipeline. Debian 12's sh does not. */
+const strictShells = [
+  ['sh', '-o', 'pipefail'],
+  ['bash', '--posix', '-O', 'xpg_echo', '-o', 'pipefail'],
+] as const;
+/** The exit code of a command whose reader, such as `head`, has had enough. */
+const brokenPipe = 141;
+
+export async function launchDump(
+  engine: EngineClient,
+  plan: BackupPlan,
+  scope: AbortSignal,
+): Promise<Dump> {
+  const exec = [
+    'docker',
+    '--host',
+    `unix://${engine.socketPath}`,
+    'exec',
+    await containerFor(engine, plan),
+  ];
+  const options = { scope, name: 'the dump command' };
+  const [program, flag, script = ''] = plan.command;
+  const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
+  if (!hasPipeline) return launch([...exec, ...plan.command], options);
+  for (const shell of strictShells)
+    if (
+      await outputOf([...exec, ...shell, '-c', ':'], options).then(
+        () => true,
+        () => false,
+      )
+    )
+      return launch([...exec, ...shell, ...plan.command.slice(1)], {
+        ...options,
+        tolerated: brokenPipe,
+      });
+  const warning =
+    'the container has no shell with pipefail, so a failure inside the dump’s pipeline would go unnoticed. Remove the pipeline; restic compresses the dump itself';
+  return { ...launch([...exec, ...plan.command], options), warning };
+}
+
+async function containerFor(
+  engine: EngineClient,
+  { volume, service }: BackupPlan,
+): Promise<string> {
+  const running = (await containersUsing(engine, volume)).filter(isActiveContainer);
+  const ids = new Map(
+    running.map(({ Id, Labels }) => [Labels['com.docker.swarm.service.name'], Id]),
+  );
+  ids.delete(undefined);
+  if (service === undefined && ids.size > 1)
+    throw new Error(
+      `several services use volume ${volume}: choose one for the dump with --service`,
+    );
+  const id = service === undefined ? [...ids.values()][0] : ids.get(service);
+  if (id === undefined)
+    throw new Error(
+      `the dump needs a running task of ${service ?? 'a service'} with volume ${volume}`,
+    );
+  return id;
+}
+
+export async function copyDump(dump: Launched, to: Writable): Promise<void> {
+  let head = Buffer.alloc(0);
+  dump.stdin.end();
+  for await (const data of dump.stdout as AsyncIterable<Buffer>) {
+    if (head.length < 1_024) head = Buffer.concat([head, data.subarray(0, 1_024)]);
+    await writeTo(to, data);
+  }
+  await dump.done;
+  if (head.length === 0 || isEmptyGzip(head))
+    throw new Error('the dump command has printed nothing');
+}
+
+/** Copies a tar archive without its gzip compression. Resolves with its place in the volume `dir`, or why it has none. */
+export async function copyTarDump(
+  dump: Launched,
+  to: Writable,
+  dir: string,
+  scope: AbortSignal,
+): Promise<ArchiveRoot | string> {
+  const matcher = new ArchiveMatcher();
+  const trailer = new Trailer();
+  const tar = listArchive(dir, scope);
+  const copy = async (): Promise<void> => {
+    dump.stdin.end();
+    for await (const data of gunzipped(dump.stdout)) {
+      trailer.add(data);
+      // tar's exit code explains why it has stopped reading
+      await Promise.all([writeTo(to, data), writeTo(tar.stdin, data).catch(() => tar.done)]);
+    }
+    await dump.done;
+    tar.stdin.end();
+  };
+  await Promise.all([copy(), readListing(tar, matcher)]).catch(async (error: unknown) => {
+    // a command that has failed explains its broken output
+    if (dump.stdout.readableEnded) await dump.done;
+    const text = errorText(error);
+    throw text.startsWith('tar failed') ? notTar(text) : error;
+  });
+  if (!trailer.isComplete) throw notTar('it is empty or cut off');
+  await eachFile(dir, scope, (file) => matcher.addPresent(file));
+  return matcher.result();
+}
+
+const notTar = (why: string): Error =>
+  new Error(
+    `the dump is not a complete tar archive (${why}). --dump-tar takes plain or gzip archives; use --dump for other output`,
+  );

@@ -1,0 +1,103 @@
+import { chmod, chown, mkdir, realpath, rename, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import * as v from 'valibot';
+import type {
+  ArchiveMatcher,
+  ArchiveRoot,
+  FileEntry,
+} from '../../domain/volumes/archive-layout.ts';
+import { type StoredSnapshot, tagOf } from '../../domain/volumes/snapshots.ts';
+import { launch, type Launched } from './programs.ts';
+
+/** Where a snapshot's files belong in the volume, and who owns the directories above them. Stored in its tags. */
+
+const path = v.pipe(
+  v.string(),
+  v.check((text) => !text.split('/').includes('..')),
+);
+const layoutSchema = v.object({ from: path, into: path, owners: v.array(v.string()) });
+export type Layout = v.InferOutput<typeof layoutSchema>;
+
+/** `uid:gid:mode` */
+export async function ownerOf(dir: string): Promise<string> {
+  const { uid, gid, mode } = await stat(dir);
+  return `${uid}:${gid}:${mode & 0o7777}`;
+}
+
+export async function setOwner(dir: string, owner = ''): Promise<void> {
+  const [uid = 0, gid = 0, mode = 0o755] = owner ? owner.split(':').map(Number) : [];
+  await chown(dir, uid, gid);
+  await chmod(dir, mode);
+}
+
+/** `a` and `a/b` for `a/b`. */
+const dirsDownTo = (relative: string): readonly string[] =>
+  relative === '' ? [] : relative.split('/').map((_, i, parts) => parts.slice(0, i + 1).join('/'));
+
+export const layoutOf = async (root: ArchiveRoot, volumeDir: string): Promise<Layout> => ({
+  ...root,
+  owners: await Promise.all(dirsDownTo(root.into).map((dir) => ownerOf(join(volumeDir, dir)))),
+});
+
+/** Tags cannot contain commas. */
+export const layoutTag = (layout: Layout): string =>
+  `layout=${Buffer.from(JSON.stringify(layout)).toString('base64url')}`;
+
+export function layoutIn(snapshot: StoredSnapshot): Layout | undefined {
+  const text = tagOf(snapshot, 'layout');
+  return text
+    ? v.parse(layoutSchema, JSON.parse(Buffer.from(text, 'base64url').toString()))
+    : undefined;
+}
+
+/** Moves an extracted archive to its place in the empty directory `dir`. */
+export async function arrange(
+  extracted: string,
+  dir: string,
+  { from, into, owners }: Layout,
+): Promise<void> {
+  const source = join(await realpath(extracted), from);
+  if ((await realpath(source)) !== source) throw new Error('the root of the archive is a link');
+  await mkdir(join(dir, into), { recursive: true });
+  await rename(source, join(dir, into));
+  for (const [i, one] of dirsDownTo(into).entries()) await setOwner(join(dir, one), owners[i]);
+}
+
+export async function eachFile(
+  cwd: string,
+  scope: AbortSignal,
+  take: (file: FileEntry) => void,
+): Promise<void> {
+  // files may vanish meanwhile
+  const find = launch(['find', '.', '-xdev', '-type', 'f', '-printf', String.raw`%s %Ts %P\n`], {
+    cwd,
+    scope,
+    tolerated: 1,
+  });
+  for await (const line of createInterface({ input: find.stdout })) {
+    const [, size, time, name] = /^(\d+) (-?\d+) (.+)$/.exec(line) ?? [];
+    if (name) take({ path: name, size: Number(size), modifiedAt: Number(time) });
+  }
+  await find.done;
+}
+
+/** Passes the output of `listArchive` to the matcher. */
+export async function readListing(
+  { stdout, done }: Launched,
+  matcher: ArchiveMatcher,
+): Promise<void> {
+  for await (const line of createInterface({ input: stdout })) {
+    const [, type, size, day, time, name] =
+      /^(\S)\S{9,} +\S+ +([\d,]+) (\S+) ([\d:]+)\S* +(.+)$/.exec(line) ?? [];
+    if (name === undefined || type === 'd') continue;
+    const isFile = type === '-';
+    const entry = {
+      path: isFile ? name : name.replace(/ (->|link to) .*/, ''),
+      size: Number(size),
+      modifiedAt: Date.parse(`${day}T${time}Z`) / 1_000,
+    };
+    matcher.addArchived(entry, isFile);
+  }
+  await done;
+}

@@ -1,0 +1,94 @@
+import { mkdir } from 'node:fs/promises';
+import type { JobResult, JobRun } from '../../actors/agent/ports/storage.ts';
+import type { VolumeJob } from '../../bus/storage-bodies.ts';
+import { isDataId } from '../../domain/spec/volume-labels.ts';
+import { ArchiveMatcher } from '../../domain/volumes/archive-layout.ts';
+import {
+  chooseSnapshot,
+  completeSnapshots,
+  hasTag,
+  type Snapshot,
+  snapshotTags,
+  tagOf,
+} from '../../domain/volumes/snapshots.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import { extractInto, gunzipped } from './archive.ts';
+import { isEmptyDir, requireSpace } from './engine-volumes.ts';
+import { besideData, writeNote } from './identity.ts';
+import { arrange, eachFile, type Layout, layoutIn, layoutOf, setOwner } from './layout.ts';
+import { withPrograms, writeTo } from './programs.ts';
+import { Repository } from './restic.ts';
+
+export interface Restore extends JobRun {
+  readonly job: Extract<VolumeJob, { do: 'restore' }>;
+  /** The volume that is to be replaced, and its directory if it exists. */
+  readonly volume: string;
+  readonly presentDir: string | undefined;
+  readonly spare: EngineVolume;
+}
+
+const atRoot: Layout = { from: '', into: '', owners: [] };
+
+/** Fills an empty spare with a snapshot. */
+export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
+  const { job, volume, spare, scope } = restore;
+  const repository = new Repository(job.settings, job.source);
+  const snapshots = completeSnapshots(await repository.open(scope));
+  const snapshot = chooseSnapshot(snapshots, job.source, job.snapshot, job.dataId);
+  const method = tagOf(snapshot, 'method');
+  if (method === 'dump' && volume === job.source)
+    throw new Error(
+      `the backup is a dump, which cannot replace the volume's files: restore it to another volume with --source ${job.source}`,
+    );
+  await requireSpace(spare.Mountpoint, Number(tagOf(snapshot, 'size') ?? 0));
+  let result: JobResult = {};
+  if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
+  else if (!hasTag(snapshot, snapshotTags.empty))
+    await repository.restore(snapshot.id, spare.Mountpoint, scope);
+  await setOwner(spare.Mountpoint, tagOf(snapshot, 'root'));
+  // the file of a dump is not the data that it was made of
+  if (method !== 'dump' && isDataId(snapshot.history))
+    await writeNote(spare, 'id', snapshot.history);
+  return result;
+}
+
+async function restoreArchive(
+  repository: Repository,
+  snapshot: Snapshot,
+  { spare, presentDir, scope, onProgress }: Restore,
+): Promise<JobResult> {
+  const extracted = besideData(spare, 'extracted');
+  await mkdir(extracted);
+  await withPrograms(scope, async (own) => {
+    const restic = repository.dump(snapshot.id, own);
+    const tar = extractInto(extracted, own);
+    let bytes = 0;
+    // 60a07b41 stored archives as they came
+    for await (const data of gunzipped(restic.stdout)) {
+      await writeTo(tar.stdin, data).catch(() => tar.done);
+      onProgress((bytes += data.length));
+    }
+    await restic.done;
+    tar.stdin.end();
+    await tar.done;
+  });
+  const layout = layoutIn(snapshot) ?? (await guessLayout(extracted, presentDir, scope));
+  await arrange(extracted, spare.Mountpoint, layout ?? atRoot);
+  const warning =
+    'the snapshot does not record where its files belong, so they are at the root of the volume. If the service keeps its data in a subdirectory, move them there';
+  return layout ? {} : { warning };
+}
+
+/** For the snapshots of 60a07b41: compares the archive with the files that it is to replace. */
+async function guessLayout(
+  extracted: string,
+  presentDir: string | undefined,
+  scope: AbortSignal,
+): Promise<Layout | undefined> {
+  if (presentDir === undefined || (await isEmptyDir(presentDir))) return undefined;
+  const matcher = new ArchiveMatcher();
+  await eachFile(extracted, scope, (file) => matcher.addArchived(file, true));
+  await eachFile(presentDir, scope, (file) => matcher.addPresent(file));
+  const root = matcher.result();
+  return typeof root === 'string' ? undefined : layoutOf(root, presentDir);
+}
