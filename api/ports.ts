@@ -1,3 +1,4 @@
+import type { ListedSnapshot, SnapshotsRequest } from '../bus/storage-bodies.ts';
 import type { Socket } from 'node:net';
 import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
@@ -77,6 +78,8 @@ export interface LocalSwarm {
   ): Promise<readonly PushOfNode[]>;
   /** The volumes that each node has now. */
   inventories(): Promise<Inventories>;
+  /** The backups of a volume, as that node reads them from the repository. */
+  snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */
   watch(listener: (changes: readonly Applied[]) => void): () => void;
   /** Future reports of the nodes' load; only managers receive them. */

@@ -30,6 +30,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'volume ls shop_',
     'volume move shop_data --to node2',
     'volume backup shop_data --secret restic --stop --schedule @daily',
+    'volume snapshots shop_data',
     'volume restore shop_data --to node2',
     'volume export shop_data > data.tar',
     'volume import shop_data --to node2 < data.tar',

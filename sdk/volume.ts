@@ -1,8 +1,14 @@
-import { hasTransferEnded, type LocalVolume } from '../domain/model/api-volume.ts';
+import {
+  hasTransferEnded,
+  type LocalVolume,
+  type VolumeSnapshot,
+} from '../domain/model/api-volume.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 
 export interface RestoreOptions {
   readonly node?: string;
+  /** The same as `node`. */
+  readonly to?: string;
   /** The volume whose backup is restored. Default: this volume. */
   readonly source?: string;
   readonly secret?: string;
@@ -18,6 +24,10 @@ export interface BackupOptions {
   readonly command?: string;
   readonly service?: string;
   readonly keep?: string;
+  /** For the method `stop`, such as `90s`. */
+  readonly maxDowntime?: string;
+  /** Begins a history beside the snapshots of other data. */
+  readonly newHistory?: boolean;
 }
 
 export interface Requester {
@@ -58,19 +68,32 @@ export class Volume {
     return this.#send('backup', options);
   }
 
+  /** Lists the backups in the volume's repository, the oldest first. */
+  async snapshots(
+    options: { readonly secret?: string; readonly node?: string } = {},
+  ): Promise<readonly VolumeSnapshot[]> {
+    return (await this.#swarm.request('volume.snapshots', {
+      ...options,
+      id: this.name,
+    })) as VolumeSnapshot[];
+  }
+
+  /** Cancels the volume's transfer, or the present run of its backup. */
   async cancel(): Promise<void> {
     await this.#send('cancel', {});
   }
 
-  async adopt(node: string): Promise<void> {
-    await this.#send('adopt', { node });
+  /** Makes a copy the home. `copy` is its `Volume`, if the node has several. */
+  async adopt(node: string, options: { readonly copy?: string } = {}): Promise<void> {
+    const id = await this.#send('adopt', { ...options, node });
+    if (id !== this.name) await this.#follow(id);
   }
 
   async release(options: { readonly node?: string } = {}): Promise<void> {
     await this.#send('release', options);
   }
 
-  async prune(options: { readonly node?: string } = {}): Promise<void> {
+  async prune(options: { readonly node?: string; readonly copy?: string } = {}): Promise<void> {
     await this.#send('prune', options);
   }
 

@@ -47,6 +47,8 @@ const fields = {
   state: { type: 'object', description: 'the actor’s state' },
   request: { type: 'string', description: 'a certificate request (PKCS#10, PEM) for its key' },
   node: { type: 'string', description: 'ID or hostname of a node' },
+  to: { type: 'string', description: 'the same as `node`' },
+  copy: { type: 'string', description: 'the `Volume` of one copy, if the node has several' },
   from: { type: 'string', description: 'the node to move from, if the volume has several homes' },
   overwrite: { type: 'boolean', description: 'replace existing data' },
   source: { type: 'string', description: 'the volume whose backup to restore' },
@@ -57,6 +59,14 @@ const fields = {
   command: { type: 'string', description: 'the shell command that prints the dump' },
   service: { type: 'string', description: 'the service in whose container the dump runs' },
   keep: { type: 'string', description: 'the retention, such as daily=7,weekly=4' },
+  maxDowntime: {
+    type: 'string',
+    description: 'how long the method stop may keep services stopped, such as 90s',
+  },
+  newHistory: {
+    type: 'boolean',
+    description: 'begin a backup history beside the snapshots of other data',
+  },
   email: { type: 'string', description: 'the contact address for the certificate authority' },
   directory: { type: 'string', description: 'the URL of an ACME directory' },
   roots: { type: 'string', description: 'PEM roots for the connection to a private ACME server' },

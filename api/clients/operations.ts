@@ -22,6 +22,7 @@ import { listRegistries, logIn, loginFields, logOut } from '../routes/registry.t
 import { serviceActions } from '../routes/service.ts';
 import { patchService, rollBackService } from '../routes/service-patch.ts';
 import { taskActions } from '../routes/task.ts';
+import { listSnapshots } from '../routes/volume-snapshots.ts';
 import type { AskedFields, Wanted } from './fields.ts';
 
 export interface Described extends Wanted {
@@ -225,6 +226,16 @@ export const operations: ReadonlyMap<string, Operation> = new Map(
         volumeChange(verb),
       ]),
     ),
+    'volume.snapshots': {
+      summary: 'the backups in the repository of a volume, the oldest first',
+      // it hands a secret to a node, which the permission to view volumes does not cover
+      noun: 'secret',
+      isChange: false,
+      about: 'one',
+      needs: ['id'],
+      takes: ['secret', 'node'],
+      run: (deps, asked) => listSnapshots(deps, asked, limits.clientSnapshotsTimeoutMs),
+    },
     ...listing('proxy', listDomains, 'domains of the HTTPS proxy'),
     'proxy.enable': proxyChange('enable'),
     'proxy.disable': proxyChange('disable'),

@@ -1,3 +1,4 @@
+import { groupBy } from '../../domain/maps.ts';
 import type { LocalState } from '../../domain/members/local-state.ts';
 import type { NodeFigures } from './ports.ts';
 import type { Counts, countState } from './state.ts';
@@ -125,11 +126,14 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     help: 'Size of each copy of a local volume; the active copy has the state live',
     of: ({ state }) =>
       (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
-        Copies.flatMap(
-          ({ Size, Hostname, State, Users }): Series =>
-            Size === undefined
-              ? []
-              : [[Size, { volume: ID, node: Hostname, state: State, services: Users.join() }]],
+        // a node may have several sets of replaced files
+        [...groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`).values()].flatMap(
+          (same): Series => {
+            const sizes = same.flatMap(({ Size }) => Size ?? []);
+            const { Hostname: node = '', State: own = '', Users = [] } = same[0] ?? {};
+            const labels = { volume: ID, node, state: own, services: Users.join() };
+            return sizes.length === 0 ? [] : [[sizes.reduce((a, b) => a + b), labels]];
+          },
         ),
       ),
   },

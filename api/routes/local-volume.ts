@@ -1,8 +1,14 @@
 import { pipeline } from 'node:stream/promises';
 import { requireFeature } from '../../domain/commands/feature.ts';
-import { requireHome, requireLiveCopy, requireStorageNode } from '../../domain/commands/home.ts';
+import {
+  requireHome,
+  requireLiveCopy,
+  requireStorageNode,
+} from '../../domain/commands/home-checks.ts';
+import { copyToAdopt } from '../../domain/commands/home.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { homesLevel } from '../../domain/format/levels.ts';
+import { limits } from '../../domain/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -28,24 +34,41 @@ import { readJson } from '../http/body.ts';
 import { findNode, required } from '../resolve.ts';
 import { listedHomes, localVolumeView } from '../view/local-volume.ts';
 import { fieldsOrNone } from '../view/readable.ts';
+import { listSnapshots } from './volume-snapshots.ts';
 
 /** What clients do with a local volume, over HTTP and on the bus (docs/volumes.md). */
 export const volumeVerbs = {
   move: {
     summary: 'begin to move a volume; `ID` names the transfer',
-    takes: ['node', 'from', 'overwrite'],
+    takes: ['node', 'to', 'from', 'overwrite'],
   },
   restore: {
     summary: 'begin to restore a backup; `ID` names the transfer',
-    takes: ['node', 'source', 'secret', 'snapshot', 'overwrite'],
+    takes: ['node', 'to', 'source', 'secret', 'snapshot', 'overwrite'],
   },
-  cancel: { summary: 'cancel the transfer of a volume', takes: [] },
-  adopt: { summary: 'make the copy on a node the home of a volume', takes: ['node'] },
+  cancel: {
+    summary: 'cancel the transfer of a volume, or the present run of its backup',
+    takes: [],
+  },
+  adopt: {
+    summary:
+      'make the copy on a node the home of a volume; `ID` names the transfer, if that needs one',
+    takes: ['node', 'copy'],
+  },
   release: { summary: 'let the users of a volume start on an empty one', takes: ['node'] },
-  prune: { summary: 'delete the leftover copies of a volume', takes: ['node'] },
+  prune: { summary: 'delete the leftover copies of a volume', takes: ['node', 'copy'] },
   backup: {
     summary: 'create or change the backup job of a volume; without `schedule`, run it now',
-    takes: ['secret', 'schedule', 'method', 'command', 'service', 'keep'],
+    takes: [
+      'secret',
+      'schedule',
+      'method',
+      'command',
+      'service',
+      'keep',
+      'maxDowntime',
+      'newHistory',
+    ],
   },
 } as const satisfies Readonly<Record<string, Pick<Wanted, 'takes'> & { summary: string }>>;
 
@@ -71,24 +94,37 @@ export async function changeVolume(
   asked: AskedFields,
   caller: Caller,
 ): Promise<RouteReply> {
-  const { takes } = volumeVerbs[verb];
+  const takes: readonly (keyof AskedFields)[] = volumeVerbs[verb].takes;
   const { id = '' } = asked;
   const view = await swarm.read();
-  const mayBeNew = (verb === 'restore' || verb === 'adopt') && asked.node !== undefined;
+  const word = (takes.includes('to') ? asked.to : undefined) ?? asked.node;
+  const mayBeNew = (verb === 'restore' || verb === 'adopt') && word !== undefined;
   if (!mayBeNew) requireHome(view, id);
-  requireFields(
-    `volume.${verb}`,
-    { needs: verb === 'move' || verb === 'adopt' ? ['node'] : [], takes },
-    asked,
-  );
+  const needs =
+    (verb === 'move' || verb === 'adopt') && word === undefined ? (['node'] as const) : [];
+  requireFields(`volume.${verb}`, { needs, takes }, asked);
   const fields = Object.fromEntries(takes.map((name) => [name, asked[name]]));
-  const [node = '', from] = [fields['node'], fields['from']].map((word) =>
-    nodeOfVolume(view, id, String(word ?? '')),
+  const [node = '', to, from] = (['node', 'to', 'from'] as const).map((name) =>
+    nodeOfVolume(view, id, (takes.includes(name) && asked[name]) || ''),
   );
-  if (verb === 'adopt' && !(await swarm.inventories()).get(node)?.has(id))
-    throw daemonFault('FailedPrecondition', `node ${asked.node} does not report a volume ${id}`);
-  const result = await swarm.command(`home.${verb}`, { ...fields, id, node, from, ...caller });
-  return ok({ ID: (result as { readonly id?: string }).id ?? id });
+  if (verb === 'adopt') {
+    const home = view.get('home', id) ?? { id, copies: [] };
+    const { volume = id } = copyToAdopt(view, home, node, asked.copy ?? '') ?? {};
+    if (!(await swarm.inventories()).get(node)?.has(volume))
+      throw daemonFault('FailedPrecondition', `node ${word} does not report a volume ${volume}`);
+  }
+  return replyOf(
+    id,
+    await swarm.command(`home.${verb}`, { ...fields, id, node, to, from, ...caller }),
+  );
+}
+
+function replyOf(volume: string, result: unknown): RouteReply {
+  const { id = volume, warnings = [] } = result as {
+    readonly id?: string;
+    readonly warnings?: readonly string[];
+  };
+  return ok({ ID: id, ...(warnings.length > 0 && { Warnings: warnings }) });
 }
 
 /** The ID of a node, which may be a removed one with a copy of the volume; '' for ''. */
@@ -109,6 +145,12 @@ export const localVolumeRoutes = (deps: Deps): Routes => ({
         changeVolume(deps, verb, { ...fieldsOrNone(await readJson(req)), id }, caller),
     ]),
   ),
+  'GET /natswarm/volumes/{id}/snapshots': ({ id, query }) =>
+    listSnapshots(
+      deps,
+      { id, secret: query.get('secret'), node: query.get('node') },
+      limits.snapshotsTimeoutMs,
+    ),
   'GET /natswarm/volumes/{id}/archive': (call) => exportArchive(deps, call),
   'PUT /natswarm/volumes/{id}/archive': (call) => importArchive(deps, call),
   'POST /natswarm/placement': async ({ req }) => {
@@ -148,12 +190,13 @@ async function importArchive(
   { swarm, closing }: Deps,
   { id, query, req, caller }: RouteCall,
 ): Promise<RouteReply> {
-  const node = nodeOfVolume(await swarm.read(), id, query.get('node'));
-  const body = { id, node, overwrite: query.get('overwrite') === 'true', ...senderIn(caller) };
-  const { id: ID } = (await swarm.command('home.import', body)) as { readonly id: string };
+  const view = await swarm.read();
+  const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
+  const body = { id, node, to, overwrite: query.get('overwrite') === 'true', ...senderIn(caller) };
+  const result = (await swarm.command('home.import', body)) as { readonly id: string };
   for (; !closing.aborted; await pause(systemClock, 100, closing)) {
     const { transfer } = requireHome(await swarm.read(), id);
-    if (transfer?.id !== ID) break;
+    if (transfer?.id !== result.id) break;
     // the target refuses until its job has begun
     const tunnel =
       transfer.step === 'copy' &&
@@ -169,5 +212,5 @@ async function importArchive(
     tunnel.close();
     break;
   }
-  return ok({ ID });
+  return replyOf(id, result);
 }

@@ -2,22 +2,28 @@ import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import type { VolumeHome } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import type { View } from '../../domain/store/view.ts';
-import { backupJobOf } from '../../domain/volumes/backup.ts';
-import { presentUsers } from '../../domain/volumes/claims.ts';
-import { hostOfCopy, hostOfNode, isNodeUp, isOrphanedVolume } from '../../domain/volumes/copies.ts';
+import { backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
+import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
+import { hostOfCopy, hostOfNode, isNodeUp } from '../../domain/volumes/copies.ts';
+import { awaitsSource } from '../../domain/volumes/erasure.ts';
 import { volumeWarnings } from '../../domain/volumes/warnings.ts';
 import { goTime } from './meta.ts';
 
 export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
-  const { id, copies, transfer, lastTransfer, lastBackupAt } = home;
+  const { id, copies, transfer, lastTransfer } = home;
+  const lastBackupAt = lastBackupOf(home);
+  // nobody needs to know of a spare that is about to go, and holds nothing of value
+  const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,
-    Copies: copies.map((copy) =>
+    Copies: shown.map((copy) =>
       compact({
         NodeID: copy.nodeId,
         Hostname: hostOfCopy(view, copy),
+        Volume: copy.volume,
         Available: isNodeUp(view, copy.nodeId),
-        State: copy.isPruned ? ('deleting' as const) : copy.state,
+        State:
+          copy.isPruned && !awaitsSource(view, home, copy) ? ('deleting' as const) : copy.state,
         Size: copy.bytes,
         Users: [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))],
         Error: copy.error,
@@ -31,12 +37,14 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
       compact({
         ID: transfer.id,
         Kind: transfer.source.kind,
-        Step: transfer.step,
+        Step: transfer.step === 'activate' ? ('finish' as const) : transfer.step,
         To: hostOfNode(view, transfer.to),
         CopiedBytes: transfer.copiedBytes ?? 0,
         TotalBytes: transfer.facts?.bytes,
       }),
-    LastTransfer: lastTransfer && compact({ ID: lastTransfer.id, Error: lastTransfer.error }),
+    LastTransfer:
+      lastTransfer &&
+      compact({ ID: lastTransfer.id, Error: lastTransfer.error, Warning: lastTransfer.warning }),
     Warnings: volumeWarnings(view, home),
   });
 }

@@ -24,6 +24,11 @@ const stepTexts = {
 
 export const volumePath = (name: string): string => `/natswarm/volumes/${encodeURIComponent(name)}`;
 
+export interface Accepted {
+  readonly ID: string;
+  readonly Warnings?: readonly string[];
+}
+
 export class VolumeClient {
   readonly host: DaemonHost;
   #said = '';
@@ -40,14 +45,19 @@ export class VolumeClient {
     return this.get('/natswarm/volumes');
   }
 
+  /** Resolves with the ID in the response. */
   async send(verb: VolumeVerb, name: string, body: object): Promise<string> {
-    return (
-      await askJson<{ ID: string }>(this.host, {
-        method: 'POST',
-        path: `${volumePath(name)}/${verb}`,
-        body,
-      })
-    ).ID;
+    const path = `${volumePath(name)}/${verb}`;
+    return this.accepted(await askJson<Accepted>(this.host, { method: 'POST', path, body }));
+  }
+
+  accepted({ ID, Warnings = [] }: Accepted): string {
+    for (const warning of Warnings) this.warn(warning);
+    return ID;
+  }
+
+  warn(text: string): void {
+    this.progress(`Warning: ${text}`);
   }
 
   progress(line: string): void {
@@ -71,15 +81,23 @@ export class VolumeClient {
     }
   }
 
-  /** Shows the progress of a transfer until it has succeeded. */
-  follow(name: string, transferId: string): Promise<LocalVolume> {
+  /** Says on Ctrl+C that the operation continues without this command. */
+  interruptible<T>(operation: string, name: string, work: () => Promise<T>): Promise<T> {
     const interrupted = (): never => {
-      this.progress(`\nThe transfer continues. Stop it with "natswarm volume cancel ${name}".`);
+      this.progress(`\nThe ${operation} continues. Stop it with "natswarm volume cancel ${name}".`);
       process.exit(130);
     };
     process.once('SIGINT', interrupted);
-    return this.poll(volumePath(name), (volume: LocalVolume) => {
-      if (hasTransferEnded(volume, transferId)) return volume;
+    return work().finally(() => process.off('SIGINT', interrupted));
+  }
+
+  /** Shows the progress of a transfer until it has succeeded. */
+  follow(name: string, transferId: string): Promise<LocalVolume> {
+    const decide = (volume: LocalVolume): LocalVolume | undefined => {
+      if (hasTransferEnded(volume, transferId)) {
+        if (volume.LastTransfer?.Warning) this.warn(volume.LastTransfer.Warning);
+        return volume;
+      }
       const { Step = 'copy', CopiedBytes = 0, TotalBytes } = volume.Transfer ?? {};
       const amount =
         Step === 'copy' && CopiedBytes > 0
@@ -87,9 +105,16 @@ export class VolumeClient {
           : '';
       this.progress(`${name}: ${stepTexts[Step]}${amount}`);
       return undefined;
-    }).finally(() => process.off('SIGINT', interrupted));
+    };
+    return this.interruptible('transfer', name, () => this.poll(volumePath(name), decide));
   }
 }
 
 export const liveCopies = ({ Copies }: LocalVolume): readonly LocalVolumeCopy[] =>
   Copies.filter(({ State }) => State === 'live');
+
+export const isLeftover = ({ State }: LocalVolumeCopy): boolean =>
+  State !== 'live' && State !== 'missing';
+
+export const sizeOfCopy = ({ Size }: LocalVolumeCopy): string =>
+  Size === undefined ? '?' : bytes(Size);

@@ -9,16 +9,22 @@ const overwrite = ['--overwrite', 'replace existing data'] as const;
 const force = ['-f, --force', 'do not prompt for confirmation'] as const;
 const target = ['--to <NODE>', 'target node (default: the volume’s home node)'] as const;
 const oneCopy = ['--node <NODE>', 'node that holds the copy, if there are several'] as const;
+const copy = [
+  '--copy <NAME>',
+  'one of several copies on a node, as "natswarm volume ls" names it',
+] as const;
 const secret = [
   '--secret <NAME>',
   'secret with RESTIC_REPOSITORY, RESTIC_PASSWORD and storage credentials',
 ] as const;
 
+type Add = (verb: VolumeCommand, argument: string, description: string) => Command;
+
 export function addVolumeCommands(program: Command): void {
   const volume = program
     .command('volume')
     .description('list, move, back up and restore local volumes');
-  const add = (verb: VolumeCommand, argument: string, description: string): Command =>
+  const add: Add = (verb, argument, description) =>
     volume
       .command(`${verb} ${argument}`)
       .description(description)
@@ -35,6 +41,31 @@ export function addVolumeCommands(program: Command): void {
     .option('--to <NODE>', 'target node (default with --from: any eligible node)')
     .option('--from <NODE>', 'the source node; without VOLUME, move all of its volumes')
     .option(...overwrite);
+  addBackupCommands(add);
+  add('export', '<VOLUME>', 'write a volume to standard output as a tar archive')
+    .option('--live', 'allow running containers; the archive may be inconsistent')
+    .option(...oneCopy);
+  add('import', '<VOLUME>', 'import a tar archive from standard input into a volume')
+    .option(...target)
+    .option(...overwrite);
+  add('cancel', '<VOLUME>', 'cancel a move, restore, import or running backup');
+  add('adopt', '<VOLUME>', 'make one node’s copy authoritative')
+    .requiredOption('--node <NODE>', 'the node with the copy')
+    .option(...copy);
+  add('release', '<VOLUME>', 'abandon lost data and start with an empty volume')
+    .option(...oneCopy)
+    .option(...force);
+  add(
+    'prune',
+    '[VOLUME]',
+    'remove a volume’s stale copies; without VOLUME, remove copies left by moves and unused anonymous volumes',
+  )
+    .option('--node <NODE>', 'only on this node')
+    .option(...copy)
+    .option(...force);
+}
+
+function addBackupCommands(add: Add): void {
   add('backup', '<VOLUME>', 'back up a volume with restic, now or on a schedule')
     .option(...secret)
     .option('--schedule <CRON>', 'run on this schedule (UTC) instead of now')
@@ -55,32 +86,26 @@ export function addVolumeCommands(program: Command): void {
       'like --dump, for a command that outputs the volume as a tar archive',
     )
     .option('--service <NAME>', 'the service that runs the command, if several use the volume')
-    .option('--keep <RULES>', 'retention (default: last=3,daily=7,weekly=4,monthly=6)');
+    .option('--keep <RULES>', 'retention (default: last=3,daily=7,weekly=4,monthly=6)')
+    .option(
+      '--max-downtime <DURATION>',
+      'with --stop: fail the backup and resume the services after this time (default: 0s, no limit)',
+    )
+    .option(
+      '--new-history',
+      'begin a new history beside the backups of other data, or in place of a lost repository',
+    );
+  add('snapshots', '<VOLUME>', 'list the backups in a volume’s repository')
+    .option(...secret)
+    .option(
+      '--node <NODE>',
+      'the node that reads the repository (default: the home node, or a manager)',
+    )
+    .addOption(formatOption());
   add('restore', '<VOLUME>', 'restore a volume from a backup')
     .option(...target)
-    .option('--snapshot <ID>', 'a restic snapshot (default: the latest)')
+    .option('--snapshot <ID>', 'an ID from "natswarm volume snapshots" (default: the latest)')
     .option('--source <VOLUME>', 'restore from another volume’s backup')
     .option(...secret)
     .option(...overwrite);
-  add('export', '<VOLUME>', 'write a volume to standard output as a tar archive')
-    .option('--live', 'allow running containers; the archive may be inconsistent')
-    .option(...oneCopy);
-  add('import', '<VOLUME>', 'import a tar archive from standard input into a volume')
-    .option(...target)
-    .option(...overwrite);
-  add('cancel', '<VOLUME>', 'cancel a move, restore or import');
-  add('adopt', '<VOLUME>', 'make one node’s copy authoritative').requiredOption(
-    '--node <NODE>',
-    'the node with the copy',
-  );
-  add('release', '<VOLUME>', 'abandon lost data and start with an empty volume')
-    .option(...oneCopy)
-    .option(...force);
-  add(
-    'prune',
-    '[VOLUME]',
-    'remove a volume’s stale copies; without VOLUME, remove copies left by moves and unused anonymous volumes',
-  )
-    .option('--node <NODE>', 'only on this node')
-    .option(...force);
 }

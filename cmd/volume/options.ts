@@ -4,6 +4,9 @@ export interface VolumeOptions {
   readonly to?: string;
   readonly from?: string;
   readonly node?: string;
+  readonly copy?: string;
+  readonly maxDowntime?: string;
+  readonly newHistory?: boolean;
   readonly force?: boolean;
   readonly overwrite?: boolean;
   readonly live?: boolean;

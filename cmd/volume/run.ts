@@ -4,15 +4,22 @@ import { buffer, json } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { bytes, duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
-import { compareText } from '../../domain/ids.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
-import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
-import { liveCopies, VolumeClient, volumePath } from './client.ts';
+import { backUp, listSnapshots } from './backup.ts';
+import {
+  type Accepted,
+  isLeftover,
+  liveCopies,
+  sizeOfCopy,
+  VolumeClient,
+  volumePath,
+} from './client.ts';
 import { moveVolumes } from './move.ts';
 import type { VolumeOptions } from './options.ts';
+import { prune } from './prune.ts';
 
 type Run = (
   client: VolumeClient,
@@ -23,20 +30,22 @@ type Run = (
 const commands = {
   ls: list,
   move: moveVolumes,
-  backup,
+  backup: backUp,
+  snapshots: listSnapshots,
   export: exportVolume,
   import: importVolume,
   prune,
   async restore(client, name, { to: node, source, secret, snapshot, overwrite }) {
     const id = await client.send('restore', name, { node, source, secret, snapshot, overwrite });
-    return `Restored ${name} on ${hostsOf(await client.follow(name, id))}.`;
+    return outcome('Restored', await client.follow(name, id));
   },
   async cancel(client, name) {
     await client.send('cancel', name, {});
     return `Cancelled. ${name} is unchanged.`;
   },
-  async adopt(client, name, { node }) {
-    await client.send('adopt', name, { node });
+  async adopt(client, name, { node, copy }) {
+    const id = await client.send('adopt', name, { node, copy });
+    if (id !== name) await client.follow(name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
@@ -62,12 +71,19 @@ export const runVolumeCommand = async (
   options: VolumeOptions,
 ): ReturnType<Run> => commands[verb](new VolumeClient(await findHost(options.host)), name, options);
 
-const hostsOf = (volume: LocalVolume): string =>
-  liveCopies(volume)
-    .map(({ Hostname, Available }) => (Available ? Hostname : `${Hostname} (down)`))
+const hostsOf = ({ Copies }: LocalVolume): string =>
+  Copies.filter((copy) => !isLeftover(copy))
+    .map(({ Hostname, Available, State }) => {
+      if (State === 'missing') return `${Hostname} (missing)`;
+      return Available ? Hostname : `${Hostname} (down)`;
+    })
     .join(', ');
 
-const sizeOfCopy = ({ Size }: LocalVolumeCopy): string => (Size === undefined ? '?' : bytes(Size));
+function outcome(verb: string, volume: LocalVolume): string {
+  const hasKept = volume.Copies.some(({ State }) => State === 'replaced');
+  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${volume.ID}".`;
+  return `${verb} ${volume.ID} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
+}
 
 async function list(
   client: VolumeClient,
@@ -84,9 +100,11 @@ async function list(
       liveCopies(volume).map(sizeOfCopy).join(', '),
       [...new Set(Copies.flatMap(({ Users }) => Users))].join(', '),
       LastBackupAt ? `${duration(Date.now() - Date.parse(LastBackupAt))} ago` : 'never',
-      Copies.flatMap(({ State, Hostname }) =>
-        State === 'live' ? [] : `${Hostname} (${State})`,
-      ).join(', '),
+      Copies.filter(isLeftover)
+        .map(
+          ({ Hostname, State, Volume }) => `${Hostname} (${State}${Volume ? `: ${Volume}` : ''})`,
+        )
+        .join(', '),
     ];
   });
   const warnings = new Set(
@@ -96,41 +114,6 @@ async function list(
     ...columns([['NAME', 'NODE', 'SIZE', 'USED BY', 'LAST BACKUP', 'LEFTOVER COPIES'], ...rows]),
     ...warnings,
   ].join('\n');
-}
-
-async function backup(client: VolumeClient, name: string, options: VolumeOptions): Promise<string> {
-  const { secret, schedule, keep, service, stop, dump, dumpTar } = options;
-  const method = stop ? 'stop' : ((dump && 'dump') ?? (dumpTar && 'dump-tar'));
-  const id = await client.send('backup', name, {
-    secret,
-    schedule,
-    keep,
-    service,
-    method,
-    command: dump ?? dumpTar,
-  });
-  const { Spec, JobStatus } = await client.get<ApiService>(`/services/${id}`);
-  if (schedule !== undefined)
-    return `Scheduled the job ${Spec.Name}. Test it now with "natswarm volume backup ${name}".`;
-  const phases: Readonly<Record<string, string>> = {
-    preparing: 'opening the repository',
-    starting: 'backing up',
-    running: 'removing expired backups',
-  };
-  return client.poll(filtered('/tasks', { service: [id] }), (tasks: readonly ApiTask[]) => {
-    const run = tasks.filter(
-      ({ JobIteration }) => (JobIteration?.Index ?? 0) >= (JobStatus?.JobIteration?.Index ?? 0),
-    );
-    const states = run
-      .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt))
-      .map(({ Status }) => Status);
-    const { State = '', Err } = states.find((one) => one.State !== 'shutdown') ?? {};
-    if (State === 'complete') return `Backed up ${name}.`;
-    if (State === 'failed' || State === 'rejected')
-      throw new Error(`the backup of ${name} failed: ${Err}`);
-    if (Err ?? phases[State]) client.progress(`${name}: ${Err ?? phases[State]}`);
-    return undefined;
-  });
 }
 
 async function openArchive(
@@ -182,50 +165,7 @@ async function importVolume(
 ): Promise<string> {
   if (process.stdin.isTTY) throw new Error('pass an uncompressed tar archive on standard input');
   const upload = Readable.from(counting(client, name, process.stdin));
-  const { ID } = (await json(
-    await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload),
-  )) as { ID: string };
-  return `Imported ${name} on ${hostsOf(await client.follow(name, ID))}.`;
-}
-
-async function prune(
-  client: VolumeClient,
-  name: string,
-  { node, force }: VolumeOptions,
-): Promise<string> {
-  const volumes =
-    name === '' ? await client.list() : [await client.get<LocalVolume>(volumePath(name))];
-  const chosen = volumes.flatMap(({ ID, Copies, Orphaned }) =>
-    Copies.filter(({ State }) => Orphaned || (name === '' ? State === 'moved' : State !== 'live'))
-      .filter(({ NodeID, Hostname }) => [undefined, NodeID, Hostname].includes(node))
-      .map((copy) => ({ ID, ...copy })),
-  );
-  if (chosen.length === 0) {
-    // acknowledges data that a slot has left in a copy which others still use
-    for (const { NodeID } of name === '' ? [] : volumes.flatMap(liveCopies))
-      if (node === undefined) await client.send('prune', name, { node: NodeID });
-    return 'Nothing to delete.';
-  }
-  client.progress(
-    columns([
-      ['NAME', 'NODE', 'SIZE', 'STATE'],
-      ...chosen.map((one) => [one.ID, one.Hostname, sizeOfCopy(one), one.State]),
-    ]).join('\n'),
-  );
-  if (!force && !(await isConfirmed('This deletes these copies.', 'delete these copies')))
-    return 'Nothing was deleted.';
-  const lines: string[] = [];
-  for (const { ID, NodeID, Hostname } of chosen) {
-    await client.send('prune', ID, { node: NodeID });
-    const outcome = await client.poll(volumePath(ID), ({ Copies }: LocalVolume) => {
-      const copy = Copies.find((one) => one.NodeID === NodeID);
-      if (copy === undefined) return 'deleted';
-      if (copy.State === 'deleting')
-        return copy.Available ? undefined : 'will be deleted when the node is back';
-      process.exitCode = 1;
-      return `not deleted: ${copy.Error ?? 'it is in use'}`;
-    });
-    lines.push(`${ID} on ${Hostname}: ${outcome}`);
-  }
-  return lines.join('\n');
+  const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
+  const id = client.accepted((await json(response)) as Accepted);
+  return outcome('Imported', await client.follow(name, id));
 }

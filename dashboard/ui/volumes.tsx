@@ -15,20 +15,25 @@ export function Volumes() {
       <Columns names={['Volume', 'Node', 'Size', 'Last backup']} />
       <tbody>
         {answer.flatMap(({ ID, Copies, LastBackupAt }) =>
-          Copies.map(({ NodeID, Hostname, State, Size, Users }) => (
-            <tr key={`${ID} ${NodeID}`} class={State === 'live' ? undefined : 'quiet'}>
+          Copies.map(({ NodeID, Hostname, Volume = ID, State, Size, Users }) => (
+            <tr
+              key={`${Volume} ${NodeID}`}
+              class={State === 'live' || State === 'missing' ? undefined : 'quiet'}
+            >
               <td>
                 {ID}
                 <div class="quiet">
                   {State === 'live'
                     ? Users.length > 0 && `used by ${Users.join(', ')}`
-                    : `leftover copy (${State})`}
+                    : State === 'missing'
+                      ? 'missing on its node'
+                      : `leftover copy (${State})`}
                 </div>
               </td>
               <td>{Hostname}</td>
               <td>{Size === undefined ? '' : bytes(Size)}</td>
               <td>
-                {State === 'live' &&
+                {(State === 'live' || State === 'missing') &&
                   (LastBackupAt ? moment(Date.parse(LastBackupAt), minute.value) : 'never')}
               </td>
             </tr>

@@ -1,0 +1,57 @@
+import { requireStorageNode } from '../../domain/commands/home-checks.ts';
+import { daemonFault } from '../../domain/errors.ts';
+import { copiesLevel, levelOf } from '../../domain/format/levels.ts';
+import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { isVolumeName } from '../../domain/spec/volume-labels.ts';
+import type { View } from '../../domain/store/view.ts';
+import { lastBackupOf, repositorySecret, secretOfBackups } from '../../domain/volumes/backup.ts';
+import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
+import { initialHistory } from '../../domain/volumes/snapshots.ts';
+import { type Deps, ok, type RouteReply } from '../call.ts';
+import type { AskedFields } from '../clients/fields.ts';
+import { findNode, required } from '../resolve.ts';
+import { goTime } from '../view/meta.ts';
+
+/** The node receives the secret, so by default it is one that has it anyway. */
+function readerOf(view: View, volume: string, word: string): string {
+  if (word !== '') return required('node', word, findNode(view, word)).id;
+  const candidates = [
+    ...homesOf(view.get('home', volume)).map(({ nodeId }) => nodeId),
+    ...[...view.managers()].map(({ id }) => id),
+  ];
+  const isAble = (id: string): boolean =>
+    isNodeUp(view, id) && levelOf(view.node(id)?.description) >= copiesLevel;
+  return candidates.find(isAble) ?? candidates[0] ?? '';
+}
+
+/** Reads the repository itself, so it needs no record of the volume. */
+export async function listSnapshots(
+  { swarm }: Deps,
+  { id: volume = '', secret = '', node = '' }: AskedFields,
+  timeoutMs: number,
+): Promise<RouteReply> {
+  if (!isVolumeName(volume)) throw daemonFault('InvalidArgument', 'invalid volume name');
+  const view = await swarm.read();
+  const { text: settings } = repositorySecret(view, secretOfBackups(view, volume, secret));
+  const nodeId = readerOf(view, volume, node);
+  requireStorageNode(view, nodeId, copiesLevel);
+  const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs });
+  const home = view.get('home', volume);
+  const { dataId } = homesOf(home)[0] ?? {};
+  // the next backup takes over the snapshots of 60a07b41
+  const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
+  return ok(
+    found.map(
+      ({ id, at, method, history, bytes }): VolumeSnapshot =>
+        compact({
+          ID: id,
+          Time: goTime(at),
+          Method: method,
+          History: history,
+          Current: history === (isHeir ? initialHistory : dataId),
+          Size: bytes,
+        }),
+    ),
+  );
+}

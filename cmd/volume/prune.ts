@@ -1,0 +1,64 @@
+import { errorText } from '../../domain/errors.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { columns } from '../columns.ts';
+import { isConfirmed } from '../confirm.ts';
+import { isLeftover, liveCopies, sizeOfCopy, type VolumeClient, volumePath } from './client.ts';
+import type { VolumeOptions } from './options.ts';
+
+type Chosen = LocalVolumeCopy & { readonly ID: string };
+
+export async function prune(
+  client: VolumeClient,
+  name: string,
+  { node, copy, force }: VolumeOptions,
+): Promise<string> {
+  const volumes =
+    name === '' ? await client.list() : [await client.get<LocalVolume>(volumePath(name))];
+  const chosen = volumes.flatMap(({ ID, Copies, Orphaned }) =>
+    Copies.filter((one) => Orphaned || (name === '' ? one.State === 'moved' : isLeftover(one)))
+      .filter(({ NodeID, Hostname }) => [undefined, NodeID, Hostname].includes(node))
+      .filter(({ Volume = ID }) => [undefined, Volume].includes(copy))
+      .map((one) => ({ ID, ...one })),
+  );
+  if (chosen.length === 0) {
+    // acknowledges data that a slot has left in a copy which others still use
+    for (const { NodeID } of name === '' ? [] : volumes.flatMap(liveCopies))
+      if (node === undefined && copy === undefined)
+        await client.send('prune', name, { node: NodeID, copy: name });
+    const others = name === '' && volumes.some(({ Copies }) => Copies.some(isLeftover));
+    return `Nothing to delete.${others ? ' Other leftover copies are deleted only by "natswarm volume prune VOLUME".' : ''}`;
+  }
+  const rows = chosen.map((one) => [
+    one.Volume ?? one.ID,
+    one.Hostname,
+    sizeOfCopy(one),
+    one.State,
+  ]);
+  client.progress(columns([['NAME', 'NODE', 'SIZE', 'STATE'], ...rows]).join('\n'));
+  if (!force && !(await isConfirmed('This deletes these copies.', 'delete these copies')))
+    return 'Nothing was deleted.';
+  const lines: string[] = [];
+  for (const one of chosen)
+    lines.push(`${one.Volume ?? one.ID} on ${one.Hostname}: ${await pruneCopy(client, one)}`);
+  return lines.join('\n');
+}
+
+async function pruneCopy(client: VolumeClient, { ID, NodeID, Volume }: Chosen): Promise<string> {
+  const refused = (why: string): string => {
+    process.exitCode = 1;
+    return `not deleted: ${why}`;
+  };
+  try {
+    await client.send('prune', ID, { node: NodeID, copy: Volume ?? ID });
+  } catch (error) {
+    if (!(error instanceof HttpError) || error.status >= 500) throw error;
+    return refused(errorText(error));
+  }
+  return client.poll(volumePath(ID), ({ Copies }: LocalVolume) => {
+    const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
+    if (copy === undefined) return 'deleted';
+    if (copy.State !== 'deleting') return refused(copy.Error ?? 'it is in use');
+    return copy.Available ? undefined : 'will be deleted when the node is back';
+  });
+}
