@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { JobResult, VolumeStorage } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
+import { spareName } from '../../domain/volumes/copies.ts';
 
 export interface StorageNode {
   readonly id: string;
@@ -25,11 +26,21 @@ export const prepareMove = {
   isMove: true,
 } as const;
 
+let transfers = 0;
+
+/** The jobs of one transfer into a node, which stage the data in a spare. */
+export function transferInto(node: StorageNode, volume: string) {
+  const transferId = `t${++transfers}`;
+  const spare = spareName(volume, transferId);
+  const run = (job: VolumeJob): Promise<JobResult> =>
+    runJob(node, spare, { ...job, target: { volume, transferId } });
+  return { node, volume, spare, transferId, run };
+}
+
 /** One pass of a move. `offered` changes what the leader has authorized. */
 export async function copyVolume(
   from: StorageNode,
-  to: StorageNode,
-  volume: string,
+  { node: to, volume, run }: Pick<ReturnType<typeof transferInto>, 'node' | 'volume' | 'run'>,
   offered: Partial<VolumeOffer> = {},
 ): Promise<void> {
   const { isFinal = false } = offered;
@@ -43,7 +54,7 @@ export async function copyVolume(
     isFinal,
     ...offered,
   });
-  await runJob(to, volume, {
+  await run({
     do: 'pull',
     peer: { nodeId: from.id, addr: '127.0.0.1', port },
     isFinal,
@@ -51,23 +62,68 @@ export async function copyVolume(
 }
 
 export function volumeStorageContract(nodes: () => readonly [StorageNode, StorageNode]): void {
-  test('the last pass brings later changes, and a removal can be repeated', async () => {
+  test('a move brings later changes and the identity, and creates the target only at the end', async () => {
     const [source, target] = nodes();
+    const move = transferInto(target, 'moved');
     await source.write('moved', 'old');
-    await runJob(target, 'moved', prepareMove);
-    await copyVolume(source, target, 'moved');
+    await move.run(prepareMove);
+    await copyVolume(source, move);
     await source.write('moved', 'new');
-    await copyVolume(source, target, 'moved', { isFinal: true });
+    await copyVolume(source, move, { isFinal: true });
+    expect(await target.storage.measure('moved')).toEqual({ size: 'missing' });
+    const { dataId } = await source.storage.measure('moved');
+    expect(await move.run({ do: 'activate' })).toMatchObject({
+      dataId,
+      displaced: { isEmpty: true },
+    });
     expect(await target.read('moved')).toBe('new');
     expect(await target.storage.list()).toContainEqual(['moved', false]);
-    for (const _ of [1, 2]) await runJob(source, 'moved', { do: 'remove' });
-    expect(await source.storage.measure('moved')).toBe('missing');
+  });
+
+  test('the target keeps its files until the exchange, which puts them into the spare, once', async () => {
+    const [source, target] = nodes();
+    const move = transferInto(target, 'both');
+    await source.write('both', 'theirs');
+    await target.write('both', 'mine');
+    const { dataId } = await target.storage.measure('both');
+    await move.run({ ...prepareMove, mayOverwrite: true });
+    await copyVolume(source, move, { isFinal: true });
+    expect(await target.read('both')).toBe('mine');
+    for (const _ of [1, 2])
+      expect((await move.run({ do: 'activate' })).displaced).toEqual({ dataId, isEmpty: false });
+    expect([await target.read('both'), await target.read(move.spare)]).toEqual(['theirs', 'mine']);
+  });
+
+  test('an exchange with a spare that was removed changes nothing', async () => {
+    const [, target] = nodes();
+    const move = transferInto(target, 'stays');
+    await target.write('stays', 'mine');
+    await move.run({ ...prepareMove, mayOverwrite: true });
+    await runJob(target, move.spare, { do: 'remove' });
+    await expect(move.run({ do: 'activate' })).rejects.toMatchObject({
+      code: 'FailedPrecondition',
+    });
+    expect(await target.read('stays')).toBe('mine');
+  });
+
+  test('a volume that was created again is neither erased nor sent in place of the old one', async () => {
+    const [source, target] = nodes();
+    await source.write('again', 'first');
+    const { dataId = '' } = await source.storage.measure('again');
+    for (const _ of [1, 2]) await runJob(source, 'again', { do: 'remove', dataId });
+    await source.write('again', 'second');
+    const refusal = { code: 'FailedPrecondition' };
+    await expect(runJob(source, 'again', { do: 'remove', dataId })).rejects.toMatchObject(refusal);
+    await expect(
+      copyVolume(source, transferInto(target, 'again'), { dataId }),
+    ).rejects.toMatchObject(refusal);
+    expect(await source.read('again')).toBe('second');
   });
 
   test('existing data is not overwritten unasked', async () => {
     const [, target] = nodes();
     await target.write('taken', 'mine');
-    await expect(runJob(target, 'taken', prepareMove)).rejects.toMatchObject({
+    await expect(transferInto(target, 'taken').run(prepareMove)).rejects.toMatchObject({
       code: 'FailedPrecondition',
     });
     expect(await target.read('taken')).toBe('mine');
@@ -75,9 +131,10 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
 
   test('only the authorized peer gets only the authorized volume', async () => {
     const [source, target] = nodes();
+    const move = transferInto(target, 'private');
     for (const name of ['private', 'public']) await source.write(name, name);
-    await runJob(target, 'private', prepareMove);
+    await move.run(prepareMove);
     for (const offered of [{ volume: 'public' }, { peer: 'another' }])
-      await expect(copyVolume(source, target, 'private', offered)).rejects.toThrow('refuses');
+      await expect(copyVolume(source, move, offered)).rejects.toThrow('refuses');
   });
 }

@@ -4,6 +4,7 @@ import { createReadStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ByteStream } from '../../actors/byte-stream.ts';
+import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
 import { listenForImages } from '../../storage/images/image-listener.ts';
@@ -14,6 +15,7 @@ import {
   prepareMove,
   runJob,
   type StorageNode,
+  transferInto,
   volumeStorageContract,
 } from '../contract/volume-storage.ts';
 import { shellIn } from '../support/volumes.ts';
@@ -76,7 +78,8 @@ const listing = `find . ! -type d -printf '%p %y %U:%G %m %n %s %l %T@\\n' | sor
   python3 -c 'import os; print(os.getxattr("hard", "user.k"))'`;
 
 async function importInto(volume: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
-  await runJob(target, volume, { ...prepareMove, isMove: false, mayOverwrite: true });
+  const { run } = transferInto(target, volume);
+  await run({ ...prepareMove, isMove: false, mayOverwrite: true });
   const send = async (): Promise<void> => {
     let stream!: ByteStream;
     await until(
@@ -91,13 +94,74 @@ async function importInto(volume: string, archive: AsyncIterable<Uint8Array>): P
     for await (const data of archive) await stream.write(data);
     await stream.end();
   };
-  await Promise.all([runJob(target, volume, { do: 'import' }), send()]);
-  for (const _ of [1, 2]) await runJob(target, volume, { do: 'activate' });
+  await Promise.all([run({ do: 'import' }), send()]);
+  for (const _ of [1, 2]) await run({ do: 'activate' });
 }
 
+async function staged(volume: string): Promise<ReturnType<typeof transferInto>> {
+  const move = transferInto(target, volume);
+  await move.run({ ...prepareMove, mayOverwrite: true });
+  await copyVolume(source, move, { isFinal: true });
+  return move;
+}
+
+test.each([
+  ['the intent', ':'],
+  ['the first rename', 'mv _data $incoming'],
+  ['the second rename', 'mv _data $incoming; mv $target/_data _data'],
+  ['the note', 'mv _data $incoming; mv $target/_data _data; ln -s $id $target/natswarm-transfer'],
+])('the next daemon completes an exchange that has ended after %s', async (step, script) => {
+  const volume = step.replaceAll(' ', '-');
+  await source.write(volume, 'new');
+  await target.write(volume, 'old');
+  const { spare, transferId } = await staged(volume);
+  const intent = JSON.stringify({ transferId, incomingId: 'in', outgoingId: 'out' });
+  const names = `id=${transferId} incoming=natswarm-incoming-${transferId} target=../${volume}`;
+  await target.shell(spare, `cd ..; ln -s '${intent}' natswarm-intent; ${names}; ${script}`);
+  const client = new EngineClient(target.engine.socket);
+  ends.unshift(() => client.close());
+  expect(await new LocalVolumes(client, identity('target')).measure(volume)).toMatchObject({
+    dataId: 'in',
+  });
+  expect([await target.read(volume), await target.read(spare)]).toEqual(['new', 'old']);
+});
+
+test('a volume on a disk of its own is exchanged by copying', async () => {
+  const dir = await target.shell('disk', 'mount -t tmpfs -o size=8m disk "$PWD"; pwd');
+  try {
+    await source.write('disk', 'new');
+    await target.write('disk', 'old');
+    const move = await staged('disk');
+    for (const _ of [1, 2]) await move.run({ do: 'activate' });
+    expect([await target.read('disk'), await target.read(move.spare)]).toEqual(['new', 'old']);
+    await source.shell('disk', 'head -c 9000000 /dev/urandom >large');
+    await expect((await staged('disk')).run({ do: 'activate' })).rejects.toThrow('free space');
+    expect(await target.shell('disk', 'ls')).toBe('file');
+  } finally {
+    await shellIn('/', `umount ${dir}`);
+  }
+});
+
+test('for a leader of 60a07b41, which names no spare, a move is staged all the same', async () => {
+  const move = {
+    node: target,
+    volume: 'earlier',
+    run: (job: VolumeJob) => runJob(target, 'earlier', job),
+  };
+  await source.write('earlier', 'new');
+  await target.write('earlier', 'old');
+  await move.run({ ...prepareMove, mayOverwrite: true });
+  await copyVolume(source, move);
+  expect(await target.read('earlier')).toBe('old');
+  for (const _ of [1, 2]) await copyVolume(source, move, { isFinal: true });
+  expect(await target.read('earlier')).toBe('new');
+  expect((await target.storage.list()).filter(([name]) => name.startsWith('earlier'))).toHaveLength(
+    1,
+  );
+});
+
 test('a move and an archive keep owners, modes, links, xattrs and holes', async () => {
-  await runJob(target, 'rich', prepareMove);
-  await copyVolume(source, target, 'rich', { isFinal: true });
+  await (await staged('rich')).run({ do: 'activate' });
   await importInto(
     'imported',
     (await source.storage.open({ volume: 'rich', use: 'export' })).incoming,
@@ -134,11 +198,11 @@ test('programs in the sandbox see no data of the node, and cannot change a sourc
 });
 
 test('a target refuses a source with another identity, and a volume that does not fit', async () => {
-  await expect(copyVolume({ ...source, id: 'expected' }, target, 'rich')).rejects.toThrow(
-    'another node',
-  );
+  const move = transferInto(target, 'rich');
+  await move.run({ ...prepareMove, mayOverwrite: true });
+  await expect(copyVolume({ ...source, id: 'expected' }, move)).rejects.toThrow('another node');
   await expect(runJob(target, 'huge', { ...prepareMove, bytes: 1e15 })).rejects.toThrow(
     'free space',
   );
-  expect(await target.storage.measure('huge')).toBe('missing');
+  expect(await target.storage.measure('huge')).toEqual({ size: 'missing' });
 });

@@ -51,7 +51,7 @@ async function recover(scenario: Scenario): Promise<void> {
   const { world, features, nodeIds } = scenario;
   scenario.repairNodes();
   await scenario.run(features.policy ? 90_000 : 0);
-  for (const { id } of [...world.store.list('home')]) await recoverVolume(scenario, id);
+  for (const { id } of Array.from(world.store.list('home'))) await recoverVolume(scenario, id);
   world.update('urgent', replicas(0));
   world.update('migrate', { image: 'finishing:2' });
   world.request('web', { image: 'good:last', ...(!features.isGlobal && replicas(3)) });

@@ -40,6 +40,12 @@ export class DataOracle {
     this.#expected.set(name, texts);
   }
 
+  /** The user has made a volume with this content, on which tasks may therefore start. */
+  allow(name: string, text: string): void {
+    const expected = this.#expected.get(name);
+    if (expected) this.expect(name, [...expected, text]);
+  }
+
   /** @param results what the volume may contain afterwards, if the user has asked for other data */
   transferBegan(name: string, to: string, results?: () => readonly string[]): void {
     const disk = this.#disks.get(to);
@@ -87,7 +93,7 @@ export class DataOracle {
 
   /** Checks what each job of the node erases. */
   watched(nodeId: string, disk: SimVolumes): VolumeStorage {
-    const { list, measure, offer } = disk;
+    const { list, measure, offer, snapshots } = disk;
     const run: VolumeStorage['run'] = (name, job, given) => {
       const before = this.#textsOn(nodeId);
       return disk.run(name, job, given).finally(() => {
@@ -100,7 +106,7 @@ export class DataOracle {
         this.#violation ??= `${job.do} has erased ${name} on ${nodeId}, although ${why}`;
       });
     };
-    return { list, measure, offer, run };
+    return { list, measure, offer, snapshots, run };
   }
 
   /** Throws the first violation. The reconcilers would swallow it where it occurs. */

@@ -77,6 +77,14 @@ export class Disks {
     return true;
   }
 
+  createEmpty(nodeId: string, name: string): void {
+    const { data } = this.on(nodeId);
+    if (data.has(name)) return;
+    data.set(name, '');
+    this.oracle.allow(name, '');
+    this.#list();
+  }
+
   destroy(nodeId: string): void {
     this.all.delete(nodeId);
     this.#handlers.delete(nodeId);

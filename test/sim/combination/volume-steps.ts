@@ -9,8 +9,8 @@ export function listedCopies({ world }: Scenario, id: string): readonly LocalVol
   return home ? localVolumeView(world.store, home).Copies : [];
 }
 
-const contentOf = ({ disks }: Scenario, id: string, { NodeID }: LocalVolumeCopy) =>
-  disks.all.get(NodeID)?.data.get(id);
+const contentOf = ({ disks }: Scenario, id: string, { NodeID, Volume = id }: LocalVolumeCopy) =>
+  disks.all.get(NodeID)?.data.get(Volume);
 
 /** The commands of `natswarm volume`. Each tells the oracle what the user has asked for. */
 export const volumeCommands = {
@@ -20,14 +20,15 @@ export const volumeCommands = {
   },
   restore({ world, disks }: Scenario, id: string, node: string, snapshot = ''): void {
     world.send('home.restore', { id, node, snapshot, secret: 'restic', overwrite: true });
-    disks.oracle.acceptLoss(disks.on(node).data.get(id));
     disks.oracle.transferBegan(id, node, () => disks.repositories.texts(id));
   },
   adopt(scenario: Scenario, id: string, copy: LocalVolumeCopy): void {
     const text = contentOf(scenario, id, copy);
     if (text === undefined) return;
-    scenario.world.send('home.adopt', { id, node: copy.NodeID });
-    scenario.disks.oracle.expect(id, [text]);
+    const { oracle } = scenario.disks;
+    scenario.world.send('home.adopt', { id, node: copy.NodeID, copy: copy.Volume ?? id });
+    if (copy.Volume) oracle.transferBegan(id, copy.NodeID, () => [text]);
+    else oracle.expect(id, [text]);
   },
   release({ world, disks }: Scenario, id: string): void {
     world.send('home.release', { id });
@@ -37,7 +38,7 @@ export const volumeCommands = {
   prune(scenario: Scenario, id: string, isNamed: boolean): void {
     for (const copy of listedCopies(scenario, id)) {
       if (isNamed ? ['live', 'missing'].includes(copy.State) : copy.State !== 'moved') continue;
-      scenario.world.send('home.prune', { id, node: copy.NodeID });
+      scenario.world.send('home.prune', { id, node: copy.NodeID, copy: copy.Volume ?? id });
       if (copy.State !== 'moved') scenario.disks.oracle.acceptLoss(contentOf(scenario, id, copy));
     }
   },
@@ -60,7 +61,7 @@ function onSomeVolume(step: (scenario: Scenario, id: string, node: string) => un
 }
 
 export const volumeSteps = {
-  move: onSomeVolume(volumeCommands.move),
+  move: onSomeVolume((scenario, id, node) => volumeCommands.move(scenario, id, node)),
   interruptMove: onSomeVolume(async (scenario, id, node) => {
     const { world, random } = scenario;
     const source = listedCopies(scenario, id).find(({ State }) => State === 'live')?.NodeID ?? node;
@@ -87,12 +88,14 @@ export const volumeSteps = {
     const copies = listedCopies(scenario, id);
     if (copies.length > 0) volumeCommands.adopt(scenario, id, scenario.random.pick(copies));
   }),
-  releaseVolume: onSomeVolume(volumeCommands.release),
+  releaseVolume: onSomeVolume((scenario, id) => volumeCommands.release(scenario, id)),
   deleteVolume: onSomeVolume(async (scenario, id, node) => {
     const { world, random, disks } = scenario;
     world.request('web', replicas(0));
     await scenario.run(5_000);
     disks.remove(node, random.pick([id, id, ...disks.on(node).data.keys()]));
+    // as `docker run --volume` does
+    if (random.chance(0.2)) disks.createEmpty(node, id);
     if (random.chance(0.5)) world.request('web', replicas(2));
   }),
   fillDisk({ random, disks, nodeIds }) {

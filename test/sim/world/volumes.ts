@@ -1,6 +1,7 @@
 import type { JobResult, JobRun, VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../../bus/storage-bodies.ts';
-import { daemonFault } from '../../../domain/errors.ts';
+import { daemonFault, errorText } from '../../../domain/errors.ts';
+import { entryIn } from '../../../domain/maps.ts';
 import type { SimProcess } from './process.ts';
 import type { SimRepositories } from './repositories.ts';
 
@@ -12,6 +13,8 @@ export interface SimVolumesPorts {
   readonly repositories?: SimRepositories;
 }
 
+const refusal = (text: string): Error => daemonFault('FailedPrecondition', text);
+
 /** A node's volumes in memory. Their content is a text, which a copy transfers in two halves. */
 export class SimVolumes implements VolumeStorage {
   readonly data = new Map<string, string>();
@@ -19,10 +22,13 @@ export class SimVolumes implements VolumeStorage {
   readonly deleted = new Set<string>();
   /** Incoming data stops halfway. */
   isFull = false;
+  readonly #dataIds = new Map<string, string>();
   readonly #peers = new Map<string, string>();
-  readonly #staged = new Map<string, string>();
+  /** For each volume, the transfer that has last replaced its content. */
+  readonly #exchanges = new Map<string, string>();
   readonly #id: string;
   readonly #ports: SimVolumesPorts;
+  #count = 0;
 
   constructor(id: string, ports: SimVolumesPorts) {
     this.#id = id;
@@ -31,65 +37,147 @@ export class SimVolumes implements VolumeStorage {
 
   delete(name: string): void {
     this.deleted.add(this.data.get(name) ?? '');
-    this.data.delete(name);
+    this.#erase(name);
+  }
+
+  dataIdOf(name: string): string {
+    return entryIn(this.#dataIds, name, () => `${this.#id.slice(-20)}x${++this.#count}`);
   }
 
   readonly list: VolumeStorage['list'] = async () =>
     [...this.data.keys()].map((name) => [name, false]);
 
-  readonly measure: VolumeStorage['measure'] = async (name) =>
-    this.data.get(name)?.length ?? 'missing';
+  readonly measure: VolumeStorage['measure'] = async (name) => {
+    const text = this.data.get(name);
+    if (text === undefined) return { size: 'missing' };
+    return { size: text.length, isEmpty: text === '', dataId: this.dataIdOf(name) };
+  };
 
-  readonly offer: VolumeStorage['offer'] = async ({ volume, peer }) => {
+  readonly snapshots: VolumeStorage['snapshots'] = async (volume) =>
+    this.#ports.repositories?.snapshots(volume) ?? [];
+
+  readonly offer: VolumeStorage['offer'] = async ({ volume, peer, isFinal, dataId }) => {
+    this.#require(volume, dataId);
+    if (isFinal) this.#requireUnused(volume);
     this.#peers.set(volume, peer);
     return 7948;
   };
 
   async run(name: string, job: VolumeJob, { scope }: JobRun): Promise<JobResult> {
-    const { reach, delay, isInUse, repositories } = this.#ports;
     const work = async (): Promise<void> => {
-      await delay?.(scope);
+      await this.#ports.delay?.(scope);
       scope.throwIfAborted();
     };
     await work();
-    if (job.do === 'inspect') return { facts: { bytes: 1, labels: {}, at: 0 } };
-    if (job.do === 'prepare') {
-      if (this.data.get(name) && !job.mayOverwrite)
-        throw daemonFault('FailedPrecondition', 'the target has data');
-      if (job.isMove || !this.data.has(name)) this.data.set(name, '');
-      return { isEmpty: this.data.get(name) === '' };
-    }
-    if (job.do !== 'restore' && isInUse?.(name))
-      throw daemonFault('FailedPrecondition', 'it is in use');
-    if (job.do === 'remove') this.data.delete(name);
-    else if (job.do === 'restore') {
-      const text = repositories?.read(job.source, job.snapshot);
-      if (text === undefined || this.isFull)
-        throw daemonFault('FailedPrecondition', 'restic failed');
-      this.#staged.set(name, text);
-    } else if (job.do === 'activate') this.data.set(name, this.#staged.get(name) ?? '');
-    else if (job.do !== 'pull') throw new Error(`${job.do} is not simulated`);
-    else
-      for (const share of [0.5, 1]) {
-        const source = reach(job.peer.nodeId);
-        if (source === undefined || source.#peers.get(name) !== this.#id)
-          throw new Error('the source refuses');
-        const text = source.data.get(name) ?? '';
-        this.data.set(name, text.slice(0, text.length * share));
-        if (this.isFull) throw new Error('no space left on device');
-        await work();
+    const { volume = name, transferId = '' } = job.target ?? {};
+    switch (job.do) {
+      case 'inspect':
+        this.#require(name);
+        return { facts: { bytes: 1, labels: {}, at: 0, dataId: this.dataIdOf(name) } };
+      case 'prepare': {
+        const isEmpty = !this.data.get(volume);
+        if (!isEmpty && !job.mayOverwrite) throw refusal('the target has data');
+        this.data.set(name, '');
+        return { isEmpty };
       }
-    return {};
+      case 'pull':
+        await this.#pull(name, volume, job.peer.nodeId, work);
+        return {};
+      case 'restore':
+        this.#restore(name, job);
+        return {};
+      case 'activate':
+        if (this.#exchanges.get(volume) !== transferId) this.#exchange(name, volume, transferId);
+        await work();
+        return {
+          dataId: this.dataIdOf(volume),
+          displaced: { dataId: this.dataIdOf(name), isEmpty: !this.data.get(name) },
+        };
+      case 'remove':
+        if (this.data.has(name)) this.#require(name, job.dataId);
+        this.#requireUnused(name);
+        this.#erase(name);
+        return {};
+      case 'import':
+        throw new Error('imports are not simulated');
+    }
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, measure, offer } = this;
+    const { list, measure, offer, snapshots } = this;
     return {
       list,
       measure,
       offer,
+      snapshots,
       run: (name, job, run) =>
         process.guardWork(run.scope, (scope) => this.run(name, job, { ...run, scope })),
     };
+  }
+
+  async #pull(
+    spare: string,
+    volume: string,
+    from: string,
+    work: () => Promise<void>,
+  ): Promise<void> {
+    for (const share of [0.5, 1]) {
+      this.#require(spare);
+      const source = this.#ports.reach(from);
+      if (source === undefined || source.#peers.get(volume) !== this.#id)
+        throw new Error('the source refuses');
+      const text = source.data.get(volume) ?? '';
+      // what has arrived before stays
+      const length = Math.max(text.length * share, this.data.get(spare)?.length ?? 0);
+      this.data.set(spare, text.slice(0, length));
+      this.#dataIds.set(spare, source.dataIdOf(volume));
+      if (this.isFull) throw new Error('no space left on device');
+      await work();
+    }
+  }
+
+  #restore(
+    spare: string,
+    { source, snapshot, dataId }: Extract<VolumeJob, { do: 'restore' }>,
+  ): void {
+    this.#require(spare);
+    try {
+      const found = this.#ports.repositories!.read(source, snapshot, dataId);
+      this.data.set(spare, found.text.slice(0, found.text.length * (this.isFull ? 0.5 : 1)));
+      this.#dataIds.set(spare, found.dataId);
+      if (this.isFull) throw new Error('no space left on device');
+    } catch (error) {
+      throw refusal(errorText(error));
+    }
+  }
+
+  #exchange(spare: string, volume: string, transferId: string): void {
+    this.#require(spare);
+    this.#requireUnused(volume);
+    const [incoming, outgoing] = [spare, volume].map(
+      (name) => [this.data.get(name) ?? '', this.dataIdOf(name)] as const,
+    );
+    for (const [name, [text, dataId]] of [
+      [volume, incoming!],
+      [spare, outgoing!],
+    ] as const) {
+      this.data.set(name, text);
+      this.#dataIds.set(name, dataId);
+    }
+    this.#exchanges.set(volume, transferId);
+  }
+
+  #erase(name: string): void {
+    for (const map of [this.data, this.#dataIds, this.#exchanges]) map.delete(name);
+  }
+
+  #require(name: string, dataId?: string): void {
+    if (!this.data.has(name)) throw refusal(`volume ${name} was removed`);
+    if (dataId !== undefined && dataId !== this.dataIdOf(name))
+      throw refusal(`volume ${name} has other data now`);
+  }
+
+  #requireUnused(name: string): void {
+    if (this.#ports.isInUse?.(name)) throw refusal(`a container is running on volume ${name}`);
   }
 }

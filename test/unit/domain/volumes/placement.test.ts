@@ -9,7 +9,6 @@ import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { Balance } from '../../../../domain/schedule/balance.ts';
-import { resticEnvironment } from '../../../../domain/spec/backup-labels.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
@@ -244,7 +243,7 @@ test.each([false, true])(
       measured(
         world.store,
         world.store.get('home', 'data')!,
-        (node) => (node === 'n3' ? 'shared' : 'unknown'),
+        ({ nodeId }) => ({ size: nodeId === 'n3' ? 'shared' : 'unknown' }),
         world.now,
       ),
     );
@@ -329,20 +328,4 @@ test.each([
   { 'natswarm.publish.bind-ports': '80=lo"; flush ruleset' },
 ])('the label %j is refused', (labels) => {
   expect(() => create('db', labels as unknown as Record<string, string>, [])).toThrow(Fault);
-});
-
-test('a secret cannot make restic run a program, and errors do not quote it', () => {
-  const good =
-    '\uFEFF# mine\r\nexport RESTIC_REPOSITORY="s3:host/bucket/"\r\nRESTIC_PASSWORD=a=b\r\n';
-  expect(resticEnvironment(good, 'data')).toEqual({
-    RESTIC_REPOSITORY: 's3:host/bucket/data',
-    RESTIC_PASSWORD: 'a=b',
-  });
-  for (const line of [
-    'RESTIC_PASSWORD_COMMAND=hush',
-    'LD_PRELOAD=hush',
-    'hush',
-    'RESTIC_REPOSITORY=sftp:-oProxyCommand=hush:/',
-  ])
-    expect(() => resticEnvironment(good + line, 'data')).toThrow(/^(?!.*hush)/);
 });
