@@ -24,6 +24,7 @@ import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
 import { nodeRoutes } from './routes/node.ts';
+import { noticeRoutes } from './routes/notice.ts';
 import { proxyRoutes } from './routes/proxy.ts';
 import { rebalanceRoutes } from './routes/rebalance.ts';
 import { registryRoutes } from './routes/registry.ts';
@@ -167,6 +168,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...rebalanceRoutes(deps),
     ...volumeRoutes(deps),
     ...localVolumeRoutes(deps),
+    ...noticeRoutes(deps),
     ...proxyRoutes(deps),
     ...registryRoutes(deps),
   };

@@ -122,7 +122,7 @@ export class SwarmNode {
         identity: this.#own.current,
         isLocked: this.#own.isLocked,
         isConnected: parts.agent?.isConnected() === true,
-        leaveWarning: leaveWarning(parts.running.current?.view()),
+        leaveWarning: leaveWarning(parts.running.current?.view(), this.#own.current?.nodeId),
       }),
       report: ({ id = 0, result, error }) => {
         const reply = this.#replies.get(id);

@@ -12,6 +12,7 @@ import { hangUp } from '../http/sink.ts';
 import { reasonsOr } from '../view/meta.ts';
 import { explainedNode, nodeView } from '../view/node.ts';
 import { readDescription, readNodeSpec } from '../view/readable.ts';
+import { okOrWarnings } from './notice.ts';
 
 export function nodeRoutes(deps: Deps): Routes {
   return {
@@ -61,17 +62,16 @@ export const nodeActions: Omit<ObjectActions, 'create'> = {
       nodeSpecFrom(spec);
       throw unknownObject('node', word);
     }
-    await swarm.command('node.update', { id: node.id, version, spec, ...caller });
+    const result = await swarm.command('node.update', { id: node.id, version, spec, ...caller });
     if (node.spec.Role === 'worker') await untilPromoted(swarm, node.id, signal);
-    return ok();
+    return okOrWarnings(result);
   },
 
   async remove({ swarm }, caller, word, signal, force = false) {
     const { id, spec, status } = getNode(await swarm.read(), word);
     if (spec.Role === 'worker' && (force || status.state !== 'ready'))
       await untilReleased(swarm, id, signal);
-    await swarm.command('node.remove', { id, force, ...caller });
-    return ok();
+    return okOrWarnings(await swarm.command('node.remove', { id, force, ...caller }));
   },
 };
 

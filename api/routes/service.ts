@@ -21,6 +21,7 @@ import {
   serviceStatus,
   serviceView,
 } from '../view/service.ts';
+import { okOrWarnings } from './notice.ts';
 
 export function serviceRoutes(deps: Deps): Routes {
   return {
@@ -158,7 +159,6 @@ export const serviceActions: ObjectActions = {
 
   async remove({ swarm }, caller, word) {
     const { id } = getService(await swarm.read(), word);
-    await swarm.command('service.remove', { id, ...caller });
-    return ok();
+    return okOrWarnings(await swarm.command('service.remove', { id, ...caller }));
   },
 };

@@ -11,6 +11,7 @@ import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';
 import { programFindings } from './programs.ts';
 import { swarmFindings } from './swarm.ts';
+import { volumeFindings } from './volumes.ts';
 
 export interface DoctorOptions {
   readonly host?: string;
@@ -32,6 +33,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     const trees = askDaemonJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1', 'GET');
     const checks = [
       findHost(host).then(swarmFindings).catch(unchecked('swarm')),
+      findHost(host).then(volumeFindings).catch(unchecked('volumes')),
       trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clocks')),
     ];
     findings.push(...(await Promise.all(checks)).flat());

@@ -7,6 +7,7 @@ import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.
 import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { backupSecretNote, withNote } from '../volumes/consequences.ts';
 import { Body } from './body.ts';
 import type { Command } from './command.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
@@ -51,17 +52,16 @@ export const removeOf = (kind: DependencyKind): Command => ({
     // removing the newest version removes all
     const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
     const ids = new Set(versions.map(({ id }) => id));
-    const users = [...view.list('service')]
-      .filter((service) =>
-        specsInUse(service)
-          .flatMap(({ TaskTemplate }) => referencesOf(TaskTemplate.ContainerSpec))
-          .some((one) => one.kind === kind && ids.has(one.id)),
-      )
-      .map((service) => service.spec.Name);
-    if (users.length > 0)
-      throw invalid(
-        `${kind} '${spec.Name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${users.join(', ')}`,
-      );
+    const users = [...view.list('service')].filter((service) =>
+      specsInUse(service)
+        .flatMap(({ TaskTemplate }) => referencesOf(TaskTemplate.ContainerSpec))
+        .some((one) => one.kind === kind && ids.has(one.id)),
+    );
+    if (users.length > 0) {
+      const names = users.map((service) => service.spec.Name).join(', ');
+      const refusal = `${kind} '${spec.Name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${names}`;
+      throw invalid(withNote(refusal, kind === 'secret' ? backupSecretNote(users) : ''));
+    }
     return { changes: versions.map(({ id }) => ({ op: 'delete', kind, id })), result: {} };
   },
 });

@@ -8,6 +8,8 @@ import { nodeSpecFrom } from '../spec/node.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
+import { nodeLossNote, nodeWarnings, withNote } from '../volumes/consequences.ts';
+import { conditionOf } from '../volumes/notices.ts';
 import { Body } from './body.ts';
 import type { Command, CommandContext } from './command.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
@@ -45,7 +47,7 @@ function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   return { role: stays ? node.role : spec.Role };
 }
 
-/** `{id, version, spec}` → `{}`; the spec replaces the old one. */
+/** `{id, version, spec}` → `{warnings?}`; the spec replaces the old one. */
 export const nodeUpdate: Command = {
   decide(view, _ctx, input) {
     const body = new Body('node.update', input);
@@ -55,7 +57,10 @@ export const nodeUpdate: Command = {
     if (node.spec.Role === 'manager' && spec.Role === 'worker') checkDemotion(view, node);
     checkSpecVersion(node, body.version());
     const fields = { spec, ...roleAfter(node, spec) };
-    return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result: {} };
+    const isChanged = spec.Availability !== node.spec.Availability;
+    const isWithdrawn = isChanged && spec.Availability !== 'active';
+    const result = isWithdrawn ? nodeWarnings(view, node.id, conditionOf({ ...node, spec })) : {};
+    return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result };
   },
 };
 
@@ -85,24 +90,28 @@ function orphans(view: View, nodeId: string, ctx: CommandContext): Change[] {
   return changes;
 }
 
-/** `{id, force?}` → `{}` */
+/** `{id, force?}` → `{warnings?}` */
 export const nodeRemove: Command = {
   decide(view, ctx, input) {
     const body = new Body('node.remove', input);
     const { id, spec, role, status } = nodeOf(view, body.id());
+    const refuse = (text: string): Fault =>
+      new Fault('FailedPrecondition', withNote(text, nodeLossNote(view, id)));
     if (spec.Role === 'manager')
-      throw new Fault(
-        'FailedPrecondition',
+      throw refuse(
         `node ${id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
       );
     if (!body.flag('force') && status.state === 'ready')
-      throw new Fault('FailedPrecondition', `node ${id} is not down and can't be removed`);
+      throw refuse(`node ${id} is not down and can't be removed`);
     // the log's group would keep a server that can no longer connect, and a group of two would lose its majority
     if (role === 'manager')
       throw new Fault(
         'FailedPrecondition',
         `node ${id} is being demoted: the state log still needs it. See "docker node inspect" of the managers, and try again`,
       );
-    return { changes: [...orphans(view, id, ctx), { op: 'delete', kind: 'node', id }], result: {} };
+    return {
+      changes: [...orphans(view, id, ctx), { op: 'delete', kind: 'node', id }],
+      result: nodeWarnings(view, id, 'removed'),
+    };
   },
 };

@@ -31,6 +31,7 @@ import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { serviceRemovalWarnings } from '../volumes/consequences.ts';
 import { startFirstWarnings } from '../volumes/warnings.ts';
 import { Body } from './body.ts';
 import type { Command } from './command.ts';
@@ -269,12 +270,14 @@ export const serviceMove: Command = {
   },
 };
 
-/** `{id}` → `{}`. The service's reconciler stops its tasks afterwards. */
+/** `{id}` → `{warnings?}`. The service's reconciler stops its tasks afterwards. */
 export const serviceRemove: Command = {
   decide(view, _ctx, input) {
     const id = new Body('service.remove', input).id();
-    if (view.service(id) === undefined) throw objectNotFound('service', id);
-    return { changes: [{ op: 'delete', kind: 'service', id }], result: {} };
+    const service = view.service(id);
+    if (service === undefined) throw objectNotFound('service', id);
+    const result = serviceRemovalWarnings(view, service);
+    return { changes: [{ op: 'delete', kind: 'service', id }], result };
   },
 };
 

@@ -1,5 +1,6 @@
 import { isVoter, majorityOf, placedManagers } from '../../../domain/members/form.ts';
 import type { View } from '../../../domain/store/view.ts';
+import { nodeLossNote, swarmLossNote } from '../../../domain/volumes/consequences.ts';
 
 /** Texts of Docker's daemon about a node's membership. */
 export const dockerTexts = {
@@ -32,16 +33,18 @@ export const dockerTexts = {
     'You are attempting to leave the swarm on a node that is participating as a manager. Removing the last manager erases all current state of the swarm. Use `--force` to ignore this message. ',
 } as const;
 
-/** What the cluster would lose with this manager, as far as it knows; Docker's text. */
-export function leaveWarning(view: View | undefined): string {
-  const voters = view === undefined ? [] : placedManagers(view).filter(isVoter);
+/** What the cluster would lose with this manager, as far as it knows: Docker's text, then its volumes and backup jobs. */
+export function leaveWarning(view: View | undefined, nodeId = ''): string {
+  if (view === undefined) return dockerTexts.lastManager;
+  const voters = placedManagers(view).filter(isVoter);
   const reachable = voters.filter(({ manager }) => manager.reachability === 'reachable').length;
-  if (voters.length <= 1) return dockerTexts.lastManager;
+  if (voters.length <= 1) return dockerTexts.lastManager + swarmLossNote(view);
   const left = reachable - 1;
   const loses = left < majorityOf(voters.length);
+  const note = nodeLossNote(view, nodeId);
   return `${dockerTexts.leavingManager}${
     loses
       ? `Removing this node leaves ${left} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. `
       : 'Doing so may lose the consensus of your cluster. '
-  }${dockerTexts.leavingHint}`;
+  }${dockerTexts.leavingHint}${note && ` ${note}`}`;
 }

@@ -1,0 +1,147 @@
+import type { Service } from '../model/objects.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { listed } from '../troubles/trouble.ts';
+import { backupJobOf } from './backup.ts';
+import { claimsOf } from './claims.ts';
+import { copiesIn, type Home, hostOfNode, isNodeUp } from './copies.ts';
+import {
+  bounded,
+  holdsData,
+  Leftovers,
+  type NodeCondition,
+  type Notice,
+  protectionOf,
+  recordedUsers,
+  strandedJob,
+  strandedVolume,
+} from './notices.ts';
+
+/**
+ * What a command does to volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response to
+ * these commands, so its users get `…Note`, which continues one of Docker's refusals. Other clients also get `…Warnings`.
+ */
+
+const warningsMax = 20;
+
+/** Volumes without a backup come first, so that a shortened list names them. */
+const byRisk = (homes: readonly Home[]): readonly Home[] =>
+  homes.toSorted((a, b) => (a.lastBackupAt ?? 0) - (b.lastBackupAt ?? 0));
+
+/** A part of a command's result; empty if there is nothing to report. */
+interface Warned {
+  readonly warnings?: readonly string[];
+}
+
+function warned(find: () => readonly Notice[]): Warned {
+  try {
+    const warnings = bounded(find(), warningsMax).map(
+      ({ name, what, remedy }) => `${name} ${what}: ${remedy}`,
+    );
+    return warnings.length > 0 ? { warnings } : {};
+  } catch {
+    // an unreadable record must not prevent a drain, or its own removal
+    return {};
+  }
+}
+
+/** @param condition the node's, after the command */
+export const nodeWarnings = (
+  view: View,
+  nodeId: string,
+  condition: NodeCondition | undefined,
+): Warned =>
+  warned(() => {
+    if (condition === undefined) return [];
+    const leaving = condition === 'drained' ? unpinnedOn(view, nodeId) : undefined;
+    return byRisk([...view.list('home')]).flatMap((home) => {
+      const copy = copiesIn(home, 'live').find((one) => one.nodeId === nodeId);
+      if (copy === undefined) return [];
+      const volume = strandedVolume(view, home, copy, condition);
+      // by the time of a move, the home would be the new, empty volume
+      const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${home.id} --node ${hostOfNode(view, nodeId)}"`;
+      if (leaving?.has(home.id)) return [{ ...volume, remedy }];
+      const job = backupJobOf(view, home.id);
+      return job ? [volume, strandedJob(view, job, home, copy, condition)] : [volume];
+    });
+  });
+
+/** The volumes that this node's tasks use under the policy `prefer`. */
+const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
+  new Set(
+    [...view.tasksOfNode(nodeId)]
+      .filter(({ desired }) => isWanted(desired))
+      .flatMap((task) => claimsOf(view, task))
+      .flatMap(({ name, isPinned }) => (isPinned ? [] : name)),
+  );
+
+export const serviceRemovalWarnings = (view: View, service: Service): Warned =>
+  warned(() => {
+    const { Name, TaskTemplate } = service.spec;
+    const { volume } = backupPlanOf(TaskTemplate) ?? {};
+    if (volume !== undefined) {
+      const remedy = `its snapshots are kept; run "natswarm volume backup ${volume}" with --secret and a method to resume`;
+      return [{ name: `volume ${volume}`, what: 'is no longer backed up', remedy }];
+    }
+    const homes = [...view.list('home')].filter((home) => recordedUsers(home).includes(Name));
+    if (homes.length === 0) return [];
+    const leftovers = new Leftovers(view, service);
+    return byRisk(homes).flatMap((home) => {
+      const job = backupJobOf(view, home.id);
+      return [...leftovers.ofVolume(home), ...(job ? leftovers.ofJob(job, home) : [])];
+    });
+  });
+
+/** Without a home, a leftover copy may be the last one. */
+function dependsOn(home: Home, nodeId: string): boolean {
+  const live = copiesIn(home, 'live');
+  const copies = live.length > 0 || home.isReleased ? live : home.copies.filter(holdsData);
+  return !home.isShared && copies.some((copy) => copy.nodeId === nodeId);
+}
+
+const named = (noun: string, names: readonly string[]): string =>
+  `${noun}${names.length > 1 ? 's' : ''} ${listed(names)}`;
+
+const jobsOf = (view: View, homes: readonly Home[]): readonly string[] =>
+  homes.flatMap(({ id }) => backupJobOf(view, id)?.spec.Name ?? []);
+
+/** Sentences on what the swarm would lose with this node; '' if nothing. */
+export function nodeLossNote(view: View, nodeId: string): string {
+  const homes = byRisk([...view.list('home')].filter((home) => dependsOn(home, nodeId)));
+  if (homes.length === 0) return '';
+  const host = hostOfNode(view, nodeId);
+  const volumes = homes.map((home) => `${home.id} (${protectionOf(view, home, nodeId)})`);
+  const jobs = jobsOf(view, homes);
+  const stopped = jobs.length > 0 ? `, and ${named('backup job', jobs)} could not run` : '';
+  const remedy = isNodeUp(view, nodeId)
+    ? `Run "natswarm volume move --from ${host}" first`
+    : `Bring the node back and run "natswarm volume move --from ${host}", or run "natswarm volume restore VOLUME --to NODE"`;
+  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${remedy}.`;
+}
+
+/** The same for the last manager, with which the swarm ends. */
+export function swarmLossNote(view: View): string {
+  const homes = byRisk([...view.list('home')].filter((home) => copiesIn(home, 'live').length > 0));
+  if (homes.length === 0) return '';
+  const volumes = named(
+    'volume',
+    homes.map(({ id }) => id),
+  );
+  const jobs = jobsOf(view, homes);
+  const erased =
+    jobs.length > 0 ? `, along with ${named('backup job', jobs)} and the repository secrets` : '';
+  return `The data of ${volumes} stays on disk, but the record of its location is erased${erased}. Run "natswarm volume ls" and "natswarm backup FILE" first.`;
+}
+
+/** Explains the backup jobs among the users of a secret; '' if there are none. */
+export function backupSecretNote(users: readonly Service[]): string {
+  const volumes = users.flatMap(({ spec }) => backupPlanOf(spec.TaskTemplate)?.volume ?? []);
+  const [job, other] = users.filter(({ spec }) => backupPlanOf(spec.TaskTemplate));
+  if (job === undefined) return '';
+  return `The backups of ${named('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${other ? 'JOB' : job.spec.Name}" first.`;
+}
+
+/** Appends a note to a refusal that has no final period. */
+export const withNote = (refusal: string, note: string): string =>
+  note === '' ? refusal : `${refusal}. ${note}`;

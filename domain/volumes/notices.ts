@@ -1,0 +1,181 @@
+import type { Node, Service } from '../model/objects.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import type { View } from '../store/view.ts';
+import { listed } from '../troubles/trouble.ts';
+import { localMountsOf } from './claims.ts';
+import { copiesIn, type Home, hostOfCopy, isOrphanedVolume } from './copies.ts';
+
+/** A volume or backup job that has lost its node or its service. Unlike a trouble it raises no alert, because that is usually intended. */
+export interface Notice {
+  /** `volume data`, `backup job data-backup`. */
+  readonly name: string;
+  /** Continues the name: `cannot run: …`. */
+  readonly what: string;
+  readonly remedy: string;
+}
+
+/** Why a node starts no tasks. */
+export type NodeCondition = 'drained' | 'paused' | 'down' | 'removed';
+
+export function conditionOf(
+  node: Pick<Node, 'spec' | 'status'> | undefined,
+): NodeCondition | undefined {
+  if (node === undefined) return 'removed';
+  if (node.status.state === 'down') return 'down';
+  return ({ drain: 'drained', pause: 'paused', active: undefined } as const)[
+    node.spec.Availability
+  ];
+}
+
+export const holdsData = ({ state, isPruned }: VolumeCopy): boolean =>
+  !isPruned && ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(state);
+
+/** What remains if this node is lost: `only copy, never backed up`. */
+export function protectionOf(view: View, { copies, lastBackupAt }: Home, nodeId: string): string {
+  const others = copies
+    .filter((copy) => copy.nodeId !== nodeId && holdsData(copy) && view.node(copy.nodeId))
+    .map((copy) => hostOfCopy(view, copy));
+  const backup =
+    lastBackupAt === undefined
+      ? 'never backed up'
+      : `last backup ${new Date(lastBackupAt).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return `${others.length > 0 ? `a different version is on ${listed([...new Set(others)])}` : 'only copy'}, ${backup}`;
+}
+
+const onNode = (view: View, copy: VolumeCopy, condition: NodeCondition): string =>
+  `is on node ${hostOfCopy(view, copy)}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
+
+export function strandedVolume(
+  view: View,
+  home: Home,
+  copy: VolumeCopy,
+  condition: NodeCondition,
+): Notice {
+  const [{ id }, host] = [home, hostOfCopy(view, copy)];
+  const restore =
+    home.lastBackupAt === undefined ? '' : `, run "natswarm volume restore ${id} --to NODE"`;
+  const replace = `${restore}, or give up the data with "natswarm volume release ${id}"`;
+  const move = `run "natswarm volume move ${id} --to NODE", or "docker node update --availability active ${host}"`;
+  const remedies: Readonly<Record<NodeCondition, string>> = {
+    drained: move,
+    paused: move,
+    down: `bring the node back${replace}`,
+    removed: `rejoin the node and run "natswarm volume adopt ${id} --node ${host}"${replace}`,
+  };
+  return {
+    name: `volume ${id}`,
+    what: `${onNode(view, copy, condition)} (${protectionOf(view, home, copy.nodeId)})`,
+    remedy: remedies[condition],
+  };
+}
+
+const jobNotice = ({ spec: { Name } }: Service, what: string, alternative: string): Notice => ({
+  name: `backup job ${Name}`,
+  what,
+  remedy: `${alternative}, or remove the job with "docker service rm ${Name}"; its snapshots are kept`,
+});
+
+export const strandedJob = (
+  view: View,
+  job: Service,
+  { id }: Home,
+  copy: VolumeCopy,
+  condition: NodeCondition,
+): Notice =>
+  jobNotice(
+    job,
+    `cannot run: volume ${id} ${onNode(view, copy, condition)}`,
+    'move or restore the volume to an active node',
+  );
+
+export const jobWithoutVolume = (job: Service, volume: string): Notice =>
+  jobNotice(
+    job,
+    `cannot run: volume ${volume} has no home`,
+    `run "natswarm volume restore ${volume} --to NODE"`,
+  );
+
+/** The names of the services that are recorded as a volume's users. */
+export const recordedUsers = (home: Home): readonly string[] => [
+  ...new Set(
+    copiesIn(home, 'live').flatMap(({ users }) =>
+      users.map((user) => user.slice(0, user.lastIndexOf('.'))),
+    ),
+  ),
+];
+
+/** Finds what removed services have left behind. */
+export class Leftovers {
+  readonly #view: View;
+  readonly #removed: Service | undefined;
+  /** Global services and the policy `any` use volumes without being recorded. */
+  readonly #mounted: ReadonlySet<string | undefined>;
+
+  /** @param removed a service that counts as removed, though the view still has it */
+  constructor(view: View, removed?: Service) {
+    this.#view = view;
+    this.#removed = removed;
+    this.#mounted = new Set(
+      [...view.list('service')]
+        .filter(({ id, spec }) => id !== removed?.id && !backupPlanOf(spec.TaskTemplate))
+        .flatMap(({ spec }) => localMountsOf(spec.TaskTemplate).map(({ Source }) => Source)),
+    );
+  }
+
+  ofVolume(home: Home): readonly Notice[] {
+    const { id, anonymousOf } = home;
+    const copies = copiesIn(home, 'live').filter(({ nodeId }) => this.#view.node(nodeId));
+    const [first] = copies;
+    if (first === undefined || !this.#isLeftOver(home)) return [];
+    const hosts = listed(copies.map((copy) => hostOfCopy(this.#view, copy)));
+    return [
+      {
+        name: `volume ${id}`,
+        what: `is kept on ${hosts} after the removal of ${listed(recordedUsers(home))} (${protectionOf(this.#view, home, first.nodeId)})`,
+        remedy: anonymousOf
+          ? `delete it with "natswarm volume prune ${id}"`
+          : `deploy again to use it, or delete it with "docker volume rm ${id}" on ${hosts}`,
+      },
+    ];
+  }
+
+  ofJob(job: Service, home: Home): readonly Notice[] {
+    const { method, service } = backupPlanOf(job.spec.TaskTemplate) ?? {};
+    const isLeftOver = this.#isLeftOver(home);
+    const redeploy = 'deploy the service again';
+    if (method === 'stop')
+      return isLeftOver
+        ? [jobNotice(job, `is kept and still backs up the unused volume ${home.id}`, redeploy)]
+        : [];
+    if (service === undefined ? !isLeftOver : this.#exists(service)) return [];
+    const what = `is kept but cannot run: its dump needs the removed service ${service ?? listed(recordedUsers(home))}`;
+    return [jobNotice(job, what, redeploy)];
+  }
+
+  #exists(name: string): boolean {
+    const service = this.#view.serviceByName(name);
+    return service !== undefined && service.id !== this.#removed?.id;
+  }
+
+  #isLeftOver(home: Home): boolean {
+    const users = recordedUsers(home);
+    // a volume that never had a user was imported or restored on purpose
+    if (users.length === 0 || this.#mounted.has(home.id)) return false;
+    // a new service of the same name does not inherit an anonymous volume
+    return isOrphanedVolume(this.#view, home) || !users.some((name) => this.#exists(name));
+  }
+}
+
+/** The first notices, and one that counts the others. */
+export const bounded = (notices: readonly Notice[], max: number): readonly Notice[] =>
+  notices.length <= max
+    ? notices
+    : [
+        ...notices.slice(0, max - 1),
+        {
+          name: `${notices.length - max + 1} more`,
+          what: 'volumes and backup jobs are affected',
+          remedy: 'run "natswarm volume ls"',
+        },
+      ];
