@@ -1,11 +1,11 @@
 import type Docker from 'dockerode';
-import { posix } from 'node:path';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Labels, Mount } from '../domain/model/spec.ts';
 import { sameData } from '../domain/same-data.ts';
 import { anonymousVolumeName, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { hasStatus } from './docker-errors.ts';
+import { cleanTarget, previousVolumes, takeOver } from './volume-takeover.ts';
 
 export interface EngineVolume {
   readonly Driver: string;
@@ -57,15 +57,19 @@ export async function withKeptVolumes(
   mounts: readonly Mount[] = [],
 ): Promise<readonly Mount[]> {
   const { Config } = await docker.getImage(image).inspect();
-  const clean = (path = ''): string => posix.resolve('/', path);
-  const targets = new Set(Object.keys(Config.Volumes ?? {}).map(clean));
-  for (const { Target } of mounts) targets.delete(clean(Target));
-  return [...mounts, ...[...targets].map((Target): Mount => ({ Type: 'volume', Target }))].map(
-    (mount) => {
-      const Source = anonymousVolumeName(task, clean(mount.Target));
-      return mount.Type === 'volume' && !mount.Source && isVolumeName(Source)
-        ? { ...mount, Source }
-        : mount;
-    },
+  const targets = new Set(Object.keys(Config.Volumes ?? {}).map(cleanTarget));
+  for (const { Target } of mounts) targets.delete(cleanTarget(Target));
+  const all = [...mounts, ...[...targets].map((Target): Mount => ({ Type: 'volume', Target }))];
+  const isAnonymous = ({ Type, Source }: Mount): boolean => Type === 'volume' && !Source;
+  if (!all.some(isAnonymous)) return all;
+  const previous = await previousVolumes(docker, task);
+  return Promise.all(
+    all.map(async (mount) => {
+      const target = cleanTarget(mount.Target);
+      const Source = anonymousVolumeName(task, target);
+      if (!isAnonymous(mount) || !isVolumeName(Source)) return mount;
+      const from = previous.get(target);
+      return from ? takeOver(docker, from, { ...mount, Source }) : { ...mount, Source };
+    }),
   );
 }

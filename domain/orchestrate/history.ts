@@ -3,6 +3,7 @@ import { isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { retainedDonor } from '../volumes/takeover.ts';
 import { isOver, type ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, endedItself, newestOf, type Slot } from './slot.ts';
 import { stepOf } from './update-steps.ts';
@@ -12,23 +13,24 @@ const retentionDefault = 5;
 
 /**
  * Deletes old tasks (swarm-compat §4.4). The newest task of a slot always stays, because it decides whether the slot may
- * be filled again.
+ * be filled again. So does a task whose anonymous volumes a successor has yet to take over.
  */
 export function pruneHistory(builder: ServicePlanBuilder, slot: Slot): void {
   // in a job's slot the complete task decides that
   const newest = (isJob(builder.service) && completionOf(slot)) || newestOf(slot);
+  const donor = retainedDonor(builder.view, builder.service, slot.tasks);
+  const isDisposable = (task: Task): boolean =>
+    task !== newest && task !== donor && !isWanted(task.desired);
   for (const task of slot.tasks) {
     if (task.desired === 'remove') builder.remove(slot, task);
-    else if (task !== newest && task.status.state === 'orphaned' && !isWanted(task.desired))
-      builder.delete(slot, task);
+    else if (isDisposable(task) && task.status.state === 'orphaned') builder.delete(slot, task);
   }
   const kept = slot.tasks.filter((task) => task.desired !== 'remove');
   const limit = retention(builder);
   // The update's delay counts from the end of its step.
   const step = isActive(builder.service) ? stepOf(builder, slot) : undefined;
   const over = kept.filter(
-    (task) =>
-      task !== newest && task !== step && !isWanted(task.desired) && isOver(builder.view, task),
+    (task) => isDisposable(task) && task !== step && isOver(builder.view, task),
   );
   // Restart attempts are counted from the history, so other tasks are deleted first. The newest task counts too.
   const counted = over.filter((task) => countsAsAttempt(builder, task));

@@ -1,6 +1,7 @@
 import { limits } from '../limits.ts';
 import { containerName, type Node, type Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
+import { isHere } from '../network/table.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { keepsAnonymous, volumePeersIn } from '../spec/volume-labels.ts';
@@ -13,7 +14,7 @@ import {
   tracksVolumes,
   type VolumeClaim,
 } from '../volumes/claims.ts';
-import { copiesIn, type Home } from '../volumes/copies.ts';
+import { copiesIn, type Home, hostOfNode, isNodeUp } from '../volumes/copies.ts';
 import type { HomeDrafts } from '../volumes/drafts.ts';
 import { type Expectations, expectationsOf } from '../volumes/expectations.ts';
 import {
@@ -27,6 +28,7 @@ import {
   type Wait,
 } from '../volumes/homes.ts';
 import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { donorsOf, isDonor } from '../volumes/takeover.ts';
 import { explainRefusal } from './explain.ts';
 import { type Filter, onNode, readyFilter } from './filter.ts';
 import type { NodeSet } from './node-set.ts';
@@ -51,7 +53,9 @@ interface Need extends VolumeClaim {
 
 /** Whether the task is placed by its volumes or its owner, and not like any other task of its service. */
 export const hasAffinity = (view: View, task: Task): boolean =>
-  ownerNameOf(task.spec) !== undefined || localClaimsOf(view, task).length > 0;
+  ownerNameOf(task.spec) !== undefined ||
+  localClaimsOf(view, task).length > 0 ||
+  isDonor(view, task);
 
 /** The same for waiting tasks with the spec of `first`. Only anonymous volumes and sidecars differ between slots. */
 export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
@@ -59,6 +63,8 @@ export function anyHasAffinity(view: View, first: Task, ids: readonly string[]):
   if (ownerNameOf(first.spec) !== undefined) return true;
   if (first.nodeId !== '') return false;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
+  const donors = donorsOf(view, first.serviceId);
+  if (donors.size > 0 && ids.some((id) => donors.has((view.task(id) ?? first).slot))) return true;
   const mayDiffer =
     keepsAnonymous(first.serviceLabels) || sidecarsOf(view, first.serviceName).length > 0;
   return (
@@ -79,17 +85,25 @@ export function affinityOf(
   if (owner !== undefined && 'err' in owner) return owner;
   const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
   if ('err' in needs) return needs;
+  const donor = donorsOf(view, task.serviceId).get(task.slot);
+  const wait = donor && waitForDonor(view, donor, now);
+  if (wait) return wait;
   const placed = needs.filter(({ copies }) => copies.length > 0);
   const pinned = placed.filter(({ isPinned }) => isPinned);
   const required = [
-    ...filters.map((filter) => (filter === readyFilter ? readyOrHome(placed, owner) : filter)),
+    ...filters.map((filter) =>
+      filter === readyFilter ? readyOrHome(placed, owner, donor) : filter,
+    ),
     ...(owner
       ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
       : []),
     ...pinned.map(atHome),
     ...needs.map(avoidLeftovers),
   ];
-  const preferred = placed.filter(({ isPinned }) => !isPinned).map(atHome);
+  const preferred = [
+    ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
+    ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
+  ];
   const wishes = [
     [...preferred, ...nearPeers(view, homes, task)],
     preferred,
@@ -126,6 +140,19 @@ function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): 
   return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
     ? { err: '' }
     : undefined;
+}
+
+function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
+  const { nodeId, desired } = donor;
+  const until = awaitedUntil(view.node(nodeId));
+  if (until > now)
+    return {
+      err: `waiting for node ${hostOfNode(view, nodeId)}, which may have the task's anonymous volumes`,
+      until,
+    };
+  // until it has stopped, it holds ports and resources that its successor may need on that node
+  const isStopping = isHere(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
+  return isStopping ? { err: '' } : undefined;
 }
 
 function volumeNeeds(
@@ -167,14 +194,20 @@ const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
   );
 
 /** The cooldown of a flapping node must not separate tasks from their data. */
-const readyOrHome = (needs: readonly Need[], owner: Task | undefined): Filter => ({
+const readyOrHome = (
+  needs: readonly Need[],
+  owner: Task | undefined,
+  donor: Task | undefined,
+): Filter => ({
   ...readyFilter,
   accepts: ({ isReady, recordError, node }) =>
     isReady ||
     (recordError === undefined &&
       node.status.state === 'ready' &&
       node.spec.Availability === 'active' &&
-      (owner !== undefined || needs.some(({ copies }) => isOn(copies, node)))),
+      (owner !== undefined ||
+        node.id === donor?.nodeId ||
+        needs.some(({ copies }) => isOn(copies, node)))),
 });
 
 const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[] =>

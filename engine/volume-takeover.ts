@@ -1,0 +1,85 @@
+import type Docker from 'dockerode';
+import type { ContainerInspectInfo, VolumeCreateOptions } from 'dockerode';
+import { existsSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { dirname, posix } from 'node:path';
+import { compareText } from '../domain/ids.ts';
+import { type Task, taskName } from '../domain/model/objects.ts';
+import type { Mount } from '../domain/model/spec.ts';
+import { hasStatus } from './docker-errors.ts';
+import { asBody } from './engine-client.ts';
+
+/* A task takes over the anonymous volumes of its slot's previous container. domain/volumes/takeover.ts has the leader's part. */
+
+/** Marks a mount that names an anonymous volume on natswarm's behalf, not on a user's. */
+const inheritedLabel = 'natswarm.inherited';
+
+const isEngineName = (name = ''): boolean => /^[0-9a-f]{64}$/.test(name);
+
+export const cleanTarget = (path = ''): string => posix.resolve('/', path);
+
+/** The names of the anonymous volumes of the slot's previous container, by path. */
+export async function previousVolumes(
+  docker: Docker,
+  task: Task,
+): Promise<ReadonlyMap<string, string>> {
+  const label = [`com.docker.swarm.service.id=${task.serviceId}`];
+  const listed = (await docker.listContainers({ all: true, filters: { label } })).filter(
+    ({ Labels }) => Labels['com.docker.swarm.task.name']?.startsWith(`${taskName(task)}.`),
+  );
+  if (!listed.some(({ Mounts }) => Mounts.some(({ Name }) => isEngineName(Name)))) return new Map();
+  const containers: ContainerInspectInfo[] = [];
+  for (const { Id } of listed)
+    try {
+      containers.push(await docker.getContainer(Id).inspect());
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+    }
+  // a container that was never started sorts first
+  const previous = containers
+    .toSorted(
+      (a, b) =>
+        Date.parse(a.State.StartedAt) - Date.parse(b.State.StartedAt) ||
+        compareText(a.Created, b.Created),
+    )
+    .at(-1);
+  const namedByUser = ((previous?.HostConfig.Mounts ?? []) as readonly Mount[])
+    .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[inheritedLabel] === undefined)
+    .map(({ Source }) => Source);
+  return new Map(
+    previous?.Mounts.flatMap(({ Name = '', Destination }) =>
+      isEngineName(Name) && !namedByUser.includes(Name) ? [[cleanTarget(Destination), Name]] : [],
+    ),
+  );
+}
+
+/**
+ * Moves the data of the anonymous volume `from` into the volume that `mount` names, unless that has data. Resolves with the
+ * mount to use. The move is a single rename, so it is atomic and repeatable, and a container that still runs keeps its files.
+ */
+export async function takeOver(docker: Docker, from: string, mount: Mount): Promise<Mount> {
+  const { Labels, DriverConfig } = mount.VolumeOptions ?? {};
+  const inPlace: Mount = {
+    ...mount,
+    Source: from,
+    VolumeOptions: { ...mount.VolumeOptions, Labels: { ...Labels, [inheritedLabel]: 'true' } },
+  };
+  const old = await docker.getVolume(from).inspect();
+  if (old.Driver !== 'local') return inPlace;
+  // options name a device or a share, which has the data under any volume name
+  const hasOptions = Object.keys({ ...old.Options, ...DriverConfig?.Options }).length > 0;
+  if (hasOptions || (DriverConfig?.Name || 'local') !== 'local') return mount;
+  if (!existsSync(dirname(old.Mountpoint))) return inPlace;
+  const name = mount.Source ?? '';
+  await docker.createVolume(asBody<VolumeCreateOptions>({ Name: name, Labels }));
+  const { Mountpoint } = await docker.getVolume(name).inspect();
+  try {
+    await rename(old.Mountpoint, Mountpoint);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const wasMoved = code === 'ENOENT';
+    const hasData = code === 'ENOTEMPTY' || code === 'EEXIST';
+    if (!wasMoved && !hasData) return inPlace;
+  }
+  return mount;
+}
