@@ -48,7 +48,7 @@ export async function adaptProject(
   ]);
   const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
-  const target = { stack, projectDir, here, hasDefaultPolicy, services, tasks };
+  const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
   if (!isCurrent) warn('Services are not pinned to their volumes until all managers are upgraded.');
   const project = isCurrent ? withFieldsLabelled(withDataPlaced(given, target), stack) : given;
   const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs);

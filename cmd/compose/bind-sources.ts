@@ -4,9 +4,9 @@ import type { ComposeProject } from './stack-file.ts';
 /** Creates missing folders that services mount from this machine, as Compose does. */
 export function createBindSources({ services = {} }: ComposeProject): void {
   for (const { volumes = [] } of Object.values(services))
-    for (const { type, source, bind } of volumes) {
+    for (const { type, source, bind, 'x-on-pinned-node': isElsewhere } of volumes) {
       if (type !== 'bind' || source === undefined || bind === undefined) continue;
-      if (bind.create_host_path === false) continue;
+      if (bind.create_host_path === false || isElsewhere) continue;
       try {
         mkdirSync(source, { recursive: true });
       } catch {

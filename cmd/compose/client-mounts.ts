@@ -1,5 +1,5 @@
+import { pathOfMount, pathWithin } from './project-path.ts';
 import type { ComposeProject } from './stack-file.ts';
-import { pathOfMount } from './stateful.ts';
 
 /** Describes the bind mounts from the client's directories, which remote nodes lack. */
 export function clientMounts(
@@ -9,9 +9,8 @@ export function clientMounts(
   return Object.entries(services).flatMap(([name, { volumes = [] }]) =>
     volumes.flatMap((mount) => {
       const path = pathOfMount(mount);
-      const isOnClient =
-        mount.type === 'bind' && clientDirs.some((dir) => `${path}/`.startsWith(`${dir}/`));
-      if (!isOnClient) return [];
+      const isOnClient = clientDirs.some((dir) => pathWithin(dir, mount) !== undefined);
+      if (!isOnClient || mount['x-on-pinned-node']) return [];
       return mount.read_only
         ? `${name}: ${path} (read-only): use a config or a secret, or copy it into the image`
         : `${name}: ${path} (writable): use a named volume, or mount a small file read-only to send it as a config`;

@@ -9,6 +9,8 @@ export interface ServiceMounts {
     readonly target?: string;
     readonly read_only?: boolean;
     readonly bind?: { readonly create_host_path?: boolean };
+    /** The source is a path on the node to which the service is pinned, not on this machine. */
+    readonly 'x-on-pinned-node'?: boolean;
     readonly tmpfs?: { readonly size?: string };
   }[];
 }
