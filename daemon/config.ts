@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { newestLevel } from '../domain/format/levels.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { didYouMean } from '../domain/nearest.ts';
 import { nodeLabelsFrom } from '../domain/spec/node.ts';
 import { isTcp } from './api-url.ts';
+import { bundledProgram } from './bundled-programs.ts';
 import { readText } from './read-text.ts';
 import {
   bare,
@@ -21,11 +21,6 @@ import { parseJson } from '../lib/parse-json.ts';
 export type { Config };
 
 const defaultConfigFile = '/etc/natswarm/daemon.json';
-/** The nats-server that comes with natswarm: beside the program in a package, or installed by `deploy/install`. */
-const packagedServers = [
-  fileURLToPath(new URL('../nats-server', import.meta.url)),
-  '/usr/local/lib/natswarm/bin/nats-server',
-];
 
 const rows: readonly Setting[] = Object.values(settings);
 const nameOf = (setting: Setting): string => setting.flag.split(' ')[0] as string;
@@ -93,7 +88,7 @@ export function readConfig(command: Command): Config {
     featureLevel: Number(process.env[levelVariable] ?? newestLevel),
     unknownVariables: unknownVariables(process.env),
     engineSocket: values.engineSocket.replace(/^unix:\/\//, ''),
-    natsServer: values.natsServer ?? packagedServers.find(existsSync) ?? 'nats-server',
+    natsServer: values.natsServer ?? bundledProgram('nats-server'),
   });
 }
 

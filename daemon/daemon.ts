@@ -17,6 +17,7 @@ import { nodePorts } from './node/wire-node.ts';
 import { isShuttingDown } from './systemd.ts';
 import { version } from './version.ts';
 import { awaitEngine } from './await-engine.ts';
+import { pathWithBundledRestic } from './bundled-programs.ts';
 import { claimDirectory } from './directory.ts';
 import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import { apiSockets, takeInheritedSockets } from './inherited-sockets.ts';
@@ -41,6 +42,7 @@ const niceness = -5;
 /** Runs the daemon until SIGTERM or SIGINT. Sets the process' exit code; never rejects. */
 export async function runDaemon(config: Config, parts: DaemonParts = {}): Promise<void> {
   const logger = createLogger(config.logLevel);
+  process.env['PATH'] = pathWithBundledRestic(process.env['PATH']);
   // its reader may have ended
   process.stderr.on('error', () => undefined);
   try {

@@ -3,11 +3,12 @@
 # Sourced, never run. Everything is idempotent and works without a terminal.
 
 REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-# Binaries that are ours, not the package manager's (see install_nats).
+# Binaries that are ours, not the package manager's (see install_binary).
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 NODE_MIN=20
 DOCKER_MIN=28
 NATS_MIN=2.15.1
+RESTIC_MIN=0.19.1
 # The Debian suite that has what Debian 12 is too old for. Its packages run on Debian 12.
 SUITE=forky
 SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
@@ -15,6 +16,7 @@ SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
 # The LTS release in the Debian package and the image.
 NODE_LTS=24
 NATS_RELEASES=${NATS_RELEASES:-https://github.com/nats-io/nats-server/releases/download}
+RESTIC_RELEASES=${RESTIC_RELEASES:-https://github.com/restic/restic/releases/download}
 NODE_RELEASES=${NODE_RELEASES:-https://nodejs.org/dist}
 SUITE_FILES=(/etc/apt/sources.list.d/natswarm.sources /etc/apt/preferences.d/natswarm)
 
@@ -78,17 +80,19 @@ docker_cli_version() { have docker && version_of docker --version; }
 have_engine() { at_least "$(docker_engine_version)" "$DOCKER_MIN"; }
 have_docker_cli() { at_least "$(docker_cli_version)" "$DOCKER_MIN"; }
 
-# Path of a nats-server that is new enough; fails when there is none.
-nats_path() {
+# binary_path NAME MINIMUM VERSION-ARGUMENT: prints the path of a program that is new enough; fails when there is none.
+binary_path() {
   local candidate
-  for candidate in "$NATSWARM_BIN/nats-server" "$(command -v nats-server || true)"; do
+  for candidate in "$NATSWARM_BIN/$1" "$(command -v "$1" || true)"; do
     [ -x "$candidate" ] || continue
-    at_least "$(version_of "$candidate" --version)" "$NATS_MIN" || continue
+    at_least "$(version_of "$candidate" "$3")" "$2" || continue
     printf '%s\n' "$candidate"
     return
   done
   return 1
 }
+nats_path() { binary_path nats-server "$NATS_MIN" --version; }
+restic_path() { binary_path restic "$RESTIC_MIN" version; }
 
 # Which packages are missing, one a line. dockerd needs iptables; the cluster's networks need ip, nft and conntrack, and
 # the encrypted ones WireGuard.
@@ -106,7 +110,6 @@ missing_packages() {
   have nft || printf '%s\n' nftables
   have conntrack || printf '%s\n' conntrack
   have rsync || printf '%s\n' rsync
-  have restic || printf '%s\n' restic
   have wg || printf '%s\n' wireguard-tools
 }
 
@@ -156,14 +159,13 @@ apt_archive() {
       { n = split($1, suite, " "); for (i = 1; i <= n && !found; i++) if (suite[i] == codename || suite[i] == "stable" || suite[i] == "testing" || suite[i] == "unstable" || suite[i] == "sid") { print $2 "|" $3; found = 1 } }'
 }
 
-# add_suite REASON: on Debian only. Adds the suite, pinned so low that apt takes nothing from it but the packages named.
+# Adds the suite, pinned so low that apt installs nothing from it but the packages named. Fails on other systems than Debian.
 # It is left in place: without it these packages would get no updates.
 add_suite() {
   local archive uri key
-  is_debian && archive=$(apt_archive) && [ -n "$archive" ] ||
-    die "$1; install Docker Engine >= $DOCKER_MIN and nats-server >= $NATS_MIN yourself, then run this again"
+  is_debian && archive=$(apt_archive) && [ -n "$archive" ] || return
   uri=${archive%%|*} key=${archive#*|}
-  say "adding Debian suite $SUITE from this machine's own mirror, pinned so that only these come from it: $SUITE_PACKAGES"
+  say "adding Debian suite $SUITE from this machine's own mirror, pinned so that only these are installed from it: $SUITE_PACKAGES"
   {
     say "# Written by natswarm. Pinned in /etc/apt/preferences.d/natswarm."
     say "Types: deb"
@@ -203,25 +205,27 @@ with_no_service_start() {
 
 # ------------------------------------------------------------------------------------- install
 
-# Takes one binary out of a package, into our own folder, without installing the package:
+# put_binary FILE NAME: moves it into our own folder in one step, so that a running process keeps its file.
+put_binary() { install -D -m 755 "$1" "$NATSWARM_BIN/.$2.new" && mv -f "$NATSWARM_BIN/.$2.new" "$NATSWARM_BIN/$2"; }
+
+# unpack_binary PACKAGE[/SUITE] NAME: takes one binary out of a package, into our own folder, without installing the package:
 #   nats-server cannot be configured on Debian 12 (its post-install script fails), and its
-#   service is not wanted anyway; busybox-static would push out a busybox that is installed.
-unpack_binary() {
-  local package=$1 binary=$2 work
+#   service is not wanted anyway; busybox-static and restic would replace what is installed.
+unpack_binary() (
   work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
   # apt fetches as user _apt, which must be able to write here
   chmod 755 "$work"
   ! id _apt >/dev/null 2>&1 || chown _apt "$work"
-  (cd "$work" && apt_get download "$package" && dpkg-deb -x "$package"_*.deb tree) || {
-    rm -rf "$work"
-    die "could not get $package"
-  }
-  mkdir -p "$NATSWARM_BIN"
-  # moved into place in one step: a running server keeps its file
-  find "$work/tree" -type f -name "$binary" -perm -u+x -exec install -m 755 {} "$NATSWARM_BIN/.$binary.new" \;
-  mv -f "$NATSWARM_BIN/.$binary.new" "$NATSWARM_BIN/$binary"
-  rm -rf "$work"
-}
+  (cd "$work" && apt_get download "$1" && dpkg-deb -x ./*.deb tree) || die "could not get $1"
+  put_binary "$(find "$work/tree" -type f -name "$2" -perm -u+x -print -quit)" "$2"
+)
+
+# unpack_from_suite NAME: apt does not update an unpacked binary, so the suite stays only if it was there before.
+unpack_from_suite() (
+  [ -e "${SUITE_FILES[0]}" ] || trap 'rm -f "${SUITE_FILES[@]}"' EXIT
+  add_suite && unpack_binary "$1/$SUITE" "$1"
+)
 
 # Uses apt's downloader, which every supported system has, with the proxy that is configured for it.
 download() { /usr/lib/apt/apt-helper -q -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=1 download-file "$1" "$2" >&2; }
@@ -232,19 +236,38 @@ unpack_release() {
   local dir=$4 sum name
   download "$1/$2" "$dir/sums" && read -r sum name < <(grep -E " $3\$" "$dir/sums") && download "$1/$name" "$dir/archive" || return 1
   [ "$(sha256sum <"$dir/archive")" = "$sum  -" ] || die "$1/$name does not match its checksum"
-  tar --extract --gzip --no-same-owner --strip-components=1 --file "$dir/archive" --directory "$dir" && rm "$dir/archive" "$dir/sums"
+  if [[ $name == *.bz2 ]]; then
+    # One program, PROGRAM_VERSION_SYSTEM.bz2. A minimal system has no bzip2, but apt decompresses by file extension.
+    mv "$dir"/archive{,.bz2} && /usr/lib/apt/apt-helper cat-file "$dir/archive.bz2" >"$dir/${name%%_*}"
+  else
+    tar --extract --gzip --no-same-owner --strip-components=1 --file "$dir/archive" --directory "$dir"
+  fi && rm "$dir"/archive* "$dir/sums"
 }
 
-# install_nats DIR: from apt if its version is new enough, otherwise from the upstream release. DIR is for downloads.
-install_nats() {
-  if ! at_least "$(apt_candidate nats-server)" "$NATS_MIN"; then
-    if unpack_release "$NATS_RELEASES/v$NATS_MIN" SHA256SUMS "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz" "$1"; then
-      install -D -m 755 "$1/nats-server" "$NATSWARM_BIN/.nats-server.new" && mv -f "$NATSWARM_BIN"/{.nats-server.new,nats-server}
-      return
-    fi
-    add_suite "could not download nats-server from $NATS_RELEASES" || return
+# install_binary NAME VERSION RELEASES ARCHIVE: from apt if its version is new enough, otherwise from the upstream release, or if
+# that is unreachable, from the suite.
+install_binary() (
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  if at_least "$(apt_candidate "$1")" "$2"; then
+    unpack_binary "$1" "$1"
+  elif unpack_release "$3/v$2" SHA256SUMS "$4" "$work"; then
+    put_binary "$work/$1" "$1"
+  else
+    say "could not download $1 from $3" >&2
+    unpack_from_suite "$1" || die "found no $1 >= $2; install it yourself, then run this again"
   fi
-  unpack_binary nats-server nats-server
+)
+
+install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-server-v$NATS_MIN-linux-$(dpkg --print-architecture).tar.gz"; }
+
+# Only backups need restic, and they also work with the distribution's. So a failure here does not block an installation or an upgrade.
+install_restic() {
+  [ "$(id -u)" = 0 ] && have apt-get || return
+  say "to put into $NATSWARM_BIN: restic"
+  apt_get update || true # the upstream release does not need it
+  install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2" ||
+    have restic || apt_get install --no-install-recommends --no-remove restic
 }
 
 # Prints the path of a Node.js of the release NODE_LTS: the running one, the upstream release, or conda-forge's.
@@ -280,13 +303,12 @@ install_node() {
     trap 'rm -rf "$work"' EXIT
     unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-${cpu/amd64/x64}.tar.gz" "$work" ||
       die "could not download Node.js from $NODE_RELEASES; install Node.js >= $NODE_MIN yourself, then run this again"
-    install -D -m 755 "$work/bin/node" "$NATSWARM_BIN/.node.new"
-    mv -f "$NATSWARM_BIN"/{.node.new,node}
+    put_binary "$work/bin/node" node
   ) fi
   hash -r
 }
 
-# Brings the machine to: Docker Engine, docker CLI, nats-server and the small tools.
+# Brings the machine to: Docker Engine, docker CLI, nats-server, restic and the small tools.
 install_servers() {
   local packages=() binaries=()
   # earlier versions added the suite on Ubuntu, which broke apt there
@@ -296,7 +318,7 @@ install_servers() {
   static_busybox >/dev/null || binaries+=(busybox-static)
   if [ $((${#packages[@]} + ${#binaries[@]})) -gt 0 ]; then
     need_root
-    have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools, rsync, restic and a static busybox yourself, then run this again"
+    have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools, rsync, restic >= $RESTIC_MIN and a static busybox yourself, then run this again"
     install_packages || die 'the installation failed, and was undone'
   fi
   hash -r
@@ -304,20 +326,25 @@ install_servers() {
   nats_path >/dev/null || die "no nats-server >= $NATS_MIN after the installation"
   say "Docker Engine $(docker_engine_version) ($(command -v dockerd)), docker CLI $(docker_cli_version) ($(command -v docker))"
   say "nats-server $(version_of "$(nats_path)" --version) ($(nats_path))"
+  if restic_path >/dev/null || { install_restic && restic_path >/dev/null; }; then
+    say "restic $(version_of "$(restic_path)" version) ($(restic_path))"
+  else
+    say "warning: restic $RESTIC_MIN was not installed, so volume backups use an older restic, if there is one. Install it as $NATSWARM_BIN/restic, or set RESTIC_RELEASES to a mirror and run this again"
+  fi
 }
 
 # Installs install_servers' lists, or nothing: on failure it removes the packages and files that it has added.
 install_packages() (
   [ ${#packages[@]} = 0 ] || say "to install with apt: ${packages[*]}"
   [ ${#binaries[@]} = 0 ] || say "to put into $NATSWARM_BIN: ${binaries[*]}"
-  new_files=() new_packages=() downloads=$(mktemp -d)
+  new_files=() new_packages=()
   for file in "${SUITE_FILES[@]}" "$NATSWARM_BIN"/{nats-server,busybox}; do [ -e "$file" ] || new_files+=("$file"); done
   trap 'exit 1' INT TERM HUP
-  trap '[ $? = 0 ] || { rm -f "${new_files[@]}"; [ ${#new_packages[@]} = 0 ] || dpkg --remove "${new_packages[@]}" || true; }; rm -rf "$downloads"' EXIT
+  trap '[ $? = 0 ] || { rm -f "${new_files[@]}"; [ ${#new_packages[@]} = 0 ] || dpkg --remove "${new_packages[@]}" || true; }' EXIT
   apt_get update || exit
   have_engine && have_docker_cli || at_least "$(apt_candidate docker.io)" "$DOCKER_MIN" ||
-    add_suite "apt has no Docker Engine $DOCKER_MIN here" || exit
-  nats_path >/dev/null || install_nats "$downloads" || exit
+    add_suite || die "apt has no Docker Engine $DOCKER_MIN here; install it yourself, then run this again"
+  nats_path >/dev/null || install_nats || exit
   static_busybox >/dev/null || unpack_binary busybox-static busybox || exit
   [ ${#packages[@]} -gt 0 ] || exit 0
   # --no-remove: a Docker from elsewhere is never thrown out for the distribution's

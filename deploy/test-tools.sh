@@ -8,12 +8,13 @@ has_tool() {
     root) true ;;
     nats) nats_path ;;
     docker) have_docker_cli ;;
-    engine) [ -z "$(missing_packages)" ] && nats_path && static_busybox ;;
+    engine) [ -z "$(missing_packages)" ] && nats_path && restic_path && static_busybox ;;
     chromium) have chromium-headless-shell || have chromium ;;
     compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
+    rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
     musl) have musl-gcc ;;
     ssh) have ssh && have sshd && have sudo ;;
@@ -30,12 +31,14 @@ install_tool() (
   need_root
   mkdir -p "$NATSWARM_BIN"
   case $1 in
-    nats | docker | engine) install_servers ;;
+    nats | docker) install_servers ;;
+    engine) install_servers && restic_path ;;
     chromium) from_apt chromium-headless-shell ;;
     compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
     traefik) from_conda traefik traefik ;;
     runtimes) npm install --prefix "$TOOLS/runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 ;;
     seaweedfs) from_conda seaweedfs seaweedfs ;;
+    rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;

@@ -1,6 +1,13 @@
+import { bundledProgram } from '../../daemon/bundled-programs.ts';
 import { isOlder, type Requirement, requirements, versionIn } from '../../domain/requirements.ts';
 import { isInconclusive, run } from '../../netplane/run.ts';
 import type { Finding } from './finding.ts';
+
+export const restic: Requirement = {
+  name: 'restic',
+  oldest: '0.19.1',
+  todo: 'run "natswarm node upgrade --reinstall" or deploy/install, or install restic 0.19.1 or newer as /usr/local/lib/natswarm/bin/restic',
+};
 
 /**
  * Checks the versions of the programs that natswarm needs.
@@ -24,7 +31,28 @@ export async function programFindings(
     programFinding(of.nftables, await saidBy('nft', '--version')),
     programFinding(of.iproute2, await saidBy('ip', '-V')),
     programFinding(of.conntrack, await saidBy('conntrack', '--version')),
+    resticFinding(await saidBy(bundledProgram('restic'), 'version')),
+    rsyncFinding(await saidBy('rsync', '--version')),
   ];
+}
+
+/** At most a warning: a node without volume backups does not need restic, and older versions work. */
+export function resticFinding(output: string | undefined): Finding {
+  const finding = programFinding(restic, output);
+  if (finding.verdict !== 'bad') return finding;
+  const said =
+    output === undefined
+      ? 'not found; "natswarm volume backup", "restore" and "snapshots" need it'
+      : `${versionIn(output)}; volume backups work, but ${restic.oldest} or newer is recommended`;
+  return { ...finding, verdict: 'warning', said };
+}
+
+/** At most a warning: only volume moves need rsync. */
+export function rsyncFinding(output: string | undefined): Finding {
+  const of = 'rsync';
+  if (output !== undefined) return { of, verdict: 'ok', said: versionIn(output) ?? 'installed' };
+  const said = 'not found; "natswarm volume move" needs it on both nodes';
+  return { of, verdict: 'warning', said, todo: 'install rsync' };
 }
 
 /** @param said the program's output; undefined if it does not run */

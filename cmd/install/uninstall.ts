@@ -121,7 +121,7 @@ const places = [
   [join(stateDir, 'node.json'), 'this host rejoins its swarm if natswarm is started again'],
   ['/etc/natswarm', 'settings'],
   ['/etc/default/natswarm', 'settings'],
-  ['/usr/local/lib/natswarm', 'nats-server and other downloaded programs'],
+  ['/usr/local/lib/natswarm', 'nats-server, restic and other downloaded programs'],
   ['/usr/lib/natswarm', 'the Debian package: apt-get remove natswarm'],
 ] as const;
 

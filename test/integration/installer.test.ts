@@ -4,19 +4,22 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
+  appendFileSync,
   createReadStream,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { restic as resticRequirement } from '../../cmd/doctor/programs.ts';
 import { requirements } from '../../domain/requirements.ts';
 import { copyDebian, must } from '../support/debian-host.ts';
 import { run } from '../support/engine.ts';
@@ -29,6 +32,7 @@ const server = createServer(({ url = '' }, res) =>
     .pipe(res),
 );
 const nats = 'usr/local/lib/natswarm/bin/nats-server';
+const restic = 'usr/local/lib/natswarm/bin/restic';
 const suite = 'etc/apt/sources.list.d/natswarm.sources';
 
 function put(path: string, text: string): void {
@@ -43,46 +47,85 @@ async function archive(name: string, docker: string, postinst = 'true'): Promise
     'docker.io': ['dockerd', 'docker'],
     'wireguard-tools': ['wg'],
     rsync: ['rsync'],
-    restic: ['restic'],
     'wireguard-go': ['wireguard-go'],
     'busybox-static': ['busybox'],
   };
-  for (const [Package, programs] of Object.entries(packages)) {
-    put(
-      `${Package}/DEBIAN/control`,
-      `Package: ${Package}\nVersion: ${docker}\nArchitecture: all\nMaintainer: test\nDescription: test\n`,
-    );
-    put(`${Package}/DEBIAN/postinst`, `#!/bin/sh\n${postinst}\n`);
-    for (const program of programs) put(`${Package}/usr/bin/${program}`, printing(docker));
-    mkdirSync(join(dir, 'www', name), { recursive: true });
-    await must(['dpkg-deb', '--build', join(dir, Package), join(dir, 'www', name)]);
-  }
-  const index = await must(['env', '-C', join(dir, 'www', name), 'dpkg-scanpackages', '.']);
-  for (const codename of ['jammy', 'noble', 'bookworm', 'trixie'])
+  for (const [Package, programs] of Object.entries(packages))
+    await pack(name, Package, docker, programs, postinst);
+  await pack(name, 'restic', '0.14.0');
+  await publish(name, '.', ['jammy', 'noble', 'bookworm', 'trixie']);
+}
+
+async function pack(
+  folder: string,
+  name: string,
+  version: string,
+  programs: readonly string[] = [name],
+  postinst = 'true',
+): Promise<void> {
+  put(
+    `${name}/DEBIAN/control`,
+    `Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: test\nDescription: test\n`,
+  );
+  put(`${name}/DEBIAN/postinst`, `#!/bin/sh\n${postinst}\n`);
+  for (const program of programs) put(`${name}/usr/bin/${program}`, printing(version));
+  mkdirSync(join(dir, 'www', folder), { recursive: true });
+  await must(['dpkg-deb', '--build', join(dir, name), join(dir, 'www', folder)]);
+}
+
+/** Lists the packages in a folder of the archive as the contents of these suites. */
+async function publish(name: string, folder: string, codenames: readonly string[]): Promise<void> {
+  const index = await must(['env', '-C', join(dir, 'www', name), 'dpkg-scanpackages', folder]);
+  for (const codename of codenames)
     put(`www/${name}/dists/${codename}/main/binary-all/Packages`, `${index}\n`);
 }
 
+/** Adds forky, with a current restic. The installer's source for it is not marked as trusted, so apt needs `unsigned`. */
+async function addForky(name: string): Promise<void> {
+  await pack(`${name}/forky`, 'restic', resticRequirement.oldest);
+  await publish(name, 'forky', ['forky']);
+  const index = 'main/binary-all/Packages';
+  const path = `www/${name}/dists/forky/${index}`;
+  put(
+    `www/${name}/dists/forky/Release`,
+    `Codename: forky\nDate: ${new Date(0).toUTCString()}\nArchitectures: all\nComponents: main\n` +
+      `SHA256:\n ${sha256(path)} ${statSync(join(dir, path)).size} ${index}\n`,
+  );
+}
+const unsigned = {
+  'etc/apt/apt.conf.d/unsigned':
+    'Acquire::AllowInsecureRepositories "true";\nAPT::Get::AllowUnauthenticated "true";\n',
+};
+
+const sha256 = (path: string, damage = ''): string =>
+  createHash('sha256')
+    .update(readFileSync(join(dir, path)))
+    .update(damage)
+    .digest('hex');
+
+/** The upstream releases of nats-server and restic, with their real file names and formats. */
 async function release(name: string, damage = ''): Promise<void> {
-  const sums: string[] = [];
   for (const arch of ['amd64', 'arm64']) {
-    const file = `nats-server-v${oldest}-linux-${arch}.tar.gz`;
-    const path = `www/${name}/v${oldest}/${file}`;
+    const tarball = `www/${name}/v${oldest}/nats-server-v${oldest}-linux-${arch}.tar.gz`;
     put('release/nats-server', printing(`v${oldest} ${arch}`));
-    put(path, '');
-    await must(['tar', '-czf', join(dir, path), '-C', dir, 'release']);
-    sums.push(
-      `${createHash('sha256')
-        .update(readFileSync(join(dir, path)))
-        .update(damage)
-        .digest('hex')}  ${file}\n`,
-    );
+    put(tarball, '');
+    await must(['tar', '-czf', join(dir, tarball), '-C', dir, 'release']);
+    const version = resticRequirement.oldest;
+    const program = `www/${name}/v${version}/restic_${version}_linux_${arch}`;
+    put(program, printing(`restic ${version} ${arch}`));
+    await must(['bzip2', join(dir, program)]);
+    for (const path of [tarball, `${program}.bz2`])
+      appendFileSync(
+        join(dir, dirname(path), 'SHA256SUMS'),
+        `${sha256(path, damage)}  ${basename(path)}\n`,
+      );
   }
-  put(`www/${name}/v${oldest}/SHA256SUMS`, sums.join(''));
 }
 
 beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   await archive('current', '28.2.2');
+  await addForky('current');
   await archive('outdated', '24.0.7');
   await archive('broken', '28.2.2', 'false');
   await release('releases');
@@ -123,14 +166,14 @@ async function install(
         '-c',
         `PATH=/usr/local/bin:$PATH; ${script}`,
       ],
-      { env: { NATS_RELEASES: `${url}/${releases}` } },
+      { env: { NATS_RELEASES: `${url}/${releases}`, RESTIC_RELEASES: `${url}/${releases}` } },
     );
   const result = await inside('. /root/lib.sh; install_servers');
   expect(await inside('apt-get update')).toMatchObject({ code: 0 });
   return {
     ...result,
     inside,
-    added: [suite, nats, 'usr/bin/wg'].filter((path) => existsSync(join(root, path))),
+    added: [suite, nats, restic, 'usr/bin/wg'].filter((path) => existsSync(join(root, path))),
   };
 }
 
@@ -144,19 +187,57 @@ test.each([
   ],
   ['debian bookworm arm64', docker],
   ['debian trixie amd64', docker],
-])('%s gets the upstream nats-server, and no foreign suite', async (system, files) => {
+])('%s gets the upstream nats-server and restic, and no foreign suite', async (system, files) => {
   const { inside, ...result } = await install(system, { files });
-  expect(result).toMatchObject({ code: 0, added: [nats, 'usr/bin/wg'] });
-  expect((await inside(`/${nats}`)).stdout).toContain(system.slice(-5));
+  expect(result).toMatchObject({ code: 0, added: [nats, restic, 'usr/bin/wg'] });
+  for (const program of [nats, restic])
+    expect((await inside(`/${program}`)).stdout).toContain(system.slice(-5));
+  expect(await inside('command -v bzip2')).toMatchObject({ code: 1 });
 });
 
 test('a Debian that lacks only WireGuard gets no suite', async () => {
-  const files = { ...docker, 'usr/bin/nats-server': printing(oldest) };
+  const files = {
+    ...docker,
+    'usr/bin/nats-server': printing(oldest),
+    'usr/bin/restic': printing(resticRequirement.oldest),
+  };
   expect(await install('debian bookworm amd64', { files })).toMatchObject({
     code: 0,
     added: ['usr/bin/wg'],
   });
 });
+
+const withNats = { ...docker, 'usr/bin/nats-server': printing(oldest) };
+const withOldRestic = { ...withNats, 'usr/bin/restic': printing('0.14.0') };
+
+test.each(['releases', 'missing'])(
+  "an upgrade adds a current restic, and keeps the system's restic and apt sources (upstream: %s)",
+  async (releases) => {
+    const files = { ...withOldRestic, ...unsigned };
+    const { inside, ...result } = await install('debian bookworm amd64', { releases, files });
+    expect(result).toMatchObject({ code: 0, added: [restic, 'usr/bin/wg'] });
+    expect((await inside(`/${restic}`)).stdout).toContain(resticRequirement.oldest);
+    expect((await inside('/usr/bin/restic')).stdout).toContain('0.14.0');
+  },
+);
+
+test.each([
+  ['ubuntu noble amd64', 'tampered', 'does not match its checksum', withOldRestic],
+  ['ubuntu noble amd64', 'missing', 'could not download restic', withNats],
+  ['debian bookworm amd64', 'missing', 'could not download restic', withOldRestic],
+])(
+  "%s continues with a warning and the distribution's restic if the release is %s",
+  async (system, releases, error, files) => {
+    const { inside, ...result } = await install(system, { packages: 'outdated', releases, files });
+    expect(result).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('warning: restic'),
+      stderr: expect.stringContaining(error),
+      added: ['usr/bin/wg'],
+    });
+    expect((await inside('restic')).stdout).toContain('0.14.0');
+  },
+);
 
 test.each([
   ['ubuntu noble amd64', { releases: 'tampered' }, 'does not match its checksum'],

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from '../../cmd/doctor/finding.ts';
+import { restic, resticFinding, rsyncFinding } from '../../cmd/doctor/programs.ts';
 import { requirements } from '../../domain/requirements.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run } from '../support/engine.ts';
@@ -24,14 +25,29 @@ test('the manual and natswarm doctor name the same requirements', async () => {
 });
 
 test('the manual, the installer and natswarm itself want the same versions', () => {
-  const wanted = Object.values(requirements).map(({ name, oldest }) => [name, oldest]);
+  const wanted = [...Object.values(requirements), restic].map(({ name, oldest }) => [name, oldest]);
   expect(rows.filter(([, oldest]) => /^[0-9]/.test(oldest))).toEqual(wanted);
   const { node, engine, natsServer } = requirements;
   const installer = [
     ['NODE_MIN', node],
     ['DOCKER_MIN', engine],
     ['NATS_MIN', natsServer],
+    ['RESTIC_MIN', restic],
   ] as const;
   for (const [variable, { oldest }] of installer)
     expect(read('deploy/lib.sh')).toContain(`\n${variable}=${oldest}\n`);
 });
+
+test.each([
+  [resticFinding('restic 0.19.1 compiled with go1.26.4 on linux/amd64'), 'ok', '0.19.1'],
+  [resticFinding('restic 0.14.0 compiled with go1.19.8 on linux/amd64'), 'warning', '0.14.0'],
+  [resticFinding(undefined), 'warning', 'volume backup'],
+  [rsyncFinding('rsync  version 3.2.7  protocol version 32'), 'ok', '3.2.7'],
+  [rsyncFinding(undefined), 'warning', 'volume move'],
+])(
+  'a missing or old restic or rsync is only a warning, with a remedy: %#',
+  (finding, verdict, text) => {
+    expect(finding).toMatchObject({ verdict, said: expect.stringContaining(text) });
+    expect(finding.todo !== undefined).toBe(verdict === 'warning');
+  },
+);
