@@ -45,9 +45,23 @@ test('the package starts nothing by itself, and gives a swarm', async () => {
   expect(await packaged.in('/usr/lib/natswarm/node', '--version')).toMatch(/^v24\./);
   await packaged.in('systemd-analyze', 'verify', 'natswarm.service', 'natswarm.socket');
   await packaged.start();
+  const { stdout } = await packaged.host.exec([
+    'chroot',
+    join(dir, 'debian'),
+    'natswarm',
+    'doctor',
+  ]);
+  expect(stdout).toMatch(/^ok +restic /m);
   await packaged.docker('swarm', 'init', '--advertise-addr', packaged.host.ip);
   const service = ['service', 'create', '--detach=false', '--quiet', '--no-resolve-image'];
   await packaged.docker(...service, '--name', 'sleep', '--replicas', '2', SLEEP);
+});
+
+test("the daemon's programs find the package's restic before the system's", async () => {
+  await packaged.in('ln', '-s', 'true', '/usr/bin/restic');
+  const path = 'grep -z ^PATH= /proc/$(pidof nats-server)/environ';
+  const found = await packaged.in('sh', '-c', `export $(${path}); command -v restic`);
+  expect(found).toBe('/usr/lib/natswarm/restic');
 });
 
 test('a host that runs the image joins it, and gets tasks', async () => {
@@ -59,6 +73,7 @@ test('a host that runs the image joins it, and gets tasks', async () => {
   const volumes = folders.flatMap((folder) => ['--volume', folder]);
   await engine.mustDocker(...flags.split(' '), ...volumes, 'natswarm');
   await contained.untilReachable();
+  await engine.mustDocker('exec', 'natswarm', '/usr/lib/natswarm/restic', 'version');
   const token = await packaged.docker('swarm', 'join-token', '--quiet', 'worker');
   await contained.docker('swarm', 'join', '--token', token, `${packaged.host.ip}:2377`);
   await packaged.docker('service', 'scale', '--detach=false', 'sleep=4');
