@@ -24,7 +24,7 @@ const fixtures = resolve(import.meta.dirname, '../fixtures/state');
 const versions = readdirSync(fixtures, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
-const latestRelease = 'dd4c27b6';
+const latestRelease = '60a07b41';
 const cli = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 const mustRun = async (...argv: string[]): Promise<string> => {
   const { code, stdout, stderr } = await run(argv);

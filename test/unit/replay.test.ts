@@ -23,6 +23,7 @@ const digests: Readonly<Record<string, string>> = {
   '8ddd89b': 'acb18b887d41b861',
   '1506cad': '499b3e45e92a2a87',
   dd4c27b6: '01ddb5a846c137f7',
+  '60a07b41': '0db1c48e5adbdaee',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
