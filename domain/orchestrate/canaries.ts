@@ -39,8 +39,12 @@ export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template 
   const { service } = builder;
   if (!isGated(service)) return undefined;
   const canaries = canarySlots(builder);
-  const hasPlace =
-    canaries.includes(slot) || (!isPaused(service) && canaries.length < canaryCountOf(service));
+  const count = canaryCountOf(service);
+  // while its node was down, another slot may have taken its place
+  const keepsPlace = canaryIn(builder, slot) !== undefined || canaries.length <= Math.max(1, count);
+  const hasPlace = canaries.includes(slot)
+    ? keepsPlace
+    : !isPaused(service) && canaries.length < count;
   return hasPlace && !isUnprepared(builder) ? undefined : stableTemplateOf(service);
 }
 
