@@ -143,9 +143,13 @@ async function apply(api: StackApi, content: Fields, options: Applying): Promise
   return [`Stack ${stack} is running.`, ...(await siteReport(api))].join('\n');
 }
 
-function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {
+async function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {
   say(`Removing service ${Spec.Name}`);
-  return api.send('DELETE', `/services/${ID}`);
+  const reply = await api.send<{ readonly Warnings?: readonly string[] }>(
+    'DELETE',
+    `/services/${ID}`,
+  );
+  for (const line of reply.Warnings ?? []) warn(`Warning: ${line}`);
 }
 
 /** Resolves with the outcome when the tasks of the failed deploy have stopped. */

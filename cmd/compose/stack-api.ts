@@ -50,7 +50,7 @@ export class StackApi {
       .map((line) => line.slice(time(line).length));
   }
 
-  async send(method: 'POST' | 'DELETE', path: string, body?: object): Promise<void> {
-    await askJson(this.#host, { method, path, body });
+  send<T>(method: 'POST' | 'DELETE', path: string, body?: object): Promise<T> {
+    return askJson(this.#host, { method, path, body });
   }
 }

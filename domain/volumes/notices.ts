@@ -3,8 +3,9 @@ import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
-import { localMountsOf } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy, isOrphanedVolume } from './copies.ts';
+import { lastBackupOf } from './backup.ts';
+import { isOrphanedVolume, localMountsOf } from './claims.ts';
+import { copiesIn, type Home, hostOfCopy } from './copies.ts';
 
 /** A volume or backup job that has lost its node or its service. Unlike a trouble it raises no alert, because that is usually intended. */
 export interface Notice {
@@ -32,8 +33,9 @@ export const holdsData = ({ state, isPruned }: VolumeCopy): boolean =>
   !isPruned && ['live', 'found', 'abandoned', 'replaced', 'moved'].includes(state);
 
 /** What remains if this node is lost: `only copy, never backed up`. */
-export function protectionOf(view: View, { copies, lastBackupAt }: Home, nodeId: string): string {
-  const others = copies
+export function protectionOf(view: View, home: Home, nodeId: string): string {
+  const lastBackupAt = lastBackupOf(home);
+  const others = home.copies
     .filter((copy) => copy.nodeId !== nodeId && holdsData(copy) && view.node(copy.nodeId))
     .map((copy) => hostOfCopy(view, copy));
   const backup =
