@@ -16,10 +16,13 @@ export interface FileEntry {
 export interface ArchiveRoot {
   readonly from: string;
   readonly into: string;
+  /** The volume's directory that has all of the archive's files. The archive may lack the owners of those above it. */
+  readonly top: string;
 }
 
 /** Enough to tell directories apart. */
 const samplesMax = 2_000;
+const candidatesMax = 100_000;
 
 const partsOf = (path: string): readonly string[] =>
   path.split('/').filter((part) => part !== '' && part !== '.');
@@ -30,7 +33,7 @@ export class ArchiveMatcher {
   #common: readonly string[] | undefined;
   readonly #samples = new Map<string, FileEntry[]>();
   #count = 0;
-  readonly #votes = new Map<string, { root: ArchiveRoot; files: number; score: number }>();
+  readonly #votes = new Map<string, { top: string; files: number; score: number }>();
   #hasVolumeFiles = false;
 
   /** @param isFile false for links and other entries that are no directory */
@@ -54,14 +57,9 @@ export class ArchiveMatcher {
     for (const sample of this.#samples.get(whole.slice(whole.lastIndexOf('/') + 1)) ?? []) {
       const rest = `/${sample.path.split('/').slice(common.length).join('/')}`;
       if (!whole.endsWith(rest)) continue;
-      const root = shortest(common, partsOf(whole.slice(0, -rest.length)));
-      if (!this.#votes.has(root.into + '//' + root.from) && this.#votes.size >= 100 * samplesMax)
-        continue;
-      const vote = entryIn(this.#votes, `${root.into}//${root.from}`, () => ({
-        root,
-        files: 0,
-        score: 0,
-      }));
+      const top = whole.slice(1, -rest.length);
+      if (!this.#votes.has(top) && this.#votes.size >= candidatesMax) continue;
+      const vote = entryIn(this.#votes, top, () => ({ top, files: 0, score: 0 }));
       vote.files += 1;
       vote.score += 1 + Number(sample.size === size) + Number(sample.modifiedAt === modifiedAt);
     }
@@ -72,19 +70,19 @@ export class ArchiveMatcher {
     if (this.#count === 0)
       return this.#hasVolumeFiles
         ? 'the archive has no files, but the volume has'
-        : { from: '', into: '' };
+        : { from: '', into: '', top: '' };
     const [best, second] = [...this.#votes.values()]
       .filter(({ files }) => files * 2 >= this.#count)
       .sort((a, b) => b.score - a.score);
     if (best === undefined) return 'most files of the archive are not in the volume';
     return second?.score === best.score
-      ? `the archive matches both /${best.root.into} and /${second.root.into} of the volume`
-      : best.root;
+      ? `the archive matches both /${best.top} and /${second.top} of the volume`
+      : { ...shortest(this.#common ?? [], partsOf(best.top)), top: best.top };
   }
 }
 
-/** Keeps the directories that both have in the archive, with their owners and modes. */
-function shortest(from: readonly string[], into: readonly string[]): ArchiveRoot {
+/** Goes up as far as both have the same names, so that empty directories beside the files are restored too. */
+function shortest(from: readonly string[], into: readonly string[]): Omit<ArchiveRoot, 'top'> {
   return from.length > 0 && from.at(-1) === into.at(-1)
     ? shortest(from.slice(0, -1), into.slice(0, -1))
     : { from: from.join('/'), into: into.join('/') };

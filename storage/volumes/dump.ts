@@ -111,7 +111,8 @@ export async function copyTarDump(
     // a command that has failed explains its broken output
     if (dump.stdout.readableEnded) await dump.done;
     const text = errorText(error);
-    throw text.startsWith('tar failed') ? notTar(text) : error;
+    const isZlib = (error as NodeJS.ErrnoException).code?.startsWith('Z_');
+    throw isZlib || text.startsWith('tar failed') ? notTar(text) : error;
   });
   if (!trailer.isComplete) throw notTar('it is empty or cut off');
   await eachFile(dir, scope, (file) => matcher.addPresent(file));

@@ -93,8 +93,9 @@ export async function eraseVolume(
 ): Promise<void> {
   const volume = await findVolume(engine.docker, name);
   if (volume === undefined) return;
-  const present = dataId && (await readNote(volume, 'id'));
-  if (present && present !== dataId) throw volumeRefusal(`volume ${name} has other data now`);
+  // the engine deletes the files first, so one that is half erased still has its identity, or no files
+  if (dataId && existsSync(volume.Mountpoint) && (await readNote(volume, 'id')) !== dataId)
+    throw volumeRefusal(`volume ${name} has other data now`);
   await untilUnused(engine, name, 0, scope);
   const containers = await containersUsing(engine, name);
   const foreign = containers.find(({ Labels }) => Labels[swarmLabels.taskId] === undefined);

@@ -16,7 +16,7 @@ const path = v.pipe(
   v.string(),
   v.check((text) => !text.split('/').includes('..')),
 );
-const layoutSchema = v.object({ from: path, into: path, owners: v.array(v.string()) });
+const layoutSchema = v.object({ from: path, into: path, top: path, owners: v.array(v.string()) });
 export type Layout = v.InferOutput<typeof layoutSchema>;
 
 /** `uid:gid:mode` */
@@ -37,7 +37,7 @@ const dirsDownTo = (relative: string): readonly string[] =>
 
 export const layoutOf = async (root: ArchiveRoot, volumeDir: string): Promise<Layout> => ({
   ...root,
-  owners: await Promise.all(dirsDownTo(root.into).map((dir) => ownerOf(join(volumeDir, dir)))),
+  owners: await Promise.all(dirsDownTo(root.top).map((dir) => ownerOf(join(volumeDir, dir)))),
 });
 
 /** Tags cannot contain commas. */
@@ -51,17 +51,23 @@ export function layoutIn(snapshot: StoredSnapshot): Layout | undefined {
     : undefined;
 }
 
+/** A link in the archive must not lead out of it. */
+async function within(dir: string, relative: string): Promise<string> {
+  const joined = join(await realpath(dir), relative);
+  if ((await realpath(joined)) !== joined) throw new Error('the root of the archive is a link');
+  return joined;
+}
+
 /** Moves an extracted archive to its place in the empty directory `dir`. */
 export async function arrange(
   extracted: string,
   dir: string,
-  { from, into, owners }: Layout,
+  { from, into, top, owners }: Layout,
 ): Promise<void> {
-  const source = join(await realpath(extracted), from);
-  if ((await realpath(source)) !== source) throw new Error('the root of the archive is a link');
   await mkdir(join(dir, into), { recursive: true });
-  await rename(source, join(dir, into));
-  for (const [i, one] of dirsDownTo(into).entries()) await setOwner(join(dir, one), owners[i]);
+  await rename(await within(extracted, from), join(dir, into));
+  for (const [i, one] of dirsDownTo(top).entries())
+    await setOwner(await within(dir, one), owners[i]);
 }
 
 export async function eachFile(

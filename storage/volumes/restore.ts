@@ -27,7 +27,7 @@ export interface Restore extends JobRun {
   readonly spare: EngineVolume;
 }
 
-const atRoot: Layout = { from: '', into: '', owners: [] };
+const atRoot: Layout = { from: '', into: '', top: '', owners: [] };
 
 /** Fills an empty spare with a snapshot. */
 export async function restoreSnapshot(restore: Restore): Promise<JobResult> {

@@ -1,0 +1,170 @@
+// Backups to repositories that hang, refuse deletions, are locked, or are gone. The server is restic's own.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { BackupNode } from '../support/backup-node.ts';
+import { run, SLEEP, until } from '../support/engine.ts';
+import { shellIn } from '../support/volumes.ts';
+
+let node: BackupNode;
+const started: ChildProcess[] = [];
+beforeAll(async () => {
+  node = await BackupNode.start();
+});
+afterEach(() => {
+  for (const child of started.splice(0)) child.kill('SIGKILL');
+});
+afterAll(() => node?.stop());
+
+function background(argv: readonly string[], env: object = {}): ChildProcess {
+  const [program = '', ...args] = [...node.engine.enterNetwork, ...argv];
+  const child = spawn(program, args, {
+    env: { ...process.env, ...env },
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  started.push(child);
+  return child;
+}
+
+let ports = 8_000;
+async function restServer(...flags: string[]): Promise<{ server: ChildProcess; port: number }> {
+  const port = ++ports;
+  const server = background([
+    'restic-rest-server',
+    `--path=${node.repositories}`,
+    `--listen=127.0.0.1:${port}`,
+    ...flags,
+  ]);
+  const probe = [...node.engine.enterNetwork, 'bash', '-c', `: </dev/tcp/127.0.0.1/${port}`];
+  await until(async () => (await run(probe)).code === 0, 10_000, 'the REST server');
+  return { server, port };
+}
+
+/** A secret of the volume's name for a server without authentication. */
+async function plainServer(name: string, ...flags: string[]): Promise<ChildProcess> {
+  const { server, port } = await restServer('--no-auth', ...flags);
+  await node.secret(name, `RESTIC_REPOSITORY=rest:http://127.0.0.1:${port}\nRESTIC_PASSWORD=x`);
+  return server;
+}
+
+test('a backup to an append-only server counts, and the failed retention is a warning', async () => {
+  await plainServer('append', '--append-only');
+  await node.serve('append', 'echo one >table');
+  await node.volume('backup', 'append', '--secret=append', '--stop', '--keep=last=1');
+  await node.shell('append', 'echo two >table');
+  expect(await node.volume('backup', 'append')).toMatch(
+    /Warning: expired snapshots were not removed/,
+  );
+  expect(await node.volume('ls', 'append')).toMatch(/ ago[^]*is complete, but expired snapshots/);
+  expect(await node.snapshots('append')).toHaveLength(2);
+  expect(await node.restored('append', 'cat table')).toBe('two');
+});
+
+test('a backup counts beside another reader’s lock, and a later one tidies up', async () => {
+  await node.serve('locked', 'echo one >table');
+  await node.volume('backup', 'locked', '--secret=restic', '--stop', '--keep=last=1');
+  const env = { RESTIC_REPOSITORY: `${node.repositories}/locked`, RESTIC_PASSWORD: 'x' };
+  const reader = background(['restic', 'backup', '--no-cache', '--stdin'], env);
+  await until(
+    async () => (await shellIn(env.RESTIC_REPOSITORY, 'ls locks')) !== '',
+    20_000,
+    'the lock',
+  );
+  await node.shell('locked', 'echo two >table');
+  expect(await node.volume('backup', 'locked')).toMatch(/Warning: expired.*locked/);
+  expect(await node.restored('locked', 'cat table')).toBe('two');
+  reader.kill('SIGINT');
+  await until(
+    async () => (await shellIn(env.RESTIC_REPOSITORY, 'ls locks')) === '',
+    20_000,
+    'its end',
+  );
+  expect(await node.volume('backup', 'locked')).not.toContain('Warning');
+  expect(
+    JSON.parse(await node.restic('locked', 'restic snapshots --no-cache --json --host natswarm')),
+  ).toHaveLength(1);
+});
+
+test('a repository that is gone is not created again without consent', async () => {
+  await node.serve('gone', 'echo one >table');
+  await node.volume('backup', 'gone', '--secret=restic', '--stop');
+  await shellIn(node.repositories, 'mv gone unmounted');
+  await expect(node.volume('backup', 'gone')).rejects.toThrow('cannot open the repository');
+  expect(await shellIn(node.repositories, 'ls')).not.toContain('gone');
+  await node.volume('backup', 'gone', '--new-history');
+  expect(await node.snapshots('gone')).toHaveLength(1);
+});
+
+test('a REST server with a login and a private CA', async () => {
+  const { dir } = node.engine;
+  const pem = await shellIn(
+    dir,
+    `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=rest -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out ca.pem 2>/dev/null
+    echo "user:{SHA}$(printf hush | openssl sha1 -binary | base64)" >htpasswd; cat ca.pem`,
+  );
+  const tls = ['--tls', `--tls-cert=${join(dir, 'ca.pem')}`, `--tls-key=${join(dir, 'key.pem')}`];
+  const { port } = await restServer(...tls, `--htpasswd-file=${join(dir, 'htpasswd')}`);
+  const settings = `RESTIC_REPOSITORY=rest:https://127.0.0.1:${port}/\nRESTIC_PASSWORD="pw" # note\nRESTIC_REST_USERNAME=user\nRESTIC_REST_PASSWORD=hush\n`;
+  await node.secret('inline', `${settings}RESTIC_CACERT="${pem}"\n`);
+  await node.secret('path', `${settings}RESTIC_CACERT=${join(dir, 'ca.pem')}\n`);
+  await node.serve('private', 'echo one >table');
+  await node.volume('backup', 'private', '--secret=inline', '--stop');
+  expect(await node.snapshots('private', '--secret=path')).toHaveLength(1);
+  expect(await node.restic('private', 'restic --no-cache dump latest table', 'pw')).toBe('one');
+});
+
+test('a repository that was made with a misread password still opens', async () => {
+  await node.restic('misread', 'restic init', '"pw" # note');
+  await node.secret(
+    'misread',
+    `RESTIC_REPOSITORY=${node.repositories}\nRESTIC_PASSWORD="pw" # note\n`,
+  );
+  await node.serve('misread', 'echo one >table');
+  await node.volume('backup', 'misread', '--secret=misread', '--stop');
+  expect(await node.restored('misread', 'cat table')).toBe('one');
+});
+
+/** Starts a backup whose server freezes as soon as the service is told to stop. */
+async function hangingBackup(
+  name: string,
+  ...args: string[]
+): Promise<{ result: Promise<string> }> {
+  const server = await plainServer(name);
+  const script = `trap 'touch stopping; until [ -e frozen ]; do sleep 0.1; done; exit' TERM; cd /data; touch table; sleep 1000 & wait`;
+  await node.daemon.mustDocker(
+    ...`service create --quiet --no-resolve-image --update-monitor=1s --name=${name} --mount=src=${name},dst=/data ${SLEEP} sh -c`.split(
+      ' ',
+    ),
+    script,
+  );
+  const result = node.volume('backup', name, `--secret=${name}`, '--stop', ...args).catch(String);
+  await until(async () => (await node.shell(name, 'ls')).includes('stopping'), 30_000, 'the stop');
+  expect(await shellIn(node.repositories, `ls ${name}/snapshots`)).not.toBe('');
+  server.kill('SIGSTOP');
+  await node.shell(name, 'touch frozen');
+  await until(async () => (await node.container(name)) === '', 10_000, 'its end');
+  return { result };
+}
+
+test('a service resumes when the repository has hung for 60 s', async () => {
+  const { result } = await hangingBackup('stalled');
+  await node.untilRunning('stalled', 75_000);
+  expect(await result).toContain('no progress for 60 s');
+}, 150_000);
+
+test('a service resumes at --max-downtime', async () => {
+  const { result } = await hangingBackup('limited', '--max-downtime=8s');
+  await node.untilRunning('limited');
+  expect(await result).toContain('maximum downtime of 8 s');
+});
+
+test('a service resumes when the backup is cancelled, which is not retried', async () => {
+  const { result } = await hangingBackup('cancelled');
+  await node.volume('cancel', 'cancelled');
+  await node.untilRunning('cancelled');
+  expect(await result).toContain('was cancelled');
+  expect(
+    await node.daemon.mustDocker('service', 'ps', '--format={{.DesiredState}}', 'cancelled-backup'),
+  ).toBe('Shutdown');
+});
