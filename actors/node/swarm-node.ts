@@ -1,6 +1,6 @@
-import type { SnapshotsRequest } from '../../bus/storage-bodies.ts';
 import { waitFor } from 'xstate';
 import type { NodeLoad } from '../../bus/protocol.ts';
+import type { SnapshotsRequest } from '../../bus/storage-bodies.ts';
 import type { TunnelTarget } from '../../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import { daemonFault } from '../../domain/errors.ts';
@@ -340,8 +340,7 @@ export class SwarmNode {
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
   readonly inventories = async () => inventoriesOf(this.#reach.bus, await this.read());
-  readonly snapshots = (nodeId: string, request: SnapshotsRequest) =>
-    snapshotsOn(this.#reach.bus, nodeId, request);
+  readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 
   watch(listener: (changes: readonly Applied[]) => void): () => void {
     this.#listeners.add(listener);

@@ -5,7 +5,12 @@ import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isVolumeName } from '../../domain/spec/volume-labels.ts';
 import type { View } from '../../domain/store/view.ts';
-import { lastBackupOf, repositorySecret, secretOfBackups } from '../../domain/volumes/backup.ts';
+import {
+  backupJobOf,
+  lastBackupOf,
+  repositorySecret,
+  secretOfBackups,
+} from '../../domain/volumes/backup.ts';
 import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
 import { initialHistory } from '../../domain/volumes/snapshots.ts';
 import { type Deps, ok, type RouteReply } from '../call.ts';
@@ -31,13 +36,17 @@ export async function listSnapshots(
   { id: volume = '', secret = '', node = '' }: AskedFields,
   timeoutMs: number,
 ): Promise<RouteReply> {
-  if (!isVolumeName(volume)) throw daemonFault('InvalidArgument', 'invalid volume name');
   const view = await swarm.read();
+  const home = view.get('home', volume);
+  if (!isVolumeName(volume) || !(home || secret || backupJobOf(view, volume)))
+    throw daemonFault(
+      'NotFound',
+      `volume ${volume.slice(0, 300)} not found. For the backups of another swarm, name their secret (--secret)`,
+    );
   const { text: settings } = repositorySecret(view, secretOfBackups(view, volume, secret));
   const nodeId = readerOf(view, volume, node);
   requireStorageNode(view, nodeId, copiesLevel);
   const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs });
-  const home = view.get('home', volume);
   const { dataId } = homesOf(home)[0] ?? {};
   // the next backup takes over the snapshots of 60a07b41
   const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
