@@ -72,7 +72,7 @@ groups:
         expr: max(natswarm_troubles{kind="volume-unavailable"}) > 0
         labels: { severity: critical }
         annotations:
-          summary: '{{ $value }} volumes are on nodes that are down.'
+          summary: '{{ $value }} volumes are missing, or on nodes that are down.'
           todo: Run natswarm doctor on a manager for details and recovery steps.
       - alert: SwarmVolumeLeftBehind
         expr: max(natswarm_troubles{kind="volume-left-behind"}) > 0

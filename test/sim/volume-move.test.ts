@@ -134,6 +134,10 @@ test.each(sample(cases, 19))(
     await cluster.run(45_000);
 
     if (move.home?.lastTransfer?.error !== undefined && one.party !== 'leader') {
+      // after a failure during the exchange, nobody knows which of the target's volumes has what
+      const isUncertain = move.home.copies.some(({ state }) => state === 'replaced');
+      for (const id of isUncertain ? names : []) void cluster.leader?.command('home.prune', { id });
+      await cluster.run(isUncertain ? 10_000 : 0);
       expect([move.writers, move.home.copies.length]).toEqual([[source.id], 1]);
       await move.begin(target.id, undefined);
       await cluster.run(15_000);

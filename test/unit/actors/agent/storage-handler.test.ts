@@ -1,7 +1,12 @@
 import { expect, test } from '@jest/globals';
 import { StorageHandler } from '../../../../actors/agent/storage-handler.ts';
-import { inventoriesOf } from '../../../../actors/manager/remote/storage.ts';
+import {
+  inventoriesOf,
+  observeCopies,
+  snapshotsOn,
+} from '../../../../actors/manager/remote/storage.ts';
 import { limits } from '../../../../domain/limits.ts';
+import { newCopy } from '../../../../domain/volumes/copies.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import { SimVolumes } from '../../../sim/world/volumes.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
@@ -44,6 +49,10 @@ test.each([
   { volume: '../../etc' },
   { volume: '-rf' },
   { job: { do: 'shell' } },
+  { job: { do: 'activate', target: { volume: '../x', transferId: 't' } } },
+  { job: { do: 'activate', target: { volume: 'x', transferId: '../t' } } },
+  { ask: 'snapshots', volume: '../x', settings: '', timeoutMs: 1 },
+  { ask: 'snapshots', settings: '', timeoutMs: 1e9 },
   { term: { generation: 1, epoch: 1 } },
 ])('%j begins nothing', async (fields) => {
   const { ask, scopes } = build();
@@ -67,3 +76,26 @@ test.each([
     ['n1', undefined],
   ]);
 });
+
+test.each([
+  { sizes: [] },
+  { sizes: [1], contents: [{ dataId: 'a,complete' }] },
+  { sizes: [1], contents: [{ isEmpty: 'no' }] },
+])('the report %j confirms no copy', async (body) => {
+  const { store } = clusterOf(1);
+  const copy = newCopy(store, 'n1', 'live');
+  const home = { id: 'data', copies: [copy] };
+  const reportsOn = await observeCopies({ request: async () => body }, store, [[home, copy]]);
+  expect(reportsOn(home)(copy)).toBeUndefined();
+});
+
+const snapshot = { id: 'a', at: 0, method: 'stop', history: 'h' };
+test.each([[[{ ...snapshot, at: 9e15 }]], [Array(limits.snapshotsListedMax + 1).fill(snapshot)]])(
+  'malformed list of snapshots %# is refused',
+  async (snapshots) => {
+    const request = { volume: 'data', settings: '', timeoutMs: 1 };
+    await expect(
+      snapshotsOn({ request: async () => ({ snapshots }) }, 'n1', request),
+    ).rejects.toThrow('malformed');
+  },
+);
