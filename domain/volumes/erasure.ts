@@ -96,6 +96,9 @@ function objectionTo(
   return empty && `volume ${home.id} is empty ${empty}, and this copy is not`;
 }
 
+/** Begins a node's refusal if it has touched the files. */
+export const partlyErased = 'it may be partly deleted';
+
 /** Records the node's result. */
 export function copyErased(
   view: View,
@@ -106,5 +109,6 @@ export function copyErased(
   const home = view.get('home', name);
   const copy = home?.copies.find((one) => isSameCopy(one, target));
   if (home === undefined || copy?.erasingAt === undefined) return [];
-  return [putHome(refusal === undefined ? forgotten(home, copy) : untouched(home, copy, refusal))];
+  if (refusal === undefined) return [putHome(forgotten(home, copy))];
+  return [putHome((refusal.startsWith(partlyErased) ? kept : untouched)(home, copy, refusal))];
 }

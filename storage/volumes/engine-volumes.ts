@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { opendir } from 'node:fs/promises';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
+import { partlyErased } from '../../domain/volumes/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { removeContainer } from '../../engine/docker-controller.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
@@ -82,7 +83,7 @@ export async function untilUnused(
 
 /**
  * The only function that erases a copy (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped containers of past
- * tasks that still refer to the volume. A refusal means that the files are untouched.
+ * tasks that still refer to the volume.
  * @param dataId the data that the leader means
  */
 export async function eraseVolume(
@@ -103,7 +104,10 @@ export async function eraseVolume(
     throw volumeRefusal(`container ${foreign.Names[0]?.slice(1)} refers to volume ${name}`);
   for (const { Id } of containers) await removeContainer(engine.docker.getContainer(Id), scope);
   await engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch((error: unknown) => {
-    if (!hasStatus(error, 404))
-      throw error instanceof EngineReply ? volumeRefusal(error.message) : error;
+    if (hasStatus(error, 404)) return;
+    if (!(error instanceof EngineReply)) throw error;
+    throw volumeRefusal(
+      hasStatus(error, 409) ? error.message : `${partlyErased}: ${error.message}`,
+    );
   });
 }

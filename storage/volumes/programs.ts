@@ -15,6 +15,8 @@ export interface LaunchOptions {
   readonly env?: Labels;
   /** An exit code that also means success. */
   readonly tolerated?: number | undefined;
+  /** Ends it as failed when its error output matches. */
+  readonly giveUpOn?: RegExp | undefined;
   /** Runs it without a network, in a root that has only the system's programs, and `cwd` at /volume. */
   readonly sandbox?: 'ro' | 'rw';
 }
@@ -49,7 +51,7 @@ const errorBytesMax = 1_000;
 /** Starts a program that ends with the scope, and with this process. */
 export function launch(
   command: readonly string[],
-  { scope, cwd, env, name = command[0], tolerated = 0, sandbox }: LaunchOptions,
+  { scope, cwd, env, name = command[0], tolerated = 0, giveUpOn, sandbox }: LaunchOptions,
 ): Launched {
   scope.throwIfAborted();
   const wrapper = sandbox ? [...namespaces, 'sh', '-ec', sandboxScript, sandbox] : [];
@@ -68,10 +70,10 @@ export function launch(
   const stdout = child.stdout.pipe(new PassThrough());
   scope.addEventListener('abort', kill);
   let said = '';
-  child.stderr.on(
-    'data',
-    (chunk: Buffer) => (said = (said + chunk.toString()).slice(-errorBytesMax - 1)),
-  );
+  child.stderr.on('data', (chunk: Buffer) => {
+    said = (said + chunk.toString()).slice(-errorBytesMax - 1);
+    if (giveUpOn?.test(said)) kill();
+  });
   // the exit code explains a broken pipe
   for (const stream of [child.stdin, channel, stdout]) stream.on('error', () => undefined);
   const done = Promise.all([once(child, 'exit'), once(child.stderr, 'close')]).then(([[code]]) => {

@@ -3,19 +3,32 @@ import { text } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { resticSettings, withoutCredentials } from '../../domain/spec/restic-settings.ts';
+import {
+  type ResticSettings,
+  resticSettings,
+  withoutCredentials,
+} from '../../domain/spec/restic-settings.ts';
 import {
   completeSnapshots,
   snapshotTags,
   type StoredSnapshot,
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
-import { launch, type Launched, withPrograms, withTimeLimit } from './programs.ts';
+import {
+  launch,
+  type Launched,
+  type LaunchOptions,
+  withPrograms,
+  withTimeLimit,
+} from './programs.ts';
 
 const host = '--host=natswarm';
-/** restic retries an unreachable repository for much longer, ms. */
+/** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
+const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
+/** For a server that does not respond at all, ms. */
 const listTimeoutMs = 120_000;
 const commitTimeoutMs = 600_000;
+const silent = 'the backup repository does not respond';
 /** restic's exit code for a snapshot without the files that it could not read. */
 const unreadable = 3;
 /** Passes the certificates as a file without writing one. */
@@ -41,7 +54,7 @@ export interface SaveOptions {
 
 /** The restic repository of one volume. `open` comes first. */
 export class Repository {
-  readonly #readings: readonly Labels[];
+  readonly #readings: ResticSettings['readings'];
   readonly #roots: string;
   #env: Labels;
 
@@ -55,30 +68,29 @@ export class Repository {
 
   /** Resolves with its snapshots. Rejects with the error of the secret's present reading. */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
-    const why = 'the backup repository does not respond';
-    return withTimeLimit(scope, listTimeoutMs, why, async (own) => {
+    return withTimeLimit(scope, listTimeoutMs, silent, async (own) => {
       let failure: unknown;
-      for (const env of [...this.#readings, undefined]) {
-        this.#env = env ?? this.#readings[0] ?? {};
-        const found =
-          env &&
-          (await this.snapshots(own).catch((error: unknown) => {
-            failure ??= error;
-          }));
-        if (found) return found;
+      for (const env of this.#readings) {
+        this.#env = env;
+        try {
+          return await this.#snapshots(own, hopeless);
+        } catch (error) {
+          failure ??= error;
+        }
       }
       if (!mayCreate) throw failure;
-      await this.#run(['init'], own).catch((error: unknown) => {
+      this.#env = this.#readings[0];
+      await this.#run(['init'], own, hopeless).catch((error: unknown) => {
         throw errorText(error).includes('already') ? failure : error;
       });
       return [];
     });
   }
 
-  async snapshots(scope: AbortSignal): Promise<readonly StoredSnapshot[]> {
-    const listed = JSON.parse(await this.#run(['snapshots', '--no-lock', '--json', host], scope)) as
-      | ListedSnapshot[]
-      | null;
+  async #snapshots(scope: AbortSignal, giveUpOn?: RegExp): Promise<readonly StoredSnapshot[]> {
+    const listed = JSON.parse(
+      await this.#run(['snapshots', '--no-lock', '--json', host], scope, giveUpOn),
+    ) as ListedSnapshot[] | null;
     return (listed ?? []).map(({ id, time, tags = [], summary }) => ({
       id,
       at: Date.parse(time),
@@ -89,9 +101,7 @@ export class Repository {
 
   /** Clears the locks of interrupted runs. */
   async unlock(scope: AbortSignal): Promise<void> {
-    await withTimeLimit(scope, listTimeoutMs, 'the backup repository does not respond', (own) =>
-      this.#run(['unlock'], own),
-    );
+    await withTimeLimit(scope, listTimeoutMs, silent, (own) => this.#run(['unlock'], own));
   }
 
   /** Resolves with the ID of a snapshot that does not count until `commit`. */
@@ -130,18 +140,17 @@ export class Repository {
     const run = tagOf({ tags: own }, 'run');
     const counts = (stored: readonly StoredSnapshot[]): boolean =>
       completeSnapshots(stored).some((one) => tagOf(one, 'run') === run);
-    const why = 'the backup repository does not respond';
-    return withTimeLimit(scope, commitTimeoutMs, why, async (limited) => {
+    return withTimeLimit(scope, commitTimeoutMs, silent, async (limited) => {
       // its exit code proves nothing: an append-only server keeps the tagged copy although it refuses to delete the original
       await this.#run(
         ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
         limited,
       ).catch(() => undefined);
-      const tagged = await this.snapshots(limited);
+      const tagged = await this.#snapshots(limited);
       if (counts(tagged)) return tagged;
       const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
       await this.save({ tags, source: placeholder }, limited);
-      const stored = await this.snapshots(limited);
+      const stored = await this.#snapshots(limited);
       if (!counts(stored)) throw new Error('the repository does not list the snapshot');
       return stored;
     });
@@ -166,18 +175,15 @@ export class Repository {
     );
   }
 
-  #run(args: readonly string[], scope: AbortSignal): Promise<string> {
+  #run(args: readonly string[], scope: AbortSignal, giveUpOn?: RegExp): Promise<string> {
     return withPrograms(scope, async (own) => {
-      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], { scope: own });
+      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], { scope: own, giveUpOn });
       stdin.end();
       return (await Promise.all([text(stdout), done]))[0];
     });
   }
 
-  #launch(
-    args: readonly string[],
-    options: { scope: AbortSignal; cwd?: string; tolerated?: number },
-  ): Launched {
+  #launch(args: readonly string[], options: LaunchOptions): Launched {
     const program = this.#roots ? ['sh', '-c', withRoots, 'restic'] : ['restic'];
     const env = {
       ...this.#env,
@@ -201,11 +207,12 @@ export class Repository {
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */
 export const placeholder = async ({ stdin }: Launched): Promise<unknown> => stdin.write('\n');
 
-/** With `--json`, restic also prints its errors as JSON. */
+/** With `--json`, restic also prints its errors as JSON. Of its retries, the last one says it all. */
 const readable = (said: string): string =>
   said
     .replaceAll(/\{"message_type":.*?"message":"((?:[^"\\]|\\.)*)"[^{]*\}/g, '$1')
-    .replaceAll('\\n', ' ');
+    .replaceAll('\\n', ' ')
+    .replace(/(?<=^restic failed: ).*retrying after \S+ /, '');
 
 /** Reads the messages of `backup --json`. */
 async function snapshotIdOf({ stdout }: Launched, onProgress: () => void): Promise<string> {

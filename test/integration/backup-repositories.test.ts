@@ -114,6 +114,16 @@ test('a REST server with a login and a private CA', async () => {
   expect(await node.restic('private', 'restic --no-cache dump latest table', 'pw')).toBe('one');
 });
 
+test('a server that refuses connections is named within seconds', async () => {
+  await node.secret(
+    'closed',
+    'RESTIC_REPOSITORY=rest:http://me:hush@127.0.0.1:7999\nRESTIC_PASSWORD=x',
+  );
+  await expect(node.snapshots('any', '--secret=closed')).rejects.toThrow(
+    /^(?![^]*hush)[^]*connection refused/,
+  );
+});
+
 test('a repository that was made with a misread password still opens', async () => {
   await node.restic('misread', 'restic init', '"pw" # note');
   await node.secret(
@@ -151,7 +161,7 @@ test('a service resumes when the repository has hung for 60 s', async () => {
   const { result } = await hangingBackup('stalled');
   await node.untilRunning('stalled', 75_000);
   expect(await result).toContain('no progress for 60 s');
-}, 150_000);
+});
 
 test('a service resumes at --max-downtime', async () => {
   const { result } = await hangingBackup('limited', '--max-downtime=8s');
