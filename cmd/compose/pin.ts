@@ -149,11 +149,20 @@ function projectDirOf(
     return binds.flatMap(({ Source = '', Target }) => {
       const isSameTarget = Target === mount.target;
       if (path === '' && isSameTarget) return { dir: Source, isSameTarget };
-      if (!path || !Source.endsWith(`/${path}`)) return [];
-      return { dir: Source.slice(0, -path.length - 1), isSameTarget };
+      const dir = path && dirAbove(path, Source);
+      return dir ? { dir, isSameTarget } : [];
     });
   });
   return (matches.find(({ isSameTarget }) => isSameTarget) ?? matches[0])?.dir;
+}
+
+/** The project directory, if the mounted `source` is the project's `path`, a directory above it, or one inside it. */
+function dirAbove(path: string, source: string): string | undefined {
+  const parts = path.split('/');
+  const ancestors = parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));
+  const mounted = ancestors.find((one) => source.endsWith(`/${one}`));
+  const end = mounted ? source.length - mounted.length - 1 : source.lastIndexOf(`/${path}/`);
+  return end > 0 ? source.slice(0, end) : undefined;
 }
 
 /** The nodes on which a service runs, or else the one on which it last ran. */

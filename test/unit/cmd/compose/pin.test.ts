@@ -133,3 +133,17 @@ test('with several managers, a new empty directory gets a warning', () => {
   for (const nodes of [[b], [a, b]]) adapt({ nodes, warn: (line) => lines.push(line) });
   expect(lines).toEqual([expect.stringContaining(`empty ${app}/data on node host-b`)]);
 });
+
+test.each([
+  ['data/sub', 'data'],
+  ['data', 'data/sub'],
+])('./%s stays on the node from which ./%s is mounted', (path, before) => {
+  const old = JSON.stringify(deployed(remote, ['node.id==a'])).replace('/data"', `/${before}"`);
+  const volumes = [{ type: 'bind', source: `${app}/${path}`, target: '/e', bind: {} }];
+  expect(
+    adapt({ services: [JSON.parse(old) as ApiService] }, { volumes }).services?.['db'],
+  ).toMatchObject({
+    volumes: [{ source: `${remote}/${path}` }],
+    deploy: { placement: { constraints: ['node.id==a'] } },
+  });
+});
