@@ -25,17 +25,25 @@ function valueIn(text: string): string {
 
 const literalIn = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
 
+function lineProblem(name: string, line: string): string {
+  if (line.includes('\0')) return 'is not UTF-8: save the file as UTF-8';
+  // anything else could be a part of a password
+  if (/^(TZ|[A-Z][A-Z0-9]*(_[A-Z]+)+)$/.test(name))
+    return `sets ${name}, which natswarm does not pass to restic`;
+  return 'must set RESTIC_REPOSITORY, RESTIC_PASSWORD or a storage credential, as NAME=VALUE';
+}
+
 function variablesIn(text: string, read: (value: string) => string): Labels {
   // the line breaks stay, so that errors have the right line number
-  const lines = text.replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, '')).split('\n');
+  const lines = text
+    .replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, ''))
+    .split(/\r*\n|\r/);
   const env: Record<string, string> = {};
   for (const [i, line] of lines.entries()) {
     if (/^\s*(#|["']?\s*$)/.test(line)) continue;
     const [, name = '', value = ''] = /^(?:export )?(\w+) ?=([^\0]*)$/.exec(line.trim()) ?? [];
     if (!settingName.test(name))
-      throw invalid(
-        `line ${i + 1} of the secret must set RESTIC_REPOSITORY, RESTIC_PASSWORD or a storage credential, as NAME=VALUE`,
-      );
+      throw invalid(`line ${i + 1} of the secret ${lineProblem(name, line)}`);
     env[name] = read(value);
   }
   return env;
@@ -61,6 +69,11 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   if (!RESTIC_PASSWORD || !/^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(base))
     throw invalid(
       'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
+    );
+  // restic would reject it, and print it
+  if (/^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@]*[/?#][^@]*@/.test(base) && !base.includes('//['))
+    throw invalid(
+      'the password in RESTIC_REPOSITORY has special characters: set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD instead',
     );
   const roots = (text.match(certificate) ?? []).map(
     (pem) => `${pem.replaceAll('\\n', '\n').trim()}\n`,

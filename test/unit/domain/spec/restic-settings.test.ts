@@ -60,6 +60,8 @@ test.each([
   'LD_PRELOAD=hush',
   'ROOTS=hush',
   'hush',
+  'hush=',
+  'RESTIC_REPOSITORY=rest:http://me:hush/x@host:8000/',
   'RESTIC_CACERT=hush',
   'RESTIC_REPOSITORY=sftp:-oProxyCommand=hush:/',
   'RESTIC_REPOSITORY="sftp:-oProxyCommand=hush:/" # note',
