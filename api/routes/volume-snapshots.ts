@@ -12,7 +12,6 @@ import {
   secretOfBackups,
 } from '../../domain/volumes/backup.ts';
 import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
-import { initialHistory } from '../../domain/volumes/snapshots.ts';
 import { type Deps, ok, type RouteReply } from '../call.ts';
 import type { AskedFields } from '../clients/fields.ts';
 import { findNode, required } from '../resolve.ts';
@@ -48,8 +47,9 @@ export async function listSnapshots(
   requireStorageNode(view, nodeId, copiesLevel);
   const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs });
   const { dataId } = homesOf(home)[0] ?? {};
-  // the next backup takes over the snapshots of 60a07b41
+  // the next backup inherits the newest history
   const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
+  const current = isHeir ? found.at(-1)?.history : dataId;
   return ok(
     found.map(
       ({ id, at, method, history, bytes }): VolumeSnapshot =>
@@ -58,7 +58,7 @@ export async function listSnapshots(
           Time: goTime(at),
           Method: method,
           History: history,
-          Current: history === (isHeir ? initialHistory : dataId),
+          Current: history === current,
           Size: bytes,
         }),
     ),

@@ -7,7 +7,6 @@ import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
 import { putHome } from '../volumes/copies.ts';
-import { chosen } from '../volumes/lifecycle.ts';
 import { Body } from './body.ts';
 import type { Command } from './command.ts';
 import { requireFeature } from './feature.ts';
@@ -23,7 +22,7 @@ export const homeBackup: Command = {
     const body = new Body('home.backup', input);
     const { nodeId } = requireLiveCopy(view, body.id());
     if (body.text('maxDowntime')) requireStorageNode(view, nodeId, copiesLevel);
-    const history = body.flag('newHistory') ? [newHistory(view, body.id())] : [];
+    const history = body.flag('newHistory') ? [newHistory(view, body.id(), ctx.now)] : [];
     const job = backupJobOf(view, body.id());
     const spec = withSettings(view, job?.spec ?? newJob(view, body.id(), ctx), body);
     if (job !== undefined) {
@@ -32,7 +31,10 @@ export const homeBackup: Command = {
         version: job.meta.version,
         spec,
       });
-      return { changes: [...history, ...changes], result: { id: job.id } };
+      return {
+        changes: [...history, ...changes],
+        result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
+      };
     }
     const id = ctx.newId();
     const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
@@ -47,13 +49,25 @@ export const homeBackup: Command = {
   },
 };
 
+function changeWarnings(before: ServiceSpec, after: ServiceSpec): readonly string[] {
+  const [old, next] = [before, after].map(({ TaskTemplate }) => {
+    const { method, command = [], secret } = backupPlanOf(TaskTemplate) ?? {};
+    return JSON.stringify([method, command, secret]);
+  });
+  const isScheduled = before.Labels[scheduleLabel] !== never;
+  return isScheduled && old !== next
+    ? [
+        `this changes the job ${after.Name}: its scheduled runs use the new method, command and secret too`,
+      ]
+    : [];
+}
+
 /** Lets the next backup begin beside the snapshots of other data, or in place of a repository that is gone. */
-function newHistory(view: View, volume: string): Change {
+function newHistory(view: View, volume: string, now: number): Change {
   const copy = requireLiveCopy(view, volume);
   requireFeature(view, copiesLevel, 'backup histories');
   requireStorageNode(view, copy.nodeId, copiesLevel);
-  const home = chosen(requireHome(view, volume), copy, true);
-  return putHome({ ...home, backup: { ...home.backup, repository: '' } });
+  return putHome({ ...requireHome(view, volume), newHistoryAt: now });
 }
 
 function newJob(view: View, volume: string, ctx: Context): ServiceSpec {

@@ -1,12 +1,13 @@
 import { daemonFault } from '../errors.ts';
 import type { BackupTerms, Service, Task } from '../model/objects.ts';
+import { endedItself } from '../orchestrate/slot.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { copyOn, type Home, homesOf } from './copies.ts';
-import { chosen } from './lifecycle.ts';
+import { historyBegun } from './lifecycle.ts';
 
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   [...view.where('service', 'backup', volume)][0];
@@ -60,14 +61,30 @@ export function lastBackupOf(home: Home): number | undefined {
 export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
   const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
   const repository = repositoryOf(view, task);
+  const isNew = home.newHistoryAt !== undefined;
   const isRepositoryUsed =
-    home.lastBackupAt !== undefined && (home.backup?.repository ?? repository) === repository;
-  const mayInherit = isRepositoryUsed && lastBackupOf(home) !== undefined;
-  return compact({ isRepositoryUsed, mayInherit, mayBranch: isChosen, dataId });
+    !isNew &&
+    home.lastBackupAt !== undefined &&
+    (home.backup?.repository ?? repository) === repository;
+  const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
+  return compact({ isRepositoryUsed, mayInherit, mayBranch: isChosen || isNew, dataId });
 }
 
-/** Records a backup task that has completed. */
-export function backedUp(view: View, home: Home, task: Task): Home {
+/** Records a backup task that has ended. The consent to a new history ends with it, whatever its result. */
+export function backupEnded(view: View, home: Home, task: Task): Home {
+  const hadConsent = task.meta.createdAt >= (home.newHistoryAt ?? Number.POSITIVE_INFINITY);
+  const next = hadConsent ? { ...home, newHistoryAt: undefined } : home;
+  return task.status.state === 'complete' ? backedUp(view, next, task) : next;
+}
+
+/** Why the latest attempt of the volume's backup has failed. */
+export function backupFailureOf(view: View, volume: string): string | undefined {
+  const ended = [...view.tasksOfService(backupJobOf(view, volume)?.id ?? '')].filter(endedItself);
+  const { status } = ended.sort((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1) ?? {};
+  return status?.state === 'complete' ? undefined : status?.err;
+}
+
+function backedUp(view: View, home: Home, task: Task): Home {
   const { lastBackupAt = 0, backup } = home;
   const { at, err: warning } = task.status;
   const isRecorded = at < lastBackupAt || (at === lastBackupAt && backup?.repository !== undefined);
@@ -78,7 +95,5 @@ export function backedUp(view: View, home: Home, task: Task): Home {
   const copy = copyOn(home, task.nodeId);
   const dataId = task.backup?.dataId ?? copy?.dataId;
   const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning } };
-  return copy && task.backup?.mayBranch && copy.dataId === dataId
-    ? chosen(next, copy, false)
-    : next;
+  return copy && task.backup?.mayBranch && copy.dataId === dataId ? historyBegun(next, copy) : next;
 }

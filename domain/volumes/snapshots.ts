@@ -1,3 +1,4 @@
+import { groupBy } from '../maps.ts';
 import type { BackupTerms } from '../model/objects.ts';
 
 /*
@@ -5,7 +6,8 @@ import type { BackupTerms } from '../model/objects.ts';
  *
  * - A history is the snapshots of one piece of data, whose identity each of them carries. Retention never crosses histories.
  * - Data without snapshots begins a history only in an empty repository, or with a user's consent.
- * - Snapshots of 60a07b41 carry no identity. They belong to the data that has inherited them, or else to `initialHistory`.
+ * - A node of 60a07b41 gives its snapshots no identity (`initialHistory`), and drops that of a volume which moves through it. If the
+ *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
  * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
  *   that is impossible (restic needs an exclusive lock for it), a receipt carries them: a tiny snapshot of the same run.
  */
@@ -31,7 +33,6 @@ export const initialHistory = 'initial';
 export const snapshotTags = {
   complete: 'complete',
   receipt: 'receipt',
-  inherits: 'inherits',
   empty: 'empty',
 } as const;
 
@@ -41,6 +42,12 @@ export const tagOf = ({ tags }: Pick<StoredSnapshot, 'tags'>, name: string): str
 
 export const hasTag = (snapshot: Pick<StoredSnapshot, 'tags'>, name: string): boolean =>
   tagOf(snapshot, name) !== undefined;
+
+const identityOf = (snapshot: StoredSnapshot): string => tagOf(snapshot, 'data') ?? initialHistory;
+
+const claim = 'inherits=';
+const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
+  tags.filter((tag) => tag.startsWith(claim)).map((tag) => tag.slice(claim.length));
 
 /** The oldest first. */
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
@@ -57,33 +64,44 @@ export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly S
     const data = tagged ?? (proven && { ...proven, tags: [...proven.tags, ...receipt.tags] });
     return data ? { ...data, parts: parts.map(({ id }) => id) } : [];
   });
-  const heir = complete.find((one) => hasTag(one, snapshotTags.inherits));
-  const unnamed = (heir && tagOf(heir, 'data')) ?? initialHistory;
-  return complete
-    .map((one) => ({ ...one, history: tagOf(one, 'data') ?? unnamed }))
-    .sort((a, b) => a.at - b.at);
+  complete.sort((a, b) => a.at - b.at);
+  const heirs = new Map(
+    complete.flatMap((one) => claimsOf(one).map((old) => [old, identityOf(one)])),
+  );
+  return complete.map((one) => ({
+    ...one,
+    history: heirs.get(identityOf(one)) ?? identityOf(one),
+    ...(hasTag(one, snapshotTags.empty) && { bytes: 0 }),
+  }));
 }
 
-/** Nodes get no terms from a leader of an earlier version, which could not pass on a user's consent either. */
-const earlierTerms: BackupTerms = { isRepositoryUsed: false, mayInherit: true, mayBranch: true };
-
-/** The tags that give the next snapshot its history. Throws if the repository holds only other data. */
-export function historyTags(
+/**
+ * The history that the next snapshot continues, and the tags that say so. Throws if the repository holds only other data.
+ * @param terms absent from a leader of 60a07b41, which knows no identities and cannot pass on a user's consent
+ */
+export function nextHistory(
   snapshots: readonly Snapshot[],
   volume: string,
   dataId: string,
-  terms: BackupTerms = earlierTerms,
-): readonly string[] {
-  const own = snapshots.filter(({ history }) => history === dataId);
+  terms: BackupTerms | undefined,
+): { readonly tags: readonly string[]; readonly previous: Snapshot | undefined } {
+  const continuing = (history: string) => {
+    const own = snapshots.filter((one) => one.history === history);
+    // claims are repeated, because the snapshot that made them first will expire
+    const claims = new Set(own.map(identityOf).filter((id) => id !== dataId));
+    return {
+      tags: [`data=${dataId}`, ...[...claims].map((id) => claim + id)],
+      previous: own.at(-1),
+    };
+  };
   const newest = snapshots.at(-1);
-  const tags = [`data=${dataId}`];
-  // the claim is repeated, because the snapshot that made it first will expire
-  if (own.some((one) => !hasTag(one, 'data'))) return [...tags, snapshotTags.inherits];
-  if (own.length > 0 || newest === undefined) return tags;
+  if (newest === undefined || snapshots.some(({ history }) => history === dataId))
+    return continuing(dataId);
+  if (terms === undefined)
+    return continuing(newest.history === initialHistory ? initialHistory : dataId);
   const isExpected = (terms.dataId ?? dataId) === dataId;
-  const isUnclaimed = newest.history === initialHistory && !hasTag(newest, 'data');
-  if (isExpected && terms.mayInherit && isUnclaimed) return [...tags, snapshotTags.inherits];
-  if (isExpected && terms.mayBranch) return tags;
+  if (isExpected && terms.mayInherit) return continuing(newest.history);
+  if (isExpected && terms.mayBranch) return continuing(dataId);
   const time = new Date(newest.at).toISOString().slice(0, 16).replace('T', ' ');
   throw new Error(
     `the repository has backups of other data than volume ${volume} holds now, the latest from ${time} UTC. Get that data back with "natswarm volume restore ${volume} --overwrite", or keep those backups and begin others with "natswarm volume backup ${volume} --new-history"`,
@@ -110,6 +128,12 @@ function retained(snapshots: readonly Snapshot[], keep: readonly string[]): read
   });
 }
 
+/** Neither the snapshots of a volume that someone has emptied nor dumps, which cannot replace its files, push out those that can. */
+function kindOf(snapshot: Snapshot): string {
+  if (hasTag(snapshot, snapshotTags.empty)) return 'empty';
+  return tagOf(snapshot, 'method') === 'dump' ? 'dump' : 'files';
+}
+
 /** What to forget after the backup `run`: the expired snapshots of its history, and the remains of that history's failed runs. */
 export function expiredSnapshots(
   stored: readonly StoredSnapshot[],
@@ -120,10 +144,7 @@ export function expiredSnapshots(
   const latest = all.find((one) => tagOf(one, 'run') === run);
   if (latest === undefined) return [];
   const own = all.filter(({ history }) => history === latest.history);
-  // a volume that someone has emptied must not push out the backups of its contents
-  const groups = [true, false].map((is) =>
-    own.filter((one) => hasTag(one, snapshotTags.empty) === is),
-  );
+  const groups = [...groupBy(own, kindOf).values()];
   const kept = [latest, ...groups.flatMap((group) => retained(group, keep))];
   const needed = new Set(kept.map(({ id }) => id));
   const byId = new Map(stored.map((one) => [one.id, one]));
@@ -131,9 +152,9 @@ export function expiredSnapshots(
     if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))
       for (const part of parts)
         if (hasTag(byId.get(part) ?? latest, snapshotTags.receipt)) needed.add(part);
-  const isHeir = hasTag(latest, snapshotTags.inherits);
+  const identities = [latest.history, ...claimsOf(latest)];
   const isOwn = (one: StoredSnapshot): boolean =>
-    hasTag(one, 'data') ? tagOf(one, 'data') === latest.history : isHeir && hasTag(one, 'run');
+    hasTag(one, 'run') && identities.includes(identityOf(one));
   return stored.filter((one) => isOwn(one) && !needed.has(one.id)).map(({ id }) => id);
 }
 

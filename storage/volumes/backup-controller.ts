@@ -15,8 +15,8 @@ import {
   completeSnapshots,
   expiredSnapshots,
   hasTag,
-  historyTags,
   initialHistory,
+  nextHistory,
   type Snapshot,
   snapshotTags,
   tagOf,
@@ -24,8 +24,8 @@ import {
 import { findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { copyDump, copyTarDump, launchDump } from './dump.ts';
-import { containersUsing, directoryOf, isEmptyDir, untilUnused } from './engine-volumes.ts';
-import { dataIdOf } from './identity.ts';
+import { containersUsing, directoryOf, untilUnused } from './engine-volumes.ts';
+import { dataIdOf, isEmptyDir } from '../../engine/volume-notes.ts';
 import { layoutOf, layoutTag, ownerOf } from './layout.ts';
 import {
   diskUsage,
@@ -98,13 +98,9 @@ export class BackupController implements Controller {
     const [secret] = (await this.#files(scope)).files ?? [];
     const repository = new Repository(await readFile(secret?.source ?? '', 'utf8'), name);
     const snapshots = await this.#open(repository, scope);
-    const tags = [`run=${randomUUID()}`, ...historyTags(snapshots, name, dataId, this.#terms)];
-    const isHeir = tags.includes(snapshotTags.inherits);
-    const previous = snapshots.findLast(
-      (one) => one.history === dataId || (isHeir && !hasTag(one, 'data')),
-    );
+    const { tags, previous } = nextHistory(snapshots, name, dataId, this.#terms);
     await repository.unlock(scope);
-    const run = { repository, dir, tags, previous };
+    const run = { repository, dir, tags: [`run=${randomUUID()}`, ...tags], previous };
     const needsPass = method === 'stop' && !(await isEmptyDir(dir));
     this.#run = needsPass ? { ...run, firstPass: await firstPass(run, scope) } : run;
     return container;
@@ -133,6 +129,8 @@ export class BackupController implements Controller {
     const failure = await repository
       .forget(expired, scope)
       .catch((error: unknown) => `expired snapshots were not removed: ${errorText(error)}`);
+    // a prune that succeeds has checked the same
+    if (failure !== undefined || expired.length === 0) await repository.check(scope);
     const warnings = [warning, failure].filter(Boolean).join('; ');
     return warnings ? { container, warning: warnings } : { container };
   }
@@ -146,9 +144,11 @@ export class BackupController implements Controller {
     const isUsed = this.#terms?.isRepositoryUsed ?? false;
     const stored = await repository.open(scope, !isUsed).catch((error: unknown) => {
       if (!isUsed) throw error;
-      throw new Error(
-        `cannot open the repository with the earlier backups: ${errorText(error)}. If it is gone for good, create it again with "natswarm volume backup ${this.#plan.volume} --new-history"`,
-      );
+      const text = errorText(error);
+      const advice = /does not exist|Is there a repository/.test(text)
+        ? `. If it is gone for good, create it again with "natswarm volume backup ${this.#plan.volume} --new-history"`
+        : '';
+      throw new Error(`cannot open the repository with the earlier backups: ${text}${advice}`);
     });
     return completeSnapshots(stored);
   }

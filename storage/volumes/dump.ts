@@ -1,8 +1,10 @@
+import { randomUUID } from 'node:crypto';
 import type { Writable } from 'node:stream';
 import { errorText } from '../../domain/errors.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
 import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
 import { gunzipped, isEmptyGzip, listArchive, Trailer } from './archive.ts';
 import { containersUsing, isActiveContainer } from './engine-volumes.ts';
 import { eachFile, readListing } from './layout.ts';
@@ -21,23 +23,34 @@ const strictShells = [
 ] as const;
 /** The exit code of a command whose reader, such as `head`, has had enough. */
 const brokenPipe = 141;
+/** Ends the processes that have the variable `$0`. */
+const endScript =
+  'for dir in /proc/[0-9]*; do grep -qs "$0" "$dir/environ" && kill "${dir#/proc/}"; done';
+const endTimeoutMs = 10_000;
 
 export async function launchDump(
   engine: EngineClient,
   plan: BackupPlan,
   scope: AbortSignal,
 ): Promise<Dump> {
-  const exec = [
-    'docker',
-    '--host',
-    `unix://${engine.socketPath}`,
-    'exec',
-    await containerFor(engine, plan),
-  ];
+  const container = await containerFor(engine, plan);
+  const mark = `NATSWARM_DUMP=${randomUUID()}`;
+  const docker = ['docker', '--host', `unix://${engine.socketPath}`, 'exec'];
+  const exec = [...docker, `--env=${mark}`, container];
+  // the engine cannot end an exec; a container without these programs keeps it
+  const end = (): unknown =>
+    outputOf([...docker, container, 'sh', '-c', endScript, mark], {
+      scope: timeoutSignal(endTimeoutMs),
+    }).catch(() => undefined);
+  const start = (command: readonly string[], tolerated?: number): Launched => {
+    const dump = launch([...exec, ...command], { ...options, tolerated });
+    dump.done.catch(end);
+    return dump;
+  };
   const options = { scope, name: 'the dump command' };
   const [program, flag, script = ''] = plan.command;
   const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
-  if (!hasPipeline) return launch([...exec, ...plan.command], options);
+  if (!hasPipeline) return start(plan.command);
   for (const shell of strictShells)
     if (
       await outputOf([...exec, ...shell, '-c', ':'], options).then(
@@ -45,13 +58,10 @@ export async function launchDump(
         () => false,
       )
     )
-      return launch([...exec, ...shell, ...plan.command.slice(1)], {
-        ...options,
-        tolerated: brokenPipe,
-      });
+      return start([...shell, ...plan.command.slice(1)], brokenPipe);
   const warning =
     'the container has no shell with pipefail, so a failure inside the dump’s pipeline would go unnoticed. Remove the pipeline; restic compresses the dump itself';
-  return { ...launch([...exec, ...plan.command], options), warning };
+  return { ...start(plan.command), warning };
 }
 
 async function containerFor(

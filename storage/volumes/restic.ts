@@ -158,7 +158,22 @@ export class Repository {
 
   async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
     if (ids.length > 0)
-      await this.#run(['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)], scope);
+      await this.#run(
+        ['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)],
+        scope,
+      ).catch((error: unknown) => {
+        // an append-only server refuses each of them
+        throw errorText(error).includes('403') ? new Error('the server refuses deletions') : error;
+      });
+  }
+
+  /** restic uploads nothing that its index lists, so a new snapshot may rely on a file that the storage has lost. */
+  async check(scope: AbortSignal): Promise<void> {
+    await this.#run(['check', '--no-lock'], scope).catch((error: unknown) => {
+      throw new Error(
+        `the repository does not pass its check, so the snapshot may not restore. If it is damaged, run "restic repair index" and "restic repair snapshots --forget", and back up again: ${errorText(error)}`,
+      );
+    });
   }
 
   /** The output that a dump has stored. */
@@ -207,12 +222,20 @@ export class Repository {
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */
 export const placeholder = async ({ stdin }: Launched): Promise<unknown> => stdin.write('\n');
 
-/** With `--json`, restic also prints its errors as JSON. Of its retries, the last one says it all. */
-const readable = (said: string): string =>
-  said
-    .replaceAll(/\{"message_type":.*?"message":"((?:[^"\\]|\\.)*)"[^{]*\}/g, '$1')
-    .replaceAll('\\n', ' ')
-    .replace(/(?<=^restic failed: ).*retrying after \S+ /, '');
+/** Leaves the message of restic's error output: without JSON, Go's stack trace and all retries but the last. */
+function readable(said: string): string {
+  const message = said
+    .replaceAll(
+      /\{"message_type":.*?"message":("(?:[^"\\]|\\.)*")[^{]*\}/g,
+      (_, text: string) => JSON.parse(text) as string,
+    )
+    .replaceAll(/ \S+ \S+\.(go|s):\d+/g, '')
+    .replace(/(?<=^restic failed: ).*retrying after \S+ /, '')
+    .replaceAll(/\s+/g, ' ');
+  return message.includes('unknown authority')
+    ? `${message}. Append the PEM certificate of the CA to the secret`
+    : message;
+}
 
 /** Reads the messages of `backup --json`. */
 async function snapshotIdOf({ stdout }: Launched, onProgress: () => void): Promise<string> {

@@ -13,8 +13,8 @@ import {
 } from '../../domain/volumes/snapshots.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { extractInto, gunzipped } from './archive.ts';
-import { isEmptyDir, requireSpace } from './engine-volumes.ts';
-import { besideData, writeNote } from './identity.ts';
+import { requireSpace } from './engine-volumes.ts';
+import { besideData, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
 import { arrange, eachFile, type Layout, layoutIn, layoutOf, setOwner } from './layout.ts';
 import { withPrograms, writeTo } from './programs.ts';
 import { Repository } from './restic.ts';
@@ -43,13 +43,22 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   await requireSpace(spare.Mountpoint, Number(tagOf(snapshot, 'size') ?? 0));
   let result: JobResult = {};
   if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
-  else if (!hasTag(snapshot, snapshotTags.empty))
-    await repository.restore(snapshot.id, spare.Mountpoint, scope);
+  else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
+  else await repository.restore(snapshot.id, spare.Mountpoint, scope);
   await setOwner(spare.Mountpoint, tagOf(snapshot, 'root'));
   // the file of a dump is not the data that it was made of
   if (method !== 'dump' && isDataId(snapshot.history))
     await writeNote(spare, 'id', snapshot.history);
   return result;
+}
+
+function emptinessIn(snapshots: readonly Snapshot[]): JobResult {
+  const { id } = snapshots.findLast((one) => !hasTag(one, snapshotTags.empty)) ?? {};
+  return id
+    ? {
+        warning: `the snapshot is of an empty volume. The latest one with data is --snapshot ${id.slice(0, 8)}`,
+      }
+    : {};
 }
 
 async function restoreArchive(

@@ -9,7 +9,14 @@ import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { createOn } from '../support/images.ts';
 import { containerOf, said, untilManagers } from '../support/swarm-hosts.ts';
-import { homeHost, mustRun, powerOn, shellIn, threeManagers } from '../support/volumes.ts';
+import {
+  dataDirOf,
+  homeHost,
+  mustRun,
+  powerOn,
+  shellIn,
+  threeManagers,
+} from '../support/volumes.ts';
 
 const bin = `/usr/lib/postgresql/${readdirSync('/usr/lib/postgresql').at(-1)}/bin`;
 const weed = join(
@@ -19,9 +26,11 @@ const weed = join(
 const data = '/var/lib/postgresql/data';
 /** Like the official image, it silently makes a new database on an empty volume. */
 const entrypoint = `#!/bin/sh -e
-chown 999 $PGDATA && chmod 700 $PGDATA
+mkdir -p $PGDATA && chown 999 $PGDATA && chmod 700 $PGDATA
 [ -f $PGDATA/PG_VERSION ] || { su postgres -c '${bin}/initdb --no-sync' && echo 'host all all all trust' >>$PGDATA/pg_hba.conf; }
 exec su postgres -c 'exec ${bin}/postgres -h "*" -k /tmp'`;
+
+const dump = `${bin}/pg_basebackup -h /tmp -U postgres -D - -Ft -X fetch -c fast`;
 
 let hosts: Hosts;
 /** The database's node, and another one. */
@@ -76,13 +85,23 @@ async function buildImages(): Promise<void> {
     );
 }
 
-async function deploy(version: number): Promise<void> {
+/** Where the official images have their volume and their data. */
+const layouts = {
+  shop: { volume: data, PGDATA: data },
+  shop18: { volume: '/var/lib/postgresql', PGDATA: '/var/lib/postgresql/18/docker' },
+} as const;
+
+async function deploy(version: number, stack: keyof typeof layouts = 'shop'): Promise<void> {
   const file = join(via.dir, 'compose.yaml');
-  await writeFile(
-    file,
-    `services: { db: { image: "database:${version}", ports: ["5432:5432"], volumes: ["data:${data}"] } }\nvolumes: { data: }`,
-  );
-  await mustRun(via, 'deploy', 'shop', '--resolve-image=never', '--file', file);
+  const { volume, PGDATA } = layouts[stack];
+  const db = {
+    image: `database:${version}`,
+    ports: ['5432:5432'],
+    environment: { PGDATA },
+    volumes: [`data:${volume}`],
+  };
+  await writeFile(file, JSON.stringify({ services: { db }, volumes: { data: {} } }));
+  await mustRun(via, 'deploy', stack, '--resolve-image=never', '--file', file);
 }
 
 beforeAll(async () => {
@@ -190,7 +209,6 @@ test('after its node is destroyed, a restore from S3 returns every row of the la
   await via.mustDocker('secret', 'create', 'restic', join(via.dir, 'restic'));
 
   const saved = [...acknowledged];
-  const dump = `${bin}/pg_basebackup -h /tmp -U postgres -D - -Ft -X fetch -c fast`;
   await mustRun(via, 'volume', 'backup', 'shop_data', '--secret=restic', '--dump-tar', dump);
   await home.powerOff();
   await untilStranded();
@@ -199,4 +217,19 @@ test('after its node is destroyed, a restore from S3 returns every row of the la
   expect(hosts.all.map(({ daemon }) => daemon.log()).join()).not.toMatch(
     /repository-key|storage-key/,
   );
+});
+
+test('with the layout of postgres:18, a restore on another node returns every row too', async () => {
+  await powerOn(hosts, home);
+  await via.mustDocker('stack', 'rm', '--detach=false', 'shop');
+  acknowledged.length = 0;
+  await deploy(2, 'shop18');
+  await lostRows();
+  const saved = [...acknowledged];
+  await mustRun(via, 'volume', 'backup', 'shop18_data', '--secret=restic', '--dump-tar', dump);
+  const old = await homeHost(hosts, via, 'shop18_data');
+  const other = hosts.all.find((host) => host !== old)!;
+  await mustRun(via, 'volume', 'restore', 'shop18_data', '--overwrite', '--to', other.name);
+  expect(await lostRows(saved)).toEqual([]);
+  expect(await shellIn(dataDirOf(other, 'shop18_data'), 'ls 18/docker/PG_VERSION')).not.toBe('');
 });

@@ -57,6 +57,19 @@ describe('dumps', () => {
     expect(await node.snapshots('pg')).toEqual(before);
   });
 
+  test.each([
+    ['cancelled', () => node.volume('cancel', 'pg')],
+    ['removed', () => node.daemon.mustDocker('service', 'rm', 'pg-backup')],
+  ])('a dump whose job is %s ends in the container too', async (why, end) => {
+    const runs = async (): Promise<boolean> =>
+      (await node.engine.mustDocker('top', await node.container('pg'))).includes('sleep 1234');
+    const result = backUp('pg', '--dump', 'echo a; sleep 1234').catch(String);
+    await until(runs, 20_000, 'the dump');
+    await end();
+    expect(await result).toContain(why);
+    await until(async () => !(await runs()), 10_000, 'its end');
+  });
+
   test('a dump is restored as a file of another volume', async () => {
     await backUp('pg', '--dump', 'yes row | head -n 2');
     await expect(node.volume('restore', 'pg', '--overwrite')).rejects.toThrow('--source pg');
@@ -72,6 +85,9 @@ test('an empty volume is backed up, and does not expire the backups of its forme
   for (const _ of [1, 2]) await backUp('emptied');
   const [full, ...empty] = await node.snapshots('emptied');
   expect([empty.length, await node.restored('emptied', 'ls -A')]).toEqual([1, '']);
+  expect(await node.volume('restore', 'emptied', '--overwrite')).toContain(
+    `--snapshot ${full?.ID.slice(0, 8)}`,
+  );
   await node.volume('restore', 'emptied', '--overwrite', `--snapshot=${full?.ID.slice(0, 8)}`);
   expect(await node.shell('emptied', 'cat table')).toBe('rows');
 });
@@ -109,12 +125,15 @@ test('a failed restore of a deleted volume leaves its task waiting; a good one n
     20_000,
     'the removal',
   );
+  // what `docker run --volume` leaves behind
+  await node.engine.mustDocker('volume', 'create', 'lost');
   await node.daemon.mustDocker('service', 'scale', '--detach', 'lost=1');
   await until(
     async () => (await node.volume('ls', 'lost')).includes('one (missing)'),
     20_000,
     'the report',
   );
+  await node.engine.mustDocker('volume', 'rm', 'lost');
   await expect(node.volume('restore', 'lost', '--snapshot=bad')).rejects.toThrow(
     'no complete backup bad',
   );

@@ -96,6 +96,21 @@ test('a repository that is gone is not created again without consent', async () 
   expect(await node.snapshots('gone')).toHaveLength(1);
 });
 
+test('a backup that relies on a lost file fails, and its advice leads out', async () => {
+  await node.serve('holed', 'head -c 99999 /dev/urandom >table');
+  await node.volume('backup', 'holed', '--secret=restic', '--stop');
+  await shellIn(node.repositories, 'rm $(find holed/data -size +90k)');
+  await expect(node.volume('backup', 'holed')).rejects.toThrow('restic repair index');
+  expect(await node.volume('ls', 'holed')).toContain('the backup of volume holed has failed');
+  await node.volume('cancel', 'holed');
+  await node.restic(
+    'holed',
+    'rm -f $RESTIC_REPOSITORY/locks/*; restic --no-cache repair index; restic --no-cache repair snapshots --forget',
+  );
+  await node.volume('backup', 'holed');
+  expect(await node.restored('holed', 'wc -c <table')).toBe('99999');
+});
+
 test('a REST server with a login and a private CA', async () => {
   const { dir } = node.engine;
   const pem = await shellIn(
@@ -108,6 +123,8 @@ test('a REST server with a login and a private CA', async () => {
   const settings = `RESTIC_REPOSITORY=rest:https://127.0.0.1:${port}/\nRESTIC_PASSWORD="pw" # note\nRESTIC_REST_USERNAME=user\nRESTIC_REST_PASSWORD=hush\n`;
   await node.secret('inline', `${settings}RESTIC_CACERT="${pem}"\n`);
   await node.secret('path', `${settings}RESTIC_CACERT=${join(dir, 'ca.pem')}\n`);
+  await node.secret('untrusted', settings);
+  await expect(node.snapshots('private', '--secret=untrusted')).rejects.toThrow('Append the PEM');
   await node.serve('private', 'echo one >table');
   await node.volume('backup', 'private', '--secret=inline', '--stop');
   expect(await node.snapshots('private', '--secret=path')).toHaveLength(1);

@@ -5,7 +5,7 @@ import {
   chooseSnapshot,
   completeSnapshots,
   expiredSnapshots,
-  historyTags,
+  nextHistory,
   type Snapshot,
   type StoredSnapshot,
 } from '../../../domain/volumes/snapshots.ts';
@@ -64,7 +64,7 @@ export class SimRepositories {
   #tagsFor(task: Task, disk: SimVolumes): readonly string[] {
     const { volume } = backupPlanOf(task.spec)!;
     if (!disk.data.has(volume)) throw new Error('the volume does not exist');
-    return historyTags(this.snapshots(volume), volume, disk.dataIdOf(volume), task.backup);
+    return nextHistory(this.snapshots(volume), volume, disk.dataIdOf(volume), task.backup).tags;
   }
 
   #of(volume: string) {

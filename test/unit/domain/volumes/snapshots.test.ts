@@ -4,7 +4,7 @@ import {
   chooseSnapshot,
   completeSnapshots,
   expiredSnapshots,
-  historyTags,
+  nextHistory,
   type StoredSnapshot,
 } from '../../../../domain/volumes/snapshots.ts';
 import { range } from '../../../support/tier.ts';
@@ -20,7 +20,7 @@ const none: BackupTerms = { isRepositoryUsed: false, mayInherit: false, mayBranc
 
 describe('the history of the next backup', () => {
   const tagsIn = (rows: string[], terms: Partial<BackupTerms> = {}): readonly string[] =>
-    historyTags(completeSnapshots(repository(...rows)), 'db', 'mine', { ...none, ...terms });
+    nextHistory(completeSnapshots(repository(...rows)), 'db', 'mine', { ...none, ...terms }).tags;
 
   test.each<[string, string[], Partial<BackupTerms>, string[]]>([
     ['begins in an empty repository', [], {}, []],
@@ -31,22 +31,28 @@ describe('the history of the next backup', () => {
       'takes over the snapshots of its job under 60a07b41',
       ['a complete'],
       { mayInherit: true },
-      ['inherits'],
+      ['inherits=initial'],
     ],
-    ['repeats that claim', ['a complete', 'b complete data=mine inherits'], {}, ['inherits']],
+    [
+      'repeats that claim',
+      ['a complete', 'b complete data=mine inherits=initial'],
+      {},
+      ['inherits=initial'],
+    ],
+    [
+      'continues data that a move through 60a07b41 has renamed',
+      ['a complete', 'b complete data=old inherits=initial'],
+      { mayInherit: true },
+      ['inherits=initial', 'inherits=old'],
+    ],
     ['leaves them alone in a new history', ['a complete'], { mayBranch: true }, []],
   ])('%s', (_, rows, terms, more) => {
     expect(tagsIn(rows, terms)).toEqual(['data=mine', ...more]);
   });
 
   test.each<[string, string[], Partial<BackupTerms>]>([
-    ['other data', ['a complete data=other'], { mayInherit: true }],
+    ['other data', ['a complete data=other'], {}],
     ['another swarm under 60a07b41', ['a complete'], {}],
-    [
-      '60a07b41 that other data has taken over',
-      ['a complete data=other inherits', 'b complete'],
-      { mayInherit: true },
-    ],
     [
       'other data, with consent for a volume that was since created again',
       ['a complete data=other'],
@@ -66,7 +72,7 @@ describe('retention', () => {
     ],
     [
       'includes inherited snapshots and their failed runs',
-      ['a complete', 'b', 'z complete data=mine inherits'],
+      ['a complete', 'b', 'z complete data=mine inherits=initial'],
       ['a', 'b'],
     ],
     [
@@ -89,6 +95,7 @@ describe('retention', () => {
       ['a complete data=mine', 'b complete empty data=mine', 'z complete empty data=mine'],
       ['b'],
     ],
+    ['counts dumps apart', ['a complete data=mine', 'z complete method=dump data=mine'], []],
     ['does nothing for a run that does not count', ['a complete data=mine', 'z data=mine'], []],
   ])('%s', (_, rows, expired) => {
     expect(expiredSnapshots(repository(...rows), 'z', ['last=1'])).toEqual(expired);
