@@ -93,7 +93,9 @@ export class Volume {
     await this.#send('release', options);
   }
 
-  async prune(options: { readonly node?: string; readonly copy?: string } = {}): Promise<void> {
+  async prune(
+    options: { readonly node?: string; readonly copy?: string; readonly expect?: string } = {},
+  ): Promise<void> {
     await this.#send('prune', options);
   }
 

@@ -49,6 +49,7 @@ const fields = {
   node: { type: 'string', description: 'ID or hostname of a node' },
   to: { type: 'string', description: 'the same as `node`' },
   copy: { type: 'string', description: 'the `Volume` of one copy, if the node has several' },
+  expect: { type: 'string', description: 'the `State` in which the client has seen the copy' },
   from: { type: 'string', description: 'the node to move from, if the volume has several homes' },
   overwrite: { type: 'boolean', description: 'replace existing data' },
   source: { type: 'string', description: 'the volume whose backup to restore' },

@@ -1,6 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import { requireFeature } from '../../domain/commands/feature.ts';
 import {
+  oneNode,
   requireHome,
   requireLiveCopy,
   requireStorageNode,
@@ -10,11 +11,13 @@ import { daemonFault } from '../../domain/errors.ts';
 import { homesLevel } from '../../domain/format/levels.ts';
 import { limits } from '../../domain/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
+import { nearest } from '../../domain/nearest.ts';
+import { quote } from '../../domain/spec/go-text.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { tasksUsing } from '../../domain/volumes/claims.ts';
 import { forecastPlacement } from '../../domain/volumes/forecast.ts';
-import { pause, systemClock } from '../../lib/clock.ts';
+import { aborted, pause, systemClock } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import {
   type Caller,
@@ -53,10 +56,13 @@ export const volumeVerbs = {
   adopt: {
     summary:
       'make the copy on a node the home of a volume; `ID` names the transfer, if that needs one',
-    takes: ['node', 'copy'],
+    takes: ['node', 'to', 'copy'],
   },
-  release: { summary: 'let the users of a volume start on an empty one', takes: ['node'] },
-  prune: { summary: 'delete the leftover copies of a volume', takes: ['node', 'copy'] },
+  release: { summary: 'let the users of a volume start on an empty one', takes: ['node', 'to'] },
+  prune: {
+    summary: 'delete the leftover copies of a volume',
+    takes: ['node', 'to', 'copy', 'expect'],
+  },
   backup: {
     summary: 'create or change the backup job of a volume; without `schedule`, run it now',
     takes: [
@@ -97,34 +103,68 @@ export async function changeVolume(
   const takes: readonly (keyof AskedFields)[] = volumeVerbs[verb].takes;
   const { id = '' } = asked;
   const view = await swarm.read();
-  const word = (takes.includes('to') ? asked.to : undefined) ?? asked.node;
-  const mayBeNew = (verb === 'restore' || verb === 'adopt') && word !== undefined;
-  if (!mayBeNew) requireHome(view, id);
+  const word = asked.node ?? asked.to;
+  requireKnownVolume(view, verb, id, word);
   const needs =
     (verb === 'move' || verb === 'adopt') && word === undefined ? (['node'] as const) : [];
   requireFields(`volume.${verb}`, { needs, takes }, asked);
+  const ignored = unknownFields(verb, takes, asked);
   const fields = Object.fromEntries(takes.map((name) => [name, asked[name]]));
-  const [node = '', to, from] = (['node', 'to', 'from'] as const).map((name) =>
+  const [named = '', to = '', from] = (['node', 'to', 'from'] as const).map((name) =>
     nodeOfVolume(view, id, (takes.includes(name) && asked[name]) || ''),
   );
+  const node = oneNode(named, to);
   if (verb === 'adopt') {
     const home = view.get('home', id) ?? { id, copies: [] };
     const { volume = id } = copyToAdopt(view, home, node, asked.copy ?? '') ?? {};
+    requireStorageNode(view, node);
     if (!(await swarm.inventories()).get(node)?.has(volume))
       throw daemonFault('FailedPrecondition', `node ${word} does not report a volume ${volume}`);
   }
-  return replyOf(
-    id,
-    await swarm.command(`home.${verb}`, { ...fields, id, node, to, from, ...caller }),
-  );
+  const body = { ...fields, id, node, to: undefined, from, ...caller };
+  return replyOf(id, await swarm.command(`home.${verb}`, body), ignored);
 }
 
-function replyOf(volume: string, result: unknown): RouteReply {
+function requireKnownVolume(view: View, verb: VolumeVerb, id: string, node: unknown): void {
+  if ((verb === 'restore' || verb === 'adopt') && node !== undefined) return;
+  if (verb === 'restore' && view.get('home', id) === undefined)
+    throw daemonFault(
+      'NotFound',
+      `volume ${id.slice(0, 300)} not found: to create it, name a node with --to NODE`,
+    );
+  requireHome(view, id);
+}
+
+/** Returns warnings. A misspelt field is refused, because without it the operation could hit other data than the client means. */
+function unknownFields(
+  verb: VolumeVerb,
+  takes: readonly string[],
+  asked: object,
+): readonly string[] {
+  const unknown = Object.keys(asked).filter(
+    (name) => ![...takes, 'id', 'idempotencyKey'].includes(name),
+  );
+  return unknown.slice(0, 8).map((given) => {
+    const name = given.slice(0, 64);
+    const meant =
+      nearest(name, takes, 1) ??
+      takes.find((one) => one.length > 3 && name.toLowerCase().startsWith(one.toLowerCase()));
+    if (meant === undefined || verb === 'backup')
+      return `the unknown field ${quote(name)} was ignored`;
+    throw daemonFault(
+      'InvalidArgument',
+      `volume.${verb} has no field ${quote(name)}; did you mean "${meant}"?`,
+    );
+  });
+}
+
+function replyOf(volume: string, result: unknown, more: readonly string[] = []): RouteReply {
   const { id = volume, warnings = [] } = result as {
     readonly id?: string;
     readonly warnings?: readonly string[];
   };
-  return ok({ ID: id, ...(warnings.length > 0 && { Warnings: warnings }) });
+  const Warnings = [...warnings, ...more];
+  return ok({ ID: id, ...(Warnings.length > 0 && { Warnings }) });
 }
 
 /** The ID of a node, which may be a removed one with a copy of the volume; '' for ''. */
@@ -208,7 +248,17 @@ async function importArchive(
         await tunnel.write(data as Buffer);
       await tunnel.end();
     };
-    await Promise.allSettled([send()]);
+    const sent = new AbortController();
+    // a target that has lost power does not close the tunnel
+    const watch = async (): Promise<void> => {
+      while (
+        !sent.signal.aborted &&
+        (await swarm.read()).get('home', id)?.transfer?.id === result.id
+      )
+        await pause(systemClock, 500, sent.signal);
+    };
+    await Promise.race([Promise.allSettled([send()]), watch().catch(() => aborted(sent.signal))]);
+    sent.abort();
     tunnel.close();
     break;
   }

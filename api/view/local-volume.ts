@@ -2,7 +2,7 @@ import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import type { VolumeHome } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import type { View } from '../../domain/store/view.ts';
-import { backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
+import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
 import { hostOfCopy, hostOfNode, isNodeUp } from '../../domain/volumes/copies.ts';
 import { awaitsSource } from '../../domain/volumes/erasure.ts';
@@ -32,6 +32,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
     Orphaned: isOrphanedVolume(view, home),
     BackupJob: backupJobOf(view, id)?.spec.Name,
     LastBackupAt: lastBackupAt === undefined ? undefined : goTime(lastBackupAt),
+    BackupError: backupFailureOf(view, id),
     Transfer:
       transfer &&
       compact({

@@ -72,7 +72,7 @@ export async function listSnapshots(
     Time.slice(0, 19).replace('T', ' '),
     Method,
     Size === undefined ? '?' : bytes(Size),
-    History.slice(0, 8) + (Current ? ' (current)' : ''),
+    History + (Current ? ' (current)' : ''),
   ]);
   return columns([['ID', 'TIME (UTC)', 'METHOD', 'SIZE', 'HISTORY'], ...rows]).join('\n');
 }

@@ -7,6 +7,7 @@ import {
   type LocalVolume,
   type LocalVolumeCopy,
 } from '../../domain/model/api-volume.ts';
+import { HttpError } from '../../lib/http-error.ts';
 import { askJson } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 
@@ -72,7 +73,9 @@ export class VolumeClient {
         heardAt = Date.now();
         const result = decide(answer.value);
         if (result !== undefined) return result;
-      } else if (Date.now() - heardAt < outageMs)
+      } else if (answer.reason instanceof HttpError && answer.reason.status === 404)
+        throw new Error(`it was removed meanwhile: ${errorText(answer.reason)}`);
+      else if (Date.now() - heardAt < outageMs)
         this.progress(`waiting: ${errorText(answer.reason)}`);
       else
         throw new Error(

@@ -44,13 +44,18 @@ export async function prune(
   return lines.join('\n');
 }
 
-async function pruneCopy(client: VolumeClient, { ID, NodeID, Volume }: Chosen): Promise<string> {
+async function pruneCopy(
+  client: VolumeClient,
+  { ID, NodeID, Volume, State }: Chosen,
+): Promise<string> {
   const refused = (why: string): string => {
     process.exitCode = 1;
     return `not deleted: ${why}`;
   };
   try {
-    await client.send('prune', ID, { node: NodeID, copy: Volume ?? ID });
+    // the user has agreed to the list, which an earlier deletion may have outdated
+    if (State !== 'deleting')
+      await client.send('prune', ID, { node: NodeID, copy: Volume ?? ID, expect: State });
   } catch (error) {
     if (!(error instanceof HttpError) || error.status >= 500) throw error;
     return refused(errorText(error));
@@ -59,6 +64,6 @@ async function pruneCopy(client: VolumeClient, { ID, NodeID, Volume }: Chosen): 
     const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
     if (copy === undefined) return 'deleted';
     if (copy.State !== 'deleting') return refused(copy.Error ?? 'it is in use');
-    return copy.Available ? undefined : 'will be deleted when the node is back';
+    return copy.Available ? undefined : 'will be checked and deleted when the node is back';
   });
 }

@@ -108,7 +108,12 @@ async function list(
     ];
   });
   const warnings = new Set(
-    volumes.flatMap(({ Warnings }) => Warnings.map((text) => `Warning: ${text}`)),
+    volumes
+      .flatMap(({ ID, Warnings, BackupError }) => [
+        ...Warnings,
+        ...(BackupError ? [`the backup of volume ${ID} has failed: ${BackupError}`] : []),
+      ])
+      .map((text) => `Warning: ${text}`),
   );
   return [
     ...columns([['NAME', 'NODE', 'SIZE', 'USED BY', 'LAST BACKUP', 'LEFTOVER COPIES'], ...rows]),

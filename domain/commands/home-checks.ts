@@ -7,6 +7,7 @@ import { quote } from '../spec/go-text.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Context, View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
+import { slotsMounting } from '../volumes/claims.ts';
 import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { Body } from './body.ts';
@@ -46,6 +47,12 @@ export function requireIdle({ id, transfer }: Home): void {
 export function requireHome(view: View, name: string): VolumeHome {
   const home = view.get('home', name);
   if (home !== undefined) return home;
+  const [user] = slotsMounting(view, name);
+  if (user !== undefined)
+    throw daemonFault(
+      'NotFound',
+      `volume ${name} not found: no task of ${user.serviceName} has started on it, or it is not tracked, as under natswarm.volumes=any`,
+    );
   const hint = didYouMean(
     name,
     [...view.list('home')].map(({ id }) => id),
@@ -78,4 +85,11 @@ export function requireStorageNode(view: View, nodeId: string, level = homesLeve
   if (!isNodeUp(view, nodeId)) throw refuse(`node ${hostOfNode(view, nodeId)} is not ready`);
   if (levelOf(view.node(nodeId)?.description) < level)
     throw refuse(`node ${hostOfNode(view, nodeId)} runs an older natswarm: upgrade it`);
+}
+
+/** `to` is a synonym of `node`. */
+export function oneNode(node: string, to: string): string {
+  if (node && to && node !== to)
+    throw daemonFault('InvalidArgument', '"to" and "node" mean the same, but name different nodes');
+  return node || to;
 }

@@ -22,6 +22,7 @@ import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
 import { Body } from './body.ts';
 import type { Command, Decision } from './command.ts';
 import {
+  oneNode,
   onVolume,
   refuse,
   requireHome,
@@ -33,12 +34,7 @@ import { groupOf, requireFit, requireRehoming } from './home-fit.ts';
 
 /** Commands that bring data to a node. */
 
-function targetIn(body: Body): string {
-  const [node, to] = [body.text('node'), body.text('to')];
-  if (node && to && node !== to)
-    throw daemonFault('InvalidArgument', '"to" and "node" mean the same, but name different nodes');
-  return node || to;
-}
+const targetIn = (body: Body): string => oneNode(body.text('node'), body.text('to'));
 
 /** Refuses to replace a volume that is about to be erased, or the other way round. */
 export function requireUnpruned(view: View, home: Home, nodeId: string): void {
@@ -128,7 +124,10 @@ export const homeImport = onVolume('home.import', (view, home, body, ctx) =>
 
 /** `{id, node?, source?, secret?, snapshot?, overwrite?}` → `{id, warnings}` of the transfer. */
 export const homeRestore = onVolume('home.restore', (view, home, body, ctx) => {
-  const [volume, snapshot] = [body.text('source') || home.id, body.text('snapshot')];
+  const [volume, snapshot] = [
+    body.text('source') || home.id,
+    body.text('snapshot').replace(/^latest$/, ''),
+  ];
   if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))
     throw daemonFault(
       'InvalidArgument',

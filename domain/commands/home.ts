@@ -48,7 +48,8 @@ export function copyToAdopt(
     if (spare) return spare;
     throw refuse(`${where} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`);
   }
-  if (name !== '' || spares.length === 0 || (own && own.state !== 'missing')) return own;
+  if (name !== '' || (own && own.state !== 'missing')) return own;
+  if (spares.length === 0) return own ?? all[0];
   if (spares.length === 1) return spares[0];
   throw refuse(
     `${where} has the copies ${listed(spares.map(({ volume = '' }) => volume))}: choose one with --copy`,
@@ -117,7 +118,7 @@ export const homeRelease = onVolume('home.release', (view, { id }, body) => {
   return { changes: [putHome(released(home, homes)), ...evictions(users)], result: {} };
 });
 
-/** `{id, node?, copy?}` → `{}`. Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
+/** `{id, node?, copy?, expect?}` → `{}`. Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
 export const homePrune = onVolume('home.prune', (view, { id }, body) => {
   const home = requireHome(view, id);
   const isGivenUp = isOrphanedVolume(view, home) || home.isReleased === true;
@@ -132,6 +133,12 @@ export const homePrune = onVolume('home.prune', (view, { id }, body) => {
   );
   if (name !== '' && chosen.length === 0)
     throw refuse(`volume ${id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`);
+  const expected = body.text('expect');
+  const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
+  if (changed)
+    throw refuse(
+      `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
+    );
   const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
   return { changes: [putHome(next)], result: {} };
 });
