@@ -23,7 +23,12 @@ const target = v.exactOptional(
 
 const job = v.variant('do', [
   v.object({ do: v.picklist(['inspect', 'import', 'activate']), target }),
-  v.object({ do: v.literal('remove'), target, dataId }),
+  v.object({
+    do: v.literal('remove'),
+    target,
+    dataId,
+    mustBeUnchanged: v.exactOptional(v.boolean()),
+  }),
   v.object({
     do: v.literal('prepare'),
     target,

@@ -1,10 +1,12 @@
 import type Docker from 'dockerode';
+import { existsSync } from 'node:fs';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Labels, Mount } from '../domain/model/spec.ts';
 import { sameData } from '../domain/same-data.ts';
 import { anonymousVolumeName, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { hasStatus } from './docker-errors.ts';
+import { isEmptyDir, readNote } from './volume-notes.ts';
 import { cleanTarget, previousVolumes, takeOver } from './volume-takeover.ts';
 
 export interface EngineVolume {
@@ -23,6 +25,13 @@ export async function findVolume(docker: Docker, name: string): Promise<EngineVo
   }
 }
 
+/** Any container that mounts a deleted volume makes the engine create an empty one, even `docker run` to look for the data. */
+async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
+  const isPlain = volume.Driver === 'local' && volume.Options?.['device'] === undefined;
+  if (dataId === undefined || !isPlain || !existsSync(volume.Mountpoint)) return false;
+  return (await readNote(volume, 'id')) !== dataId && isEmptyDir(volume.Mountpoint);
+}
+
 /** The engine silently creates a missing volume, and ignores the options for an existing one. Resolves with warnings about both. */
 export async function checkTaskVolumes(
   docker: Docker,
@@ -30,8 +39,9 @@ export async function checkTaskVolumes(
   mounts: readonly Mount[] = [],
 ): Promise<readonly string[]> {
   const warnings: string[] = [];
-  for (const { name, isRequired } of localVolumes) {
-    if (await findVolume(docker, name)) continue;
+  for (const { name, isRequired, dataId } of localVolumes) {
+    const volume = await findVolume(docker, name);
+    if (volume && !(await isEmptyStandIn(volume, dataId))) continue;
     if (isRequired)
       throw new EngineError(
         `volume ${name} is missing on its node: run "natswarm volume restore ${name} --overwrite", or start empty with "natswarm volume release ${name}"`,

@@ -9,7 +9,10 @@ export interface LocalVolume {
   /** An anonymous volume whose service was removed. */
   readonly Orphaned: boolean;
   readonly BackupJob?: string;
+  /** Of its present data. */
   readonly LastBackupAt?: string;
+  /** Why the latest attempt has failed. */
+  readonly BackupError?: string;
   readonly Transfer?: {
     readonly ID: string;
     readonly Kind: TransferSource['kind'];

@@ -306,7 +306,7 @@ export interface TaskStatus {
 export interface BackupTerms {
   /** The repository has held a backup of this volume, so it must exist. */
   readonly isRepositoryUsed: boolean;
-  /** The last backup was of the present data, which may therefore continue snapshots that carry no identity. */
+  /** The last backup was of the present data, which therefore continues the newest history if its identity has changed. */
   readonly mayInherit: boolean;
   /** A user has chosen the present data, which may therefore begin a history beside those of other data. */
   readonly mayBranch: boolean;
@@ -350,7 +350,11 @@ export interface Task extends Stored {
   /** Volumes of the cluster for its mounts. */
   readonly volumes?: readonly VolumeAttachment[];
   /** Local volumes that should exist on its node. Without a required one, the node rejects the task. */
-  readonly localVolumes?: readonly { readonly name: string; readonly isRequired: boolean }[];
+  readonly localVolumes?: readonly {
+    readonly name: string;
+    readonly isRequired: boolean;
+    readonly dataId?: string;
+  }[];
   /** For a backup: what the swarm knows about earlier ones. Leaders of earlier versions do not set it. */
   readonly backup?: BackupTerms;
   /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */

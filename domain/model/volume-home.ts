@@ -21,6 +21,8 @@ export interface VolumeHome extends Stored {
     readonly warning?: string;
   };
   readonly lastBackupAt?: number;
+  /** When a user allowed the next run of its backup to begin a history, or to create the repository again, ms. */
+  readonly newHistoryAt?: number | undefined;
   /** About the last backup. Earlier versions recorded only its time. */
   readonly backup?: {
     readonly dataId?: string | undefined;
@@ -64,7 +66,7 @@ export interface VolumeCopy {
   readonly state: CopyState;
   /** The identity of its data, as last reported. */
   readonly dataId?: string | undefined;
-  /** A user has chosen this data, so it may begin a backup history beside others. */
+  /** A user has restored or imported this data, so it may begin a backup history beside others. */
   readonly isChosen?: true | undefined;
   /** The slots that belong here, as `service.slot`. */
   readonly users: readonly string[];

@@ -3,7 +3,7 @@ import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home, newCopy, putHome } from './copies.ts';
+import { copyOn, type Home, newCopy, putHome, recordOf } from './copies.ts';
 import { bound } from './lifecycle.ts';
 
 /** Changes to records, which later steps of the same decision see. */
@@ -28,7 +28,7 @@ export class HomeDrafts {
     const before = this.get(home.id);
     if (
       before
-        ? !sameData(before, home)
+        ? !sameData(recordOf(before), recordOf(home))
         : this.#view.count('home') + this.size < limits.volumeHomesMax
     )
       this.#changed.set(home.id, home);

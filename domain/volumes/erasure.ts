@@ -10,8 +10,9 @@ import {
   isNodeUp,
   isSameCopy,
   putHome,
+  volumeOfCopy,
 } from './copies.ts';
-import { erasing, forgotten, kept, untouched } from './lifecycle.ts';
+import { erasing, forgotten, kept, modified, untouched } from './lifecycle.ts';
 import { observed, type Reports } from './sizes.ts';
 import { isPastReturn } from './transfer.ts';
 
@@ -91,13 +92,20 @@ function objectionTo(
   };
   const missing = where(({ size }) => size === 'missing');
   if (missing) return `volume ${home.id} is missing ${missing}`;
-  const needsNewer = copy.proof !== 'home' && reportOf(copy)?.isEmpty === false;
-  const empty = needsNewer ? where(({ isEmpty }) => isEmpty) : undefined;
-  return empty && `volume ${home.id} is empty ${empty}, and this copy is not`;
+  const empty = reportOf(copy)?.isEmpty === false ? where(({ isEmpty }) => isEmpty) : undefined;
+  const name = volumeOfCopy(home, copy);
+  const host = hostOfCopy(view, copy);
+  return (
+    empty &&
+    `volume ${home.id} is empty ${empty}, and this copy is not. Use it with "natswarm volume adopt ${home.id} --node ${host} --copy ${name}", or run "docker volume rm ${name}" on ${host}`
+  );
 }
 
-/** Begins a node's refusal if it has touched the files. */
-export const partlyErased = 'it may be partly deleted';
+/** A node's refusal begins with one of these if the copy is not what its record says. */
+export const refusals = {
+  partlyErased: 'it may be partly deleted',
+  modified: 'its files have changed since the move',
+} as const;
 
 /** Records the node's result. */
 export function copyErased(
@@ -110,5 +118,8 @@ export function copyErased(
   const copy = home?.copies.find((one) => isSameCopy(one, target));
   if (home === undefined || copy?.erasingAt === undefined) return [];
   if (refusal === undefined) return [putHome(forgotten(home, copy))];
-  return [putHome((refusal.startsWith(partlyErased) ? kept : untouched)(home, copy, refusal))];
+  if (refusal.startsWith(refusals.partlyErased)) return [putHome(kept(home, copy, refusal))];
+  return [
+    putHome((refusal.startsWith(refusals.modified) ? modified : untouched)(home, copy, refusal)),
+  ];
 }

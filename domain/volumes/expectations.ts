@@ -1,6 +1,7 @@
 import type { Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
 import { backupTermsOf } from './backup.ts';
 import { slotNameOf, type VolumeClaim } from './claims.ts';
@@ -26,7 +27,11 @@ export function expectationsOf(
   const localVolumes = needs.flatMap((need) => {
     const copy = copyOn(need.home, nodeId);
     if (copy?.confirmedAt === undefined || need.user !== slotNameOf(task)) return [];
-    return { name: need.name, isRequired: isRequired(view, task, need, copy) };
+    return compact({
+      name: need.name,
+      isRequired: isRequired(view, task, need, copy),
+      dataId: copy.dataId,
+    });
   });
   const saved = backupPlanOf(task.spec) && needs[0]?.home;
   return {

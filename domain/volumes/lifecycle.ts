@@ -14,7 +14,7 @@ import { copiesIn, copyOn, type Home, homesOf, isHome, isSameCopy, spareOf } fro
  *
  * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
  * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
- *    accepted the loss of that particular copy, it is enough that the home exists, or that the user has given up the whole volume.
+ *    accepted the loss of that particular copy, it is enough that the home exists and is not empty, or that the user has given up the whole volume.
  * 3. A home is never erased. One that has vanished from its disk is `missing`, and proves nothing.
  * 4. `moved` means that a home continues this data. When the volume gets any other data, that ceases to be true: such copies are
  *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
@@ -82,13 +82,23 @@ const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
 function superseded(home: Home, leftBy?: string): Home {
   const copies = home.copies.map((copy): VolumeCopy => {
     const isPending = copy.isPruned && copy.proof !== 'none';
-    const kept = isPending ? spared(copy, 'the volume has other data now') : copy;
+    const kept = isPending
+      ? spared(
+          copy,
+          `the home of volume ${home.id} has other data now, so this copy may be the only one of its data`,
+        )
+      : copy;
     if (kept.state !== 'moved') return kept;
     return leftBy ? { ...kept, state: 'abandoned', leftBy } : { ...kept, state: 'replaced' };
   });
   // earlier versions did not record whose backup it was
   const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
-  return { ...home, copies, ...(home.lastBackupAt !== undefined && { backup }) };
+  return {
+    ...home,
+    copies,
+    newHistoryAt: undefined,
+    ...(home.lastBackupAt !== undefined && { backup }),
+  };
 }
 
 /** Turns these copies into leftovers. A missing one leaves nothing. */
@@ -162,23 +172,15 @@ export const vanished = (home: Home, copy: VolumeCopy): Home =>
 /** Smaller changes of a size are not worth a record in the log. */
 const sizeChangeMin = 0.02;
 
-/**
- * The copy's volume exists. Another ID than the recorded one means that it was deleted and created again.
- * @param isInUse a task has started on it
- */
+/** The copy's volume exists. Another ID than the recorded one means that it was deleted and created again. */
 export function seen(
   home: Home,
   copy: VolumeCopy,
   { size, dataId = copy.dataId, isEmpty }: Observation,
-  isInUse: boolean,
   now: number,
 ): Home {
   const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
   const wasMissing = copy.state === 'missing';
-  // any container that mounts a missing volume makes the engine create an empty one
-  const isBack =
-    isInUse || isEmpty === false || (isEmpty === true && copy.dataId !== undefined && !isOther);
-  if (wasMissing && !isBack) return home;
   const { bytes = -1 } = copy;
   const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
   const next: VolumeCopy = {
@@ -188,6 +190,10 @@ export function seen(
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };
   const isReplaced = isOther || (wasMissing && copy.dataId === undefined);
+  // nothing keeps a released volume's tasks from an empty one
+  const isBlank =
+    home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
+  if (isBlank) return withCopy(home, { ...next, state: 'found' });
   if (!isReplaced) return withCopy(home, next);
   if (!isHome(copy))
     return withCopy(home, { ...spared(next, 'it has other data now'), state: 'found' });
@@ -219,9 +225,9 @@ export function released(home: Home, homes: readonly VolumeCopy[]): Home {
   return { ...retired(superseded(home), former, 'replaced'), isReleased: true, survey: undefined };
 }
 
-/** The home's data may begin a backup history beside those of other data. */
-export const chosen = (home: Home, copy: VolumeCopy, isChosen: boolean): Home =>
-  withCopy(home, { ...copy, isChosen: isChosen || undefined });
+/** The home's data has begun its backup history. */
+export const historyBegun = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, { ...copy, isChosen: undefined });
 
 /**
  * A user wants the copy deleted. For a home in use, that only acknowledges the data which a slot has left in it.
@@ -247,6 +253,10 @@ export const erasing = (home: Home, copy: VolumeCopy, now: number): Home =>
 /** Rule 2 is not met. */
 export const kept = (home: Home, copy: VolumeCopy, why: string): Home =>
   withCopy(home, spared(copy, why));
+
+/** Something has written to a moved copy, which the home therefore does not continue. */
+export const modified = (home: Home, copy: VolumeCopy, why: string): Home =>
+  untouched(home, { ...copy, state: copy.volume ? 'replaced' : 'found' }, why);
 
 /** The node has refused before it touched the copy. */
 export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>

@@ -24,7 +24,13 @@ export function homeProblem(view: View, name: string, copy: VolumeCopy, refusal?
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
   const replace = waysToReplace(view, name);
   const move = `run "natswarm volume move ${name} --to NODE"`;
-  if (node === undefined) return `${where}, which was removed: ${replace}`;
+  if (node === undefined) {
+    const hasRejoined = [...view.list('node')].some(
+      (one) => one.description?.hostname === copy.hostname,
+    );
+    const adopt = `if it has joined again with its data, run "natswarm volume adopt ${name} --node ${copy.hostname}". Otherwise `;
+    return `${where}, which was removed: ${hasRejoined ? adopt : ''}${replace}`;
+  }
   if (copy.state === 'missing')
     return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
   if (node.status.state !== 'ready') return `${where}, which is down: bring it back, ${replace}`;

@@ -1,7 +1,9 @@
 import { copiesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import type { Task } from '../model/objects.ts';
 import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
 import { sameData } from '../same-data.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { presentUsers, tasksUsing } from './claims.ts';
@@ -45,17 +47,37 @@ function withReport(
   report: Observation | undefined,
   now: number,
 ): Home {
-  if (report !== undefined && report.size !== 'missing') {
-    const users = copy.state === 'missing' ? tasksUsing(view, home.id, copy.nodeId) : [];
-    const isInUse = users.some(({ status }) => status.state === 'running');
-    return seen(home, copy, report, isInUse, now);
-  }
+  if (report !== undefined && !isAbsent(view, home, copy, report, now))
+    return seen(home, copy, report, now);
   const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
   if (report === undefined && !isRemoved) return home;
   if (!isNeeded(view, home, copy)) return forgotten(home, copy);
   // managers of earlier versions would take a missing home for none, and start its tasks elsewhere
   const isKnown = levelOf(view.cluster()) >= copiesLevel;
   return report && isKnown && copy.confirmedAt !== undefined ? vanished(home, copy) : home;
+}
+
+/** A job may have ended before its volume is measured, ms. */
+const justStartedMs = 60_000;
+
+/** An empty volume of another identity is no home either, unless a task was meant to start on it. */
+function isAbsent(
+  view: View,
+  { id }: Home,
+  copy: VolumeCopy,
+  { size, dataId, isEmpty }: Observation,
+  now: number,
+): boolean {
+  if (size === 'missing') return true;
+  const isSame = copy.dataId === undefined ? copy.state !== 'missing' : copy.dataId === dataId;
+  // nodes of earlier versions report only the size
+  const isStandIn = isHome(copy) && !isSame && (isEmpty ?? copy.state === 'missing');
+  const hasAccepted = ({ spec, status, runningAt = 0, localVolumes = [] }: Task): boolean => {
+    const expected = localVolumes.find(({ name }) => name === id);
+    if (expected === undefined || backupPlanOf(spec)) return false;
+    return status.state === 'running' || (!expected.isRequired && now - runningAt < justStartedMs);
+  };
+  return isStandIn && ![...view.tasksOfNode(copy.nodeId)].some(hasAccepted);
 }
 
 /** Whether the record of a copy must outlast its volume. */

@@ -11,8 +11,8 @@ import {
 } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
-import { backedUp } from './backup.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { backupEnded } from './backup.ts';
 import {
   evictions,
   localMountsOf,
@@ -60,9 +60,9 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
       stopped.push(
         ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
       );
-    else if (task.status.state === 'complete') {
+    else if (isTerminal(task.status.state)) {
       const home = homes.get(backup.volume);
-      if (home) homes.set(backedUp(view, home, task));
+      if (home) homes.set(backupEnded(view, home, task));
     }
   }
   return [...homes.changes(), ...evictions(stopped)];

@@ -155,7 +155,7 @@ function afterStep(
   };
   const [source] = formerCopies(home);
   if (step === 'inspect' && source)
-    return seen(after, source, { size: 'unknown', dataId: facts?.dataId }, true, now);
+    return seen(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
   if (step === 'copy') return passed(after, transfer);
   // without a spare, the target's own volume receives the data
   const own = copyOn(home, to);

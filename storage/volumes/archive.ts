@@ -104,6 +104,8 @@ export function receiveArchive(
     incoming: Readable.from([]),
     write(data) {
       timer.refresh();
+      if (bytes === 0 && isGzip(data))
+        cut.abort(new Error('the archive is compressed: pass it through gunzip'));
       onProgress((bytes += data.length));
       trailer.add(data);
       return writeTo(stdin, data);

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { opendir } from 'node:fs/promises';
+import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
-import { partlyErased } from '../../domain/volumes/erasure.ts';
+import { refusals } from '../../domain/volumes/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { removeContainer } from '../../engine/docker-controller.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
@@ -9,7 +9,8 @@ import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
-import { readNote } from './identity.ts';
+import { outputOf } from './programs.ts';
+import { readNote, writeNote } from '../../engine/volume-notes.ts';
 
 /** How long containers that the leader has stopped may take to be gone, ms. */
 export const stopTimeoutMs = 2_000;
@@ -39,12 +40,6 @@ export async function plainVolume({ docker }: EngineClient, name: string): Promi
       ? `volume ${name} has driver options: copy its data yourself, then run "natswarm volume adopt"`
       : `volume ${name} does not exist on its node`,
   );
-}
-
-export async function isEmptyDir(path: string): Promise<boolean> {
-  // leaving the loop closes the directory
-  for await (const _ of await opendir(path)) return false;
-  return true;
 }
 
 export async function requireSpace(dir: string, bytes: number): Promise<void> {
@@ -81,16 +76,17 @@ export async function untilUnused(
   }
 }
 
+type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
+
 /**
  * The only function that erases a copy (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped containers of past
  * tasks that still refer to the volume.
- * @param dataId the data that the leader means
  */
 export async function eraseVolume(
   engine: EngineClient,
   name: string,
   scope: AbortSignal,
-  dataId?: string,
+  { dataId, mustBeUnchanged }: Expected = {},
 ): Promise<void> {
   const volume = await findVolume(engine.docker, name);
   if (volume === undefined) return;
@@ -98,16 +94,28 @@ export async function eraseVolume(
   if (dataId && existsSync(volume.Mountpoint) && (await readNote(volume, 'id')) !== dataId)
     throw volumeRefusal(`volume ${name} has other data now`);
   await untilUnused(engine, name, 0, scope);
+  if (mustBeUnchanged && (await hasChangedSinceSent(volume, scope)))
+    throw volumeRefusal(refusals.modified);
   const containers = await containersUsing(engine, name);
   const foreign = containers.find(({ Labels }) => Labels[swarmLabels.taskId] === undefined);
   if (foreign)
     throw volumeRefusal(`container ${foreign.Names[0]?.slice(1)} refers to volume ${name}`);
   for (const { Id } of containers) await removeContainer(engine.docker.getContainer(Id), scope);
+  // an interrupted deletion must not pass for a change
+  await writeNote(volume, 'sent', undefined);
   await engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch((error: unknown) => {
     if (hasStatus(error, 404)) return;
     if (!(error instanceof EngineReply)) throw error;
     throw volumeRefusal(
-      hasStatus(error, 409) ? error.message : `${partlyErased}: ${error.message}`,
+      hasStatus(error, 409) ? error.message : `${refusals.partlyErased}: ${error.message}`,
     );
   });
+}
+
+/** The source of a move notes when its last pass began, ms. */
+async function hasChangedSinceSent(volume: EngineVolume, scope: AbortSignal): Promise<boolean> {
+  const sentAt = Number(await readNote(volume, 'sent'));
+  if (!sentAt) return false;
+  const find = ['find', '.', '-mindepth', '1', '-newerct', `@${sentAt / 1_000}`, '-print', '-quit'];
+  return (await outputOf(find, { cwd: volume.Mountpoint, scope })) !== '';
 }

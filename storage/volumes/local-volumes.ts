@@ -22,14 +22,14 @@ import { archiveOf, receiveArchive } from './archive.ts';
 import {
   directoryOf,
   eraseVolume,
-  isEmptyDir,
   plainVolume,
   requireSpace,
   stopTimeoutMs,
   untilUnused,
   volumeRefusal,
 } from './engine-volumes.ts';
-import { dataIdOf, writeNote } from './identity.ts';
+import { dataIdOf, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
+import { ownerOf, setOwner } from './layout.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
@@ -131,6 +131,7 @@ export class LocalVolumes implements VolumeStorage {
     const dataId = await dataIdOf(volume);
     if ((offer.dataId ?? dataId) !== dataId)
       throw volumeRefusal(`volume ${offer.volume} was deleted and created again during the move`);
+    if (offer.isFinal) await writeNote(volume, 'sent', `${Date.now()}`);
     this.sender.offer({ ...offer, ...compact({ dataId }) }, directoryOf(offer.volume, volume));
     return this.port;
   }
@@ -160,6 +161,7 @@ export class LocalVolumes implements VolumeStorage {
     await this.#spares.recover();
     this.sender.withdraw(name);
     this.#sizes.delete(name);
+    const presentDir = (await findVolume(this.#engine.docker, to.volume))?.Mountpoint;
     switch (job.do) {
       case 'inspect':
         return this.#inspect(name, scope);
@@ -169,18 +171,19 @@ export class LocalVolumes implements VolumeStorage {
         return this.#pull(to, job, run);
       case 'import':
         return this.#stage(to, scope, async ({ Mountpoint }) => {
+          // an archive need not have an entry for its root
+          if (presentDir) await setOwner(Mountpoint, await ownerOf(presentDir));
           await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
           return {};
         });
       case 'restore': {
-        const present = await findVolume(this.#engine.docker, to.volume);
-        const given = { ...run, job, volume: to.volume, presentDir: present?.Mountpoint };
+        const given = { ...run, job, volume: to.volume, presentDir };
         return this.#stage(to, scope, (spare) => restoreSnapshot({ ...given, spare }));
       }
       case 'activate':
         return this.#activate(to, scope);
       case 'remove':
-        await eraseVolume(this.#engine, name, scope, job.dataId);
+        await eraseVolume(this.#engine, name, scope, job);
         await eraseVolume(this.#engine, to.spare, scope);
         for (const one of [name, to.spare]) this.#intact.delete(one);
         return {};

@@ -9,14 +9,20 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import {
   eraseVolume,
-  isEmptyDir,
   plainVolume,
   requireSpace,
   stopTimeoutMs,
   untilUnused,
   volumeRefusal,
 } from './engine-volumes.ts';
-import { besideData, dataIdOf, newDataId, readNote, writeNote } from './identity.ts';
+import {
+  besideData,
+  dataIdOf,
+  newDataId,
+  readNote,
+  writeNote,
+  isEmptyDir,
+} from '../../engine/volume-notes.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
 
 /** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
@@ -27,6 +33,8 @@ interface Intent {
   readonly transferId: string;
   readonly incomingId: string;
   readonly outgoingId: string;
+  /** The note of the outgoing files, if a move has left them. */
+  readonly sent?: string | undefined;
 }
 
 /**
@@ -126,6 +134,7 @@ export class Spares {
       transferId,
       incomingId: (await dataIdOf(spare)) ?? newDataId(),
       outgoingId: (target && (await dataIdOf(target))) ?? newDataId(),
+      sent: target && (await readNote(target, 'sent')),
     };
     await writeNote(spare, 'intent', JSON.stringify(intent));
   }
@@ -134,7 +143,7 @@ export class Spares {
   async #complete(spare: EngineVolume): Promise<void> {
     const text = await readNote(spare, 'intent');
     if (text === undefined) return;
-    const { transferId, incomingId, outgoingId } = JSON.parse(text) as Intent;
+    const { transferId, incomingId, outgoingId, sent } = JSON.parse(text) as Intent;
     const of = spare.Labels?.[spareLabels.of] ?? '';
     await this.#engine.post('/volumes/create', { Name: of, Labels: labelsIn(spare) });
     const target = await plainVolume(this.#engine, of);
@@ -152,6 +161,8 @@ export class Spares {
     if (!existsSync(target.Mountpoint)) await rename(incoming, target.Mountpoint);
     await writeNote(target, 'id', incomingId);
     await writeNote(spare, 'id', outgoingId);
+    await writeNote(spare, 'sent', sent);
+    await writeNote(target, 'sent', undefined);
     await flushDisk(dirname(target.Mountpoint), this.#forever);
     await writeNote(spare, 'intent', undefined);
   }

@@ -105,9 +105,7 @@ test('export and import; a cut or foreign archive changes nothing', async () => 
   await expect(cli('head -c 1536 data.tar | volume import clone --overwrite')).rejects.toThrow(
     'incomplete',
   );
-  await expect(cli('gzip <data.tar | volume import clone --overwrite')).rejects.toThrow(
-    'unchanged',
-  );
+  await expect(cli('gzip <data.tar | volume import clone --overwrite')).rejects.toThrow('gunzip');
   expect(await cli('volume export clone | tar -xO ./origin')).toBe('h3');
 });
 
@@ -124,6 +122,9 @@ test('bus clients list volumes, and move them only with the permission', async (
     });
     await expect(admin.request('volume.move', { id: 'clone', node: {} })).rejects.toMatchObject({
       code: 'InvalidArgument',
+    });
+    await expect(reader.volume('clone').snapshots()).rejects.toMatchObject({
+      code: 'PermissionDenied',
     });
     await admin.volume('clone').move('h1');
     const Copies = [
@@ -167,6 +168,91 @@ test('a backup stops the service meanwhile; a failed one raises an alert and is 
   await volume('restore', 'twice', '--overwrite');
   expect(read(home, 'twice', 'origin')).toBe('h3\n');
   await runsOn(home, 'twice');
+});
+
+test('on the bus, a restore with "to" leaves the former home alone', async () => {
+  const home = await homeHost(hosts, h1, 'twice');
+  const other = hosts.all.find((host) => host !== home)!;
+  const programs = new Programs(h1);
+  try {
+    const twice = (await programs.letIn('restorer', 'admin')).volume('twice');
+    expect(await twice.snapshots()).toMatchObject([{ Method: 'stop', Current: true }]);
+    await shellIn(dataDirOf(home, 'twice'), 'echo newer >origin');
+    await expect(twice.restore({ overwrite: true, snapshotId: 'a' } as object)).rejects.toThrow(
+      'did you mean "snapshot"',
+    );
+    await twice.restore({ to: other.name, overwrite: true });
+    expect([read(home, 'twice', 'origin'), read(other, 'twice', 'origin')]).toEqual([
+      'newer\n',
+      'h3\n',
+    ]);
+    await runsOn(other, 'twice');
+  } finally {
+    await programs.close();
+  }
+  await volume('prune', 'twice', '--force');
+});
+
+test('a prune keeps the source of a move whose target was pruned with the docker CLI', async () => {
+  await fill(h2, 'pruned');
+  await serve('pruned');
+  await runsOn(h2, 'pruned');
+  await volume('move', 'pruned', '--to=h3');
+  await h1.mustDocker('service', 'scale', '--detach', 'pruned=0');
+  await until(
+    async () => (await h3.engine.docker('volume', 'rm', 'pruned')).code === 0,
+    10_000,
+    'the removal',
+  );
+  await expect(volume('prune', 'pruned', '--force')).rejects.toThrow('is missing on node h3');
+  expect(await volume('ls', 'pruned')).toMatch(/h3 \(missing\).*h2 \(moved\)/);
+  await volume('adopt', 'pruned', '--node=h2');
+  await h1.mustDocker('service', 'scale', '--detach', 'pruned=1');
+  await runsOn(h2, 'pruned');
+  expect(read(h2, 'pruned', 'origin')).toBe('h2\n');
+  await h1.mustDocker('service', 'rm', 'pruned');
+});
+
+test('the first pass of a move can be adopted when its source has lost power', async () => {
+  const leader = await untilManagers(hosts.all);
+  const [source, target] = hosts.all.filter((host) => host !== leader) as [Host, Host];
+  await fill(source, 'rescued');
+  // it ignores the signal, so the move waits after its first pass
+  await serve('rescued', '--stop-signal=WINCH', '--stop-grace-period=5m');
+  await runsOn(source, 'rescued');
+  const moving = leader.daemon.natswarm({}, 'volume', 'move', 'rescued', '--to', target.name);
+  await until(
+    async () => (await volumeOn(leader, 'rescued')).Transfer?.Step === 'stop',
+    10_000,
+    'the first pass',
+  );
+  await source.powerOff();
+  expect((await moving).code).toBe(1);
+  expect(await mustRun(leader, 'volume', 'adopt', 'rescued', '--node', target.name)).toMatch(
+    /Warning: .*inconsistent/,
+  );
+  await runsOn(target, 'rescued');
+  expect(read(target, 'rescued', 'origin')).toBe(`${source.name}\n`);
+  await powerOn(hosts, source);
+  await leader.mustDocker('service', 'rm', 'rescued');
+});
+
+test('an import whose target loses power fails', async () => {
+  const leader = await untilManagers(hosts.all);
+  const target = hosts.all.find((host) => host !== leader)!;
+  const command = `${process.execPath} ${builtEntry} volume import cut --to ${target.name} --host ${leader.daemon.socket}`;
+  const importing = shellIn(
+    leader.dir,
+    `while head -c 100000 /dev/zero; do sleep 0.05; done | ${command}`,
+  ).catch(String);
+  await until(
+    async () => Boolean((await volumeOn(leader, 'cut')).Transfer?.CopiedBytes),
+    10_000,
+    'the copy',
+  );
+  await target.powerOff();
+  expect(await importing).toContain(`unchanged: node ${target.name} is down`);
+  await powerOn(hosts, target);
 });
 
 test('a pinned task does not start on a volume that was removed, until it is released', async () => {
@@ -219,7 +305,7 @@ test.each(['source', 'target', 'leader'] as const)(
       'no container',
     );
     await until(
-      async () => !/partial|deleting/.test((await copiesOf(via, name)).join()),
+      async () => !/partial|staged|deleting/.test((await copiesOf(via, name)).join()),
       10_000,
       'the cleanup',
     );

@@ -120,6 +120,30 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     expect(await source.read('again')).toBe('second');
   });
 
+  test('the source of a move is erased only while it is unchanged, also after a move back', async () => {
+    const [source, target] = nodes();
+    const erase = { do: 'remove', mustBeUnchanged: true } as const;
+    for (const volume of ['unchanged', 'changed']) {
+      await source.write(volume, volume);
+      const [there, back] = [transferInto(target, volume), transferInto(source, volume)];
+      for (const [from, move] of [
+        [source, there],
+        [target, back],
+      ] as const) {
+        await move.run({ ...prepareMove, mayOverwrite: true });
+        await copyVolume(from, move, { isFinal: true });
+        if (volume === 'changed') await from.write(volume, `by hand on ${from.id}`);
+        await move.run({ do: 'activate' });
+      }
+      const results = await Promise.allSettled([
+        runJob(source, back.spare, erase),
+        runJob(target, volume, erase),
+      ]);
+      const status = volume === 'changed' ? 'rejected' : 'fulfilled';
+      expect(results).toMatchObject([{ status }, { status }]);
+    }
+  });
+
   test('existing data is not overwritten unasked', async () => {
     const [, target] = nodes();
     await target.write('taken', 'mine');

@@ -40,12 +40,6 @@ export class DataOracle {
     this.#expected.set(name, texts);
   }
 
-  /** The user has made a volume with this content, on which tasks may therefore start. */
-  allow(name: string, text: string): void {
-    const expected = this.#expected.get(name);
-    if (expected) this.expect(name, [...expected, text]);
-  }
-
   /** @param results what the volume may contain afterwards, if the user has asked for other data */
   transferBegan(name: string, to: string, results?: () => readonly string[]): void {
     const disk = this.#disks.get(to);

@@ -81,7 +81,6 @@ export class Disks {
     const { data } = this.on(nodeId);
     if (data.has(name)) return;
     data.set(name, '');
-    this.oracle.allow(name, '');
     this.#list();
   }
 
@@ -97,7 +96,12 @@ export class Disks {
     const isBackup = backupPlanOf(task.spec) !== undefined;
     const isRejected = isBackup
       ? !this.repositories.accepts(task, disk)
-      : task.localVolumes?.some(({ name, isRequired }) => isRequired && !disk.data.has(name));
+      : task.localVolumes?.some(
+          ({ name, isRequired, dataId }) =>
+            isRequired &&
+            !disk.data.get(name) &&
+            (!disk.data.has(name) || (dataId ?? disk.dataIdOf(name)) !== disk.dataIdOf(name)),
+        );
     const accepted = isBackup ? ({ runsMs: 0, ends: 'complete' } as const) : undefined;
     this.#fates.set(task.id, isRejected ? { fails: 'preparing' } : accepted);
     return this.#fates.get(task.id);

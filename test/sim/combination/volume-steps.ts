@@ -98,6 +98,14 @@ export const volumeSteps = {
     if (random.chance(0.2)) disks.createEmpty(node, id);
     if (random.chance(0.5)) world.request('web', replicas(2));
   }),
+  writeToLeftover: onSomeVolume((scenario, id) => {
+    const copy = listedCopies(scenario, id).find(
+      ({ State, Volume }) => State === 'moved' && !Volume,
+    );
+    const text = copy && contentOf(scenario, id, copy);
+    if (copy && text)
+      scenario.disks.on(copy.NodeID).data.set(id, `${text}${scenario.world.newId()};`);
+  }),
   fillDisk({ random, disks, nodeIds }) {
     disks.on(random.pick(nodeIds)).isFull = random.chance(0.6);
   },

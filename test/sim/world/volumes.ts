@@ -2,6 +2,7 @@ import type { JobResult, JobRun, VolumeStorage } from '../../../actors/agent/por
 import type { VolumeJob } from '../../../bus/storage-bodies.ts';
 import { daemonFault, errorText } from '../../../domain/errors.ts';
 import { entryIn } from '../../../domain/maps.ts';
+import { refusals } from '../../../domain/volumes/erasure.ts';
 import type { SimProcess } from './process.ts';
 import type { SimRepositories } from './repositories.ts';
 
@@ -23,6 +24,8 @@ export class SimVolumes implements VolumeStorage {
   /** Incoming data stops halfway. */
   isFull = false;
   readonly #dataIds = new Map<string, string>();
+  /** The contents that moves have taken from here. */
+  readonly #sent = new Set<string>();
   readonly #peers = new Map<string, string>();
   /** For each volume, the transfer that has last replaced its content. */
   readonly #exchanges = new Map<string, string>();
@@ -59,6 +62,7 @@ export class SimVolumes implements VolumeStorage {
   readonly offer: VolumeStorage['offer'] = async ({ volume, peer, isFinal, dataId }) => {
     this.#require(volume, dataId);
     if (isFinal) this.#requireUnused(volume);
+    if (isFinal) this.#sent.add(this.data.get(volume) ?? '');
     this.#peers.set(volume, peer);
     return 7948;
   };
@@ -96,6 +100,12 @@ export class SimVolumes implements VolumeStorage {
       case 'remove':
         if (this.data.has(name)) this.#require(name, job.dataId);
         this.#requireUnused(name);
+        if (
+          job.mustBeUnchanged &&
+          this.data.get(name) &&
+          !this.#sent.has(this.data.get(name) ?? '')
+        )
+          throw refusal(refusals.modified);
         this.#erase(name);
         return {};
       case 'import':

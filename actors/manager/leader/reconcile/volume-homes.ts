@@ -1,5 +1,5 @@
 import type { LeaderTerm } from '../../../../bus/protocol.ts';
-import type { Task } from '../../../../domain/model/objects.ts';
+import type { Node, Task } from '../../../../domain/model/objects.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
@@ -74,6 +74,10 @@ const layoutOf = (home: VolumeHome | undefined): string =>
     home?.copies.map(({ nodeId, state, confirmedAt }) => [nodeId, state, confirmedAt]),
   );
 
+/** A node that returns may have other disks, and one that was upgraded reports more about them. */
+const standingOf = (node: Node | undefined): string =>
+  `${node?.status.state} ${node?.description?.featureLevel}`;
+
 /** The task has not found a volume, or has created one that was missing. */
 const castsDoubt = (view: View, task: Task): boolean =>
   task.status.state === 'running'
@@ -89,11 +93,16 @@ export function volumeSizesOf(ports: StoragePorts): ClusterReconciler {
   return {
     name,
     observe: (applied) =>
-      applied.some(({ kind, before, after }) =>
-        kind === 'home'
-          ? layoutOf(before) !== layoutOf(after)
-          : kind === 'task' && after !== undefined && castsDoubt(view, after),
-      ),
+      applied.some(({ kind, before, after }) => {
+        if (kind === 'home') return layoutOf(before) !== layoutOf(after);
+        if (kind === 'task') return after !== undefined && castsDoubt(view, after);
+        return (
+          kind === 'node' &&
+          view.count('home') > 0 &&
+          before !== undefined &&
+          standingOf(before) !== standingOf(after)
+        );
+      }),
     async plan() {
       const homes = [...view.list('home')];
       if (homes.length === 0) return nothing;

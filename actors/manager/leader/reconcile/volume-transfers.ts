@@ -145,7 +145,11 @@ export class VolumeTransfers implements ClusterReconciler {
       term,
       volume: volumeOfCopy(home, copy),
       key: `${copy.erasingAt}`,
-      job: compact({ do: 'remove' as const, dataId: copy.dataId }),
+      job: compact({
+        do: 'remove' as const,
+        dataId: copy.dataId,
+        mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
+      }),
     }).then(
       ({ isDone }) => isDone && record(),
       (error: unknown) => isRefusal(error) && record(errorText(error)),

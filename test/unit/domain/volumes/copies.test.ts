@@ -114,6 +114,34 @@ describe('after a move from n1 to n2, at 0 replicas', () => {
     ]);
   });
 
+  test('a prune of the moved copy is refused if that is no longer what it is', async () => {
+    disks.remove('n2', 'data');
+    disks.on('n2').data.set('data', 'new;');
+    await run();
+    expect(() => world.send('home.prune', { id: 'data', node: 'n1', expect: 'moved' })).toThrow(
+      'abandoned now',
+    );
+  });
+
+  test('no repetition of a prune deletes the only data, and its task waits for a release', async () => {
+    disks.remove('n2', 'data');
+    disks.on('n2').data.set('data', '');
+    await send('prune');
+    await expect(send('prune')).rejects.toThrow('missing');
+    await scale(1);
+    expect([copies(), contentOn('n2')]).toEqual([['n1 moved', 'n2 missing'], '']);
+    world.node('n3', { spec: { Availability: 'drain' } });
+    disks.oracle.expect('data', ['']);
+    await send('release');
+    expect(copies()).toEqual(['n1 replaced', 'n2 live']);
+  });
+
+  test('a move back keeps what someone has written to the old copy', async () => {
+    disks.on('n1').data.set('data', 'by hand;');
+    await send('move', { node: 'n1' });
+    expect(copies()).toEqual(['n1 live', 'n1 replaced', 'n2 moved']);
+  });
+
   test('a prune that has waited for its node is withdrawn when the home is lost meanwhile', async () => {
     world.lose('n1');
     await send('prune');
@@ -272,4 +300,20 @@ test('the last backup follows a move and a restore, but not a release', async ()
   await send('release');
   await backUp();
   expect([shown().LastBackupAt, disks.repositories.texts().length]).toEqual([undefined, 1]);
+});
+
+test('the consent to a new history ends with the run that it was given for', async () => {
+  await backUp();
+  world.fate = () => ({ fails: 'preparing' });
+  const terms = () => [...world.store.list('task')].flatMap(({ backup }) => backup ?? []).at(-1);
+  world.send('home.backup', { id: 'data', newHistory: true });
+  const given: unknown[] = [];
+  const observe = world.onApplied;
+  world.onApplied = (applied) => [observe(applied), given.push(terms())];
+  await run();
+  expect(given).toContainEqual(
+    expect.objectContaining({ isRepositoryUsed: false, mayBranch: true }),
+  );
+  await send('backup');
+  expect(terms()).toMatchObject({ isRepositoryUsed: true, mayBranch: false });
 });

@@ -1,20 +1,21 @@
 import { randomBytes } from 'node:crypto';
-import { readlink, rename, rm, symlink } from 'node:fs/promises';
+import { opendir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isDataId } from '../../domain/spec/volume-labels.ts';
-import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import { isDataId } from '../domain/spec/volume-labels.ts';
 
 /*
  * Notes in a volume's directory, beside `_data`: containers do not see them, and the engine deletes them with the volume. Each is the
  * target of a symbolic link, which is written atomically and needs no free block.
  */
 
-export const besideData = ({ Mountpoint }: EngineVolume, name: string): string =>
+type Mounted = { readonly Mountpoint: string };
+
+export const besideData = ({ Mountpoint }: Mounted, name: string): string =>
   join(dirname(Mountpoint), `natswarm-${name}`);
 
 const codeOf = (error: unknown): unknown => (error as NodeJS.ErrnoException).code;
 
-export const readNote = (volume: EngineVolume, name: string): Promise<string | undefined> =>
+export const readNote = (volume: Mounted, name: string): Promise<string | undefined> =>
   readlink(besideData(volume, name)).catch((error: unknown) => {
     if (codeOf(error) !== 'ENOENT') throw error;
     return undefined;
@@ -22,7 +23,7 @@ export const readNote = (volume: EngineVolume, name: string): Promise<string | u
 
 /** @param text undefined removes the note */
 export async function writeNote(
-  volume: EngineVolume,
+  volume: Mounted,
   name: string,
   text: string | undefined,
 ): Promise<void> {
@@ -36,11 +37,17 @@ export async function writeNote(
 export const newDataId = (): string => randomBytes(8).toString('hex');
 
 /** Gives the volume an identity if it has none. Undefined if the daemon cannot see the engine's directory. */
-export async function dataIdOf(volume: EngineVolume): Promise<string | undefined> {
+export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
   const known = await readNote(volume, 'id');
   if (known !== undefined) return isDataId(known) ? known : undefined;
   await symlink(newDataId(), besideData(volume, 'id')).catch((error: unknown) => {
     if (codeOf(error) !== 'EEXIST' && codeOf(error) !== 'ENOENT') throw error;
   });
   return readNote(volume, 'id');
+}
+
+export async function isEmptyDir(path: string): Promise<boolean> {
+  // leaving the loop closes the directory
+  for await (const _ of await opendir(path)) return false;
+  return true;
 }
