@@ -35,6 +35,14 @@ export const volumeOfCopy = ({ id }: Home, { volume = id }: VolumeCopy): string 
 export const spareName = (volume: string, suffix: string): string =>
   `${volume.slice(0, 230)}.natswarm-${suffix.slice(-8)}`;
 
+/** What a transfer has written, or is writing. */
+export const isUnfinished = ({ state }: VolumeCopy): boolean =>
+  state === 'partial' || state === 'staged';
+
+/** The spares with files that were overwritten, the oldest first. */
+export const replacedSets = (home: Home): readonly VolumeCopy[] =>
+  copiesIn(home, 'replaced').filter(({ volume, isPruned }) => volume && !isPruned);
+
 /** Whether a user can make a leftover copy the home. */
 export const isAdoptable = (copy: VolumeCopy): boolean =>
   !isHome(copy) && copy.state !== 'partial' && copy.erasingAt === undefined;

@@ -3,7 +3,7 @@ import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home, newCopy, putHome, recordOf } from './copies.ts';
+import { copyOn, type Home, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { bound } from './lifecycle.ts';
 
 /** Changes to records, which later steps of the same decision see. */
@@ -38,8 +38,7 @@ export class HomeDrafts {
   bind({ name, user }: VolumeClaim, nodeId: string): void {
     const home = this.get(name) ?? { id: name, copies: [] };
     const own = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
-    if (home.isShared || own.users.includes(user) || ['partial', 'staged'].includes(own.state))
-      return;
+    if (home.isShared || own.users.includes(user) || isUnfinished(own)) return;
     const isFull = own.users.length >= limits.volumeUsersMax;
     const others = isFull
       ? own.users.filter((other) => serviceOfUser(this.#view, other))

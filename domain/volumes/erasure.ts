@@ -9,6 +9,7 @@ import {
   hostOfCopy,
   isNodeUp,
   isSameCopy,
+  isUnfinished,
   putHome,
   volumeOfCopy,
 } from './copies.ts';
@@ -30,7 +31,7 @@ export function homeAbsence(view: View, home: Home): string | undefined {
 
 /** The leftovers of a failed move are erased once its source is back. Until then they are the only reachable data. */
 export const awaitsSource = (view: View, home: Home, copy: VolumeCopy): boolean =>
-  (copy.state === 'partial' || copy.state === 'staged') &&
+  isUnfinished(copy) &&
   copy.proof !== 'none' &&
   copy.erasingAt === undefined &&
   homeAbsence(view, home) !== undefined;

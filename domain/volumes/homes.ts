@@ -24,6 +24,7 @@ import {
   type Home,
   homesOf,
   isHome,
+  isUnfinished,
   hostOfCopy,
   isNodeUp,
   hostOfNode,
@@ -130,10 +131,9 @@ const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): bo
 /** Whether a task may mount whatever this node has under the volume's name. */
 export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boolean {
   const copy = copyOn(home, nodeId);
-  const { state = 'found', isPruned } = copy ?? {};
   if (copy && isHome(copy)) return true;
-  if (isPruned || state === 'partial' || state === 'staged') return false;
-  return home.transfer?.to !== nodeId && (state === 'found' || !isPinned);
+  if (copy && (copy.isPruned || isUnfinished(copy))) return false;
+  return home.transfer?.to !== nodeId && (!isPinned || (copy?.state ?? 'found') === 'found');
 }
 
 /** A backup reads the files while its task is `starting`. */

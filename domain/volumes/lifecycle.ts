@@ -7,14 +7,24 @@ import type {
   VolumeCopy,
   VolumeTransfer,
 } from '../model/volume-home.ts';
-import { copiesIn, copyOn, type Home, homesOf, isHome, isSameCopy, spareOf } from './copies.ts';
+import {
+  copiesIn,
+  copyOn,
+  type Home,
+  homesOf,
+  isHome,
+  isSameCopy,
+  isUnfinished,
+  replacedSets,
+  spareOf,
+} from './copies.ts';
 
 /*
  * Every transition of a volume's copies. The rules:
  *
  * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
  * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
- *    accepted the loss of that particular copy, it is enough that the home exists and is not empty, or that the user has given up the whole volume.
+ *    accepted the loss of that particular copy, any home with data is enough. Only a volume that the user has given up needs none.
  * 3. A home is never erased. One that has vanished from its disk is `missing`, and proves nothing.
  * 4. `moved` means that a home continues this data. When the volume gets any other data, that ceases to be true: such copies are
  *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
@@ -80,16 +90,12 @@ const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
  * @param leftBy the slot that continues without its data, if no user has chosen that
  */
 function superseded(home: Home, leftBy?: string): Home {
+  const why = `the home of volume ${home.id} has other data now, so this copy may be the only one of its data`;
   const copies = home.copies.map((copy): VolumeCopy => {
     const isPending = copy.isPruned && copy.proof !== 'none';
-    const kept = isPending
-      ? spared(
-          copy,
-          `the home of volume ${home.id} has other data now, so this copy may be the only one of its data`,
-        )
-      : copy;
-    if (kept.state !== 'moved') return kept;
-    return leftBy ? { ...kept, state: 'abandoned', leftBy } : { ...kept, state: 'replaced' };
+    const rest = isPending ? spared(copy, why) : copy;
+    if (rest.state !== 'moved') return rest;
+    return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
   });
   // earlier versions did not record whose backup it was
   const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
@@ -126,10 +132,8 @@ const rehomed = (
 
 /** A slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
-  const staysHome = homesOf(home).some(
-    (copy) => isSameCopy(copy, own) || copy.users.join() !== user,
-  );
-  const base = staysHome ? home : superseded(home);
+  const leavesData = home.copies.some((copy) => copy.users.includes(user));
+  const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
   const copies = base.copies.map((copy): VolumeCopy => {
     if (!copy.users.includes(user)) return copy;
     const others = copy.users.filter((other) => other !== user);
@@ -267,12 +271,10 @@ export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>
 /** The transfer writes to this copy, or will make it the home. */
 export const staging = (home: Home, copy: VolumeCopy): Home => withCopy(home, spared(copy));
 
-const stagedCopy = (home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined =>
-  spare === undefined
-    ? home.copies.find(
-        (copy) => copy === copyOn(home, to) && ['partial', 'staged'].includes(copy.state),
-      )
-    : spareOf(home, to, spare);
+function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined {
+  const copy = spareOf(home, to, spare);
+  return spare !== undefined || (copy && isUnfinished(copy)) ? copy : undefined;
+}
 
 /** All files have arrived once. */
 export function passed(home: Home, transfer: VolumeTransfer): Home {
@@ -332,7 +334,7 @@ export function arrived(
 
 /** Bounds the files that `--overwrite` has displaced. The oldest stay, because they are what a series of attempts began with. */
 function trimmed(home: Home): Home {
-  const sets = copiesIn(home, 'replaced').filter(({ volume, isPruned }) => volume && !isPruned);
+  const sets = replacedSets(home);
   const [, second] = sets;
   return second && sets.length > limits.replacedCopiesMax
     ? withCopy(home, doomed(second, 'home'))

@@ -3,7 +3,7 @@ import type { Service } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { localMountsOf, presentUsers, volumePolicyOf } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy } from './copies.ts';
+import { copiesIn, type Home, hostOfCopy, replacedSets } from './copies.ts';
 
 /** Warns of two writers on one volume during updates. */
 export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {
@@ -39,8 +39,7 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
 }
 
 function replacedWarnings(view: View, home: Home): readonly string[] {
-  const sets = copiesIn(home, 'replaced').filter(({ volume, isPruned }) => volume && !isPruned);
-  const last = sets.at(-1);
+  const last = replacedSets(home).at(-1);
   if (last === undefined) return [];
   const host = hostOfCopy(view, last);
   return [

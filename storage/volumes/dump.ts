@@ -43,22 +43,18 @@ export async function launchDump(
       scope: timeoutSignal(endTimeoutMs),
     }).catch(() => undefined);
   const start = (command: readonly string[], tolerated?: number): Launched => {
-    const dump = launch([...exec, ...command], { ...options, tolerated });
+    const dump = launch([...exec, ...command], { scope, name: 'the dump command', tolerated });
     dump.done.catch(end);
     return dump;
   };
-  const options = { scope, name: 'the dump command' };
   const [program, flag, script = ''] = plan.command;
   const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
   if (!hasPipeline) return start(plan.command);
-  for (const shell of strictShells)
-    if (
-      await outputOf([...exec, ...shell, '-c', ':'], options).then(
-        () => true,
-        () => false,
-      )
-    )
+  for (const shell of strictShells) {
+    const [probe] = await Promise.allSettled([outputOf([...exec, ...shell, '-c', ':'], { scope })]);
+    if (probe.status === 'fulfilled')
       return start([...shell, ...plan.command.slice(1)], brokenPipe);
+  }
   const warning =
     'the container has no shell with pipefail, so a failure inside the dump’s pipeline would go unnoticed. Remove the pipeline; restic compresses the dump itself';
   return { ...start(plan.command), warning };

@@ -163,7 +163,7 @@ export class Repository {
         scope,
       ).catch((error: unknown) => {
         // an append-only server refuses each of them
-        throw errorText(error).includes('403') ? new Error('the server refuses deletions') : error;
+        throw /\b403\b/.test(errorText(error)) ? new Error('the server refuses deletions') : error;
       });
   }
 

@@ -317,3 +317,15 @@ test('the consent to a new history ends with the run that it was given for', asy
   await send('backup');
   expect(terms()).toMatchObject({ isRepositoryUsed: true, mayBranch: false });
 });
+
+test('when the users of a shared volume leave its lost home one by one, the moved copy is no longer outdated', async () => {
+  const Labels = { 'natswarm.volumes': 'prefer' };
+  world.request('db', { Labels });
+  await create('second', ['data'], { Labels });
+  await send('move', { node: 'n2' });
+  world.node('n1', { spec: { Availability: 'pause' } });
+  disks.oracle.expect('data', ['']);
+  world.lose('n2');
+  await run();
+  expect(copies()).toEqual(['n1 replaced', 'n2 abandoned', 'n3 live']);
+});
