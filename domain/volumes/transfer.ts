@@ -91,7 +91,9 @@ export function advanceTransfer(
   now: number,
 ): readonly Change[] {
   const homes = volumesOfTransfer(view, id).filter(({ transfer }) => transfer.step === step);
-  const obstacle = homes.map((home) => transferObstacle(view, home)).find(Boolean);
+  const obstacle = homes
+    .map((home) => transferObstacle(view, home) ?? otherSource(home, reports.get(home.id)))
+    .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
     const users = homes.flatMap((home) =>
@@ -102,6 +104,15 @@ export function advanceTransfer(
   } else if (!homes.every((home) => reports.get(home.id)?.isDone))
     return homes.flatMap((home) => progressOf(home, reports.get(home.id), now));
   return homes.map((home) => putHome(afterStep(view, home, reports.get(home.id), now)));
+}
+
+/** Only a measurement can tell whether such a volume has new data, or merely stands in for the missing one. */
+function otherSource(home: Transferred, report: StepReport | undefined): string | undefined {
+  const recorded = formerCopies(home)[0]?.dataId;
+  const found = report?.facts?.dataId;
+  return recorded && found && found !== recorded
+    ? `volume ${home.id} was deleted and created again: check it with "natswarm volume ls"`
+    : undefined;
 }
 
 function progressOf(

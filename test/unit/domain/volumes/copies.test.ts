@@ -329,3 +329,14 @@ test('when the users of a shared volume leave its lost home one by one, the move
   await run();
   expect(copies()).toEqual(['n1 replaced', 'n2 abandoned', 'n3 live']);
 });
+
+test('a move does not take an empty volume for the one that was deleted a moment ago', async () => {
+  await scale(0);
+  disks.remove('n1', 'data');
+  disks.createEmpty('n1', 'data');
+  await send('move', { node: 'n2' });
+  expect([copies(), shown().LastTransfer?.Error]).toEqual([
+    ['n1 missing'],
+    expect.stringContaining('created again'),
+  ]);
+});
