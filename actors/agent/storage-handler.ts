@@ -9,6 +9,7 @@ import { respond } from '../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { entryIn } from '../../domain/maps.ts';
+import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { tagOf } from '../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../domain/volumes/transfer.ts';
@@ -29,6 +30,8 @@ interface Job {
   readonly key: string;
   readonly end: AbortController;
   readonly changed: ChangeSignal;
+  /** The two volumes whose contents it exchanges. */
+  exchanges?: readonly string[];
   lease?: number;
   report: StepReport;
   error?: unknown;
@@ -63,13 +66,33 @@ export class StorageHandler {
         throw new Fault('InvalidArgument', 'not a request about local volumes');
       if (ask.ask === 'list') return { volumes: (await storage?.list()) ?? [] };
       if (storage === undefined) throw new Fault('FailedPrecondition', 'this node has no volumes');
-      if (ask.ask === 'measure') return measure(storage, ask.volumes);
+      if (ask.ask === 'measure') return this.#measure(storage, ask.volumes);
       if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
         throw new Fault('Aborted', 'the request comes from a former leader');
       this.#term = ask.term;
       return ask.ask === 'offer' ? { port: await storage.offer(ask) } : this.#follow(storage, ask);
     });
+  }
+
+  /** Leaders of earlier versions read only the sizes. */
+  async #measure(storage: VolumeStorage, volumes: readonly string[]): Promise<object> {
+    // an exchange may outlast its transfer, if this node was frozen
+    const changing = new Set(
+      [...this.#jobs.values()].flatMap(({ report, error, exchanges = [] }) =>
+        report.isDone || error !== undefined ? [] : exchanges,
+      ),
+    );
+    const found = await Promise.all(
+      volumes.map(
+        async (one): Promise<Observation> =>
+          changing.has(one) ? { size: 'unknown' } : storage.measure(one),
+      ),
+    );
+    return {
+      sizes: found.map(({ size }) => size),
+      contents: found.map(({ dataId, isEmpty }) => compact({ dataId, isEmpty })),
+    };
   }
 
   async #snapshots(
@@ -100,6 +123,8 @@ export class StorageHandler {
     const job = entryIn(this.#jobs, volume, () =>
       this.#begin(volume, key, (run) => storage.run(volume, ask.job, run)),
     );
+    if (ask.job.do === 'activate' && ask.job.target)
+      job.exchanges = [volume, ask.job.target.volume];
     clock.clearTimeout(job.lease);
     job.lease = clock.setTimeout(() => this.#drop(volume), leaseMs);
     if (!job.report.isDone && job.error === undefined) await job.changed.pause(clock, holdMs);
@@ -135,13 +160,4 @@ export class StorageHandler {
     this.#ports.clock.clearTimeout(job?.lease);
     job?.end.abort();
   }
-}
-
-/** Leaders of earlier versions read only the sizes. */
-async function measure(storage: VolumeStorage, volumes: readonly string[]): Promise<object> {
-  const found = await Promise.all(volumes.map((one) => storage.measure(one)));
-  return {
-    sizes: found.map(({ size }) => size),
-    contents: found.map(({ dataId, isEmpty }) => compact({ dataId, isEmpty })),
-  };
 }
