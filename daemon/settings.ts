@@ -7,6 +7,7 @@ import { isAccess } from '../domain/spec/access-labels.ts';
 import { truthIn } from '../domain/truth.ts';
 import { cliListenAddr, httpUrl } from './api-url.ts';
 import { port, refused } from './option-values.ts';
+import { defaultPorts } from '../domain/network/swarm-ports.ts';
 
 const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
@@ -164,19 +165,19 @@ export const settings = {
   busPort: setting({
     flag: 'bus-port <PORT>',
     help: 'NATS bus port',
-    fallback: 7946,
+    fallback: defaultPorts.bus,
     parse: port,
   }),
   routePort: setting({
     flag: 'route-port <PORT>',
     help: 'port for NATS routes between managers',
-    fallback: 7947,
+    fallback: defaultPorts.route,
     parse: port,
   }),
   imagePort: setting({
     flag: 'image-port <PORT>',
     help: 'port for node-to-node image distribution; 0 disables it',
-    fallback: 7948,
+    fallback: defaultPorts.images,
     parse: (text) => (text === '0' ? 0 : port(text)),
   }),
   imageMbPerS: setting({

@@ -45,6 +45,12 @@ export interface VolumeControllers {
   ): Promise<StepResult>;
 }
 
+/**
+ * Connects to the port that every daemon opens, outside of the bus. `host`: the machine refuses, so it runs without its daemon.
+ * Resolves within a second, and never rejects.
+ */
+export type ProbeHost = (addr: string) => Promise<'daemon' | 'host' | 'nothing'>;
+
 export interface ManagerOptions extends Runtime {
   readonly nodeId: string;
   readonly generation: number;
@@ -58,6 +64,7 @@ export interface ManagerOptions extends Runtime {
   readonly newUnlockKey: CommandContext['newUnlockKey'];
   /** Since when this node has supported no leader's lease, on the clock. Default: since the manager's start. */
   readonly noGrantSince?: number;
+  readonly probeHost: ProbeHost;
   /** Without it the CA stays as it is. */
   readonly ca?: CaPorts;
   /** Loaded when the HTTPS proxy is enabled. */

@@ -6,7 +6,7 @@ import { ClusterNames } from '../../domain/network/names.ts';
 import type { NodeRow } from '../../domain/network/rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { probePort } from '../../netplane/firewall/ruleset.ts';
-import { wireguardPort } from '../../netplane/links/encryption.ts';
+import { wireguardPort } from '../../domain/network/swarm-ports.ts';
 import { tunnelAddress } from '../../netplane/links/wireguard.ts';
 import { linuxMachine } from '../../netplane/linux.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';

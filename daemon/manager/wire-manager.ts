@@ -23,6 +23,7 @@ import { managerClient } from './manager-client.ts';
 import { managerFiles } from './manager-files.ts';
 import { networkPlugins } from '../../engine/plugins/network-plugins.ts';
 import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
+import { hostProber } from './probe-host.ts';
 
 const load = () => import('./manager-code.ts');
 
@@ -52,6 +53,7 @@ export function managerPorts(
     leading: (report) => ({
       newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),
       newUnlockKey: () => formatUnlockKey(newKey()),
+      probeHost: hostProber(config.imagePort),
       siteCertificates: () => import('../../pki/adapters/acme.ts'),
       secretDrivers: secretPlugins(() => options.api().engine),
       networkDrivers: networkPlugins(() => options.api().engine),

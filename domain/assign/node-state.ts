@@ -12,3 +12,14 @@ export const mayRunOn = ({ status, engineAwaySince, stoppedAt, heldUntil }: Node
 /** The node keeps its tasks and gets no new ones. */
 export const isSuspended = ({ spec, heldUntil, restUntil }: Node): boolean =>
   spec.Availability === 'pause' || heldUntil !== undefined || restUntil !== undefined;
+
+/** Only the daemon has stopped, so the node's containers still serve: the grace period lasts, and its host is not known to be lost. */
+export const servesWhileStopped = (node: Node): boolean =>
+  node.stoppedAt !== undefined &&
+  node.engineAwaySince === undefined &&
+  (node.hostLostAt ?? -Infinity) < node.stoppedAt &&
+  !isGivenUp(node);
+
+/** Whether clients may be sent to the node's tasks. */
+export const takesClients = (node: Node | undefined): boolean =>
+  node !== undefined && (node.status.state !== 'down' || servesWhileStopped(node));

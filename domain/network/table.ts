@@ -1,5 +1,6 @@
 import { isAssigned } from '../assign/assignments.ts';
 import { isAttachment } from '../assign/attachment.ts';
+import { takesClients } from '../assign/node-state.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
 import {
@@ -197,7 +198,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     serviceId: task.serviceId,
     ...namesOf(task, network),
     address,
-    isServing: mayServe(task) && !isDown(view.node(task.nodeId)),
+    isServing: mayServe(task) && takesClients(view.node(task.nodeId)),
     ...(network.isProxied &&
       task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
   };

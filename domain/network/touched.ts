@@ -1,9 +1,10 @@
+import { takesClients } from '../assign/node-state.ts';
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { rowKey, type TableRow } from './rows.ts';
-import { ingressOf, isDown, isHere, mayServe, networksOfNode } from './table.ts';
+import { ingressOf, isHere, mayServe, networksOfNode } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
@@ -85,7 +86,7 @@ function touchNode(
   const id = after?.id ?? before?.id ?? '';
   if (isOtherNode(before, after))
     for (const networkId of networksOfNode(view, id)) touch(networkId, 'node', id);
-  if (isDown(before) === isDown(after)) return;
+  if (takesClients(before) === takesClients(after)) return;
   for (const task of view.tasksOfNode(id))
     if (isHere(task) && mayServe(task))
       for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);

@@ -1,3 +1,4 @@
+import { takesClients } from '../assign/node-state.ts';
 import { stackOf } from '../clients/rights.ts';
 import { compareText } from '../ids.ts';
 import { entryIn } from '../maps.ts';
@@ -6,7 +7,7 @@ import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Site } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { isDown, isHere, mayServe } from '../network/table.ts';
+import { isHere, mayServe } from '../network/table.ts';
 import { specDifference } from '../orchestrate/dirty.ts';
 import { isRollback } from '../orchestrate/update-state.ts';
 import { type HttpSettings, httpLabels, httpSettingsOf } from '../spec/http-labels.ts';
@@ -78,7 +79,7 @@ function backendsOf(view: View, route: Route): readonly string[] {
       .map(({ address }) => `${address}:${port}`);
   if (isCounted(spec)) return at(route.port, endpoint?.virtualIps);
   const healthy = [...view.tasksOfService(id)].filter(
-    (task) => isHere(task) && task.isServing && !isDown(view.node(task.nodeId)),
+    (task) => isHere(task) && task.isServing && takesClients(view.node(task.nodeId)),
   );
   // a task that is about to stop is better than none
   const tasks = healthy.some(mayServe) ? healthy.filter(mayServe) : healthy;
@@ -97,6 +98,6 @@ function portOf(task: Task, { service, port }: Route): number {
 export function affectsSites({ kind, before, after }: Applied): boolean {
   if (kind === 'task') return (after ?? before)?.serviceLabels?.[httpLabels.host] !== undefined;
   if (kind === 'service') return [before, after].some((one) => httpSettingsOf(one?.spec.Labels));
-  if (kind === 'node') return isDown(before) !== isDown(after);
+  if (kind === 'node') return takesClients(before) !== takesClients(after);
   return kind === 'domain' || kind === 'proxy';
 }

@@ -14,6 +14,7 @@ import {
   type TunnelPeer,
   type WireguardKeys,
 } from './wireguard.ts';
+import { wireguardPort } from '../../domain/network/swarm-ports.ts';
 
 /** The used part of `Tunnel`. */
 export interface EncryptedWay {
@@ -30,9 +31,6 @@ export interface EncryptionOptions extends Omit<PlaneParts, 'machine' | 'hadNetw
   /** File of this node's private key until the machine restarts, never on a disk. */
   readonly keyFile: string;
 }
-
-/** UDP port of every node. It is the port number beside the bus, so firewalls need no further one. */
-export const wireguardPort = 7_946;
 
 /** Lifetime of a key, ms. WireGuard derives session keys from it, which change every two minutes. */
 const keyLifeMs = 30 * 24 * 3_600_000;

@@ -101,6 +101,7 @@ const others = [
   'manager/leader/proxy-feed',
   'manager/leader/scheduler',
   'manager/leader/services/*',
+  'manager/leader/stopped-hosts',
   'manager/leader/update-checks',
   'manager/leader/volume-homes',
   'manager/leader/volume-sizes',

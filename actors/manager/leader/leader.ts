@@ -31,6 +31,7 @@ import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { Reconcilers } from './reconcile/reconciler.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
+import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { objectReconcilers } from './reconcile/table.ts';
 import { UpdateChecks } from './reconcile/update-checks.ts';
 import { PluginNetworks } from './reconcile/plugin-networks.ts';
@@ -45,7 +46,7 @@ export interface LeaderPorts
       'command' | 'newJoinToken' | 'newUnlockKey' | 'secretDrivers' | 'networkDrivers'
     >,
     Pick<LeasePorts, 'managers' | 'ownFrom' | 'diskRoom'>,
-    Pick<ManagerOptions, 'ca' | 'generation' | 'group' | 'volumeControllers' | 'siteCertificates'> {
+    Pick<ManagerOptions, 'ca' | 'generation' | 'group' | 'probeHost' | 'volumeControllers' | 'siteCertificates'> {
   readonly replica: Replica;
   readonly committer: Committer;
   readonly realUse: RealUse;
@@ -114,6 +115,7 @@ export class Leader {
         new VolumeTransfers(shared),
         new Certificates({ ...shared, wake }),
         imageCleanupOf(shared),
+        stoppedHostsOf(shared),
       ],
       supervision: (name) => this.#supervision(name, 'transient'),
       actor: (name) => this.#parts.get(name),
@@ -211,11 +213,11 @@ export class Leader {
 
   /** Gives all nodes but `except` more time to return, because a manager has closed connections. */
   excuseNodes(except: string): void {
-    this.#dispatcher?.excuseNodes(except, 'closed');
+    this.#dispatcher?.excuseNodes(except);
   }
 
   #onLease(event: LeaseChange): void {
-    if (event.type === 'silent') return this.#dispatcher?.excuseNodes(event.manager, 'failed');
+    if (event.type === 'silent') return this.#dispatcher?.excuseNodes(event.manager);
     if (event.type === 'heartbeat') {
       if (this.#logServers.isPlanDue()) this.#reconcilers.wake(this.#logServers.name);
       return;

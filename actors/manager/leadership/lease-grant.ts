@@ -14,6 +14,8 @@ export class LeaseGrant {
   #epoch = 0;
   #nodeId = '';
   #lastAt: number;
+  /** When a leader was heard last, also if it has stepped down since. */
+  #heardAt = never;
   #grantedAt: number;
   #grantedEpoch = 0;
   #grantedTo = '';
@@ -44,6 +46,7 @@ export class LeaseGrant {
   hear(heartbeat: LeaderHeartbeat, logEpoch: number, now: number): boolean {
     if (!this.#take(heartbeat, logEpoch)) return false;
     this.#lastAt = now;
+    this.#heardAt = now;
     if (now < this.#from) return false;
     this.#grantedAt = now;
     this.#grantedEpoch = heartbeat.epoch;
@@ -77,9 +80,9 @@ export class LeaseGrant {
     return now - this.#lastAt >= termMs.grantGap;
   }
 
-  /** A leader was heard no longer ago than an election takes, and has not stepped down. */
+  /** A leader was heard no longer ago than an election takes. */
   hadLeader(now: number): boolean {
-    return this.#nodeId !== '' && this.silenceMs(now) < electionMsMax;
+    return now - this.#heardAt < electionMsMax;
   }
 
   /** Time since the last heartbeat, or since this manager began, ms. */

@@ -145,6 +145,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'newJoinToken'
     | 'newUnlockKey'
     | 'ca'
+    | 'probeHost'
     | 'secretDrivers'
     | 'siteCertificates'
     | 'networkDrivers'

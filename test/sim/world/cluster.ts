@@ -197,13 +197,13 @@ export class Cluster {
     return withIngress([{ op: 'put', kind: 'cluster', object }, ...nodes], () => random.id());
   }
 
-  nodeObject({ id, isManager, certificate }: SimHost): Change {
+  nodeObject({ id, addr, isManager, certificate }: SimHost): Change {
     const role = isManager ? 'manager' : 'worker';
     const node: Omit<Node, 'meta'> = {
       id,
       spec: { Labels: {}, Role: role, Availability: 'active' },
       role,
-      status: { state: 'unknown', message: '', addr: '' },
+      status: { state: 'unknown', message: '', addr },
       keys: [{ key: keyText(certificate.key), seenAt: 0 }],
       ...(isManager && {
         pins: [pinOf(certificate.key)],

@@ -3,6 +3,7 @@ import type { Executor } from '../../../actors/agent/ports/executor.ts';
 import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { LeaderTermStore } from '../../../actors/agent/term-gate.ts';
 import { Manager } from '../../../actors/manager/manager.ts';
+import type { ProbeHost } from '../../../actors/manager/ports.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Room } from '../../../domain/disk-room.ts';
@@ -34,9 +35,16 @@ const stopLimitMs = 10_000;
 const randomOf = (seed: number, index: number): Random => new Random(seed, `host ${index}`);
 export const hostId = (seed: number, index: number): string => randomOf(seed, index).id();
 
+/** A host without its engine stands for one without power. */
+function probeHost({ hosts }: Cluster, addr: string): ReturnType<ProbeHost> {
+  const host = hosts.find((one) => one.addr === addr);
+  return Promise.resolve(host?.isUp ? 'daemon' : host?.engine.isUp ? 'host' : 'nothing');
+}
+
 /** One host: its engine and disk, which outlive the daemon, and the daemon's present incarnation, if it runs. */
 export class SimHost {
   readonly id: string;
+  readonly addr: string;
   readonly isManager: boolean;
   readonly engine: SimulatedEngine;
   readonly images: SimImages;
@@ -71,6 +79,7 @@ export class SimHost {
     this.#cluster = cluster;
     this.#random = randomOf(seed, index);
     this.id = this.#random.id();
+    this.addr = `fd00:5::${(index + 1).toString(16)}`;
     this.isManager = isManager;
     this.skewMs = this.#random.between(-clockSkewMs, clockSkewMs);
     this.#rate = {
@@ -316,6 +325,7 @@ export class SimHost {
       newId: () => this.#random.id(),
       newJoinToken: (role) => `SWMTKN-1-${role}-${this.#random.id()}`,
       newUnlockKey: () => `SWMKEY-1-${this.#random.id()}`,
+      probeHost: (addr) => process.guard(probeHost(cluster, addr)),
       ca: { tools: simulatedCa(this.#random), ask: () => Promise.resolve(undefined) },
       checkpointEvery: cluster.options.checkpointEvery,
       registry: this.registry,

@@ -3,12 +3,14 @@ import { subjects } from '../../../../bus/subjects.ts';
 import { searchMsMax, switchMsMax } from '../../../../domain/assign/leader-search.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
+import type { ProbeHost } from '../../ports.ts';
 
 export interface AbsencePorts {
   readonly bus: Pick<Bus, 'request'>;
   readonly clock: Clock;
   readonly view: View;
   readonly nodeId: string;
+  readonly probeHost: ProbeHost;
   /** When the last heartbeat was sent that another manager has acknowledged; undefined for none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
 }
@@ -24,10 +26,12 @@ interface Cut {
 const answerMs = 500;
 /** A manager that has acknowledged no heartbeat for this long is unreachable, ms. */
 const managerAwayMs = 2_000;
+const probeEveryMs = 2_000;
 
 /**
  * Waits for a silent node whose connection to this leader was closed at `cutAt` for another reason than a failure of the node. Resolves
- * when the node counts as lost: after `graceMs` if it is connected, otherwise after the time that the search for another server may take.
+ * when the node counts as lost: after `graceMs` if it is connected, otherwise after the time that the switch to another server takes.
+ * It gets the time of the longest search if no server was available, or as long as its daemon is seen to run.
  */
 export async function awaitReturn(
   ports: AbsencePorts,
@@ -43,7 +47,11 @@ export async function awaitReturn(
   await until(graceMs);
   if (scope.aborted || !(await mayBeSearching(ports, nodeId))) return;
   await until(switchMsMax(view.count('node')));
-  if (!hadServer()) await until(longestMs);
+  if (!hadServer()) return until(longestMs);
+  const addr = view.node(nodeId)?.status.addr ?? '';
+  const mayWait = (): boolean => !scope.aborted && clock.now() < cutAt + longestMs;
+  while (mayWait() && (await ports.probeHost(addr)) === 'daemon')
+    await pause(clock, probeEveryMs, scope);
 }
 
 /** The agent of another manager uses that manager's server only: without it there is nothing to search for. */

@@ -45,10 +45,10 @@ import {
 export interface DispatcherPorts
   extends TermPorts,
     Pick<NodeMessagesPorts, 'onHello' | 'secretDrivers'>,
-    Pick<AbsencePorts, 'acknowledgedAt'> {
+    Pick<AbsencePorts, 'acknowledgedAt' | 'probeHost'> {
   /** When this leader began, on the clock, ms. */
   readonly since: number;
-  /** It has taken over from a failed leader while a quorum stayed up. */
+  /** It has taken over from another leader while a quorum stayed up. */
   readonly isFailover: boolean;
   /** How the nodes' actors are supervised. */
   readonly children: SupervisorPorts & Required<Pick<SupervisorPorts, 'restarts'>>;
@@ -261,10 +261,9 @@ export class Dispatcher {
   }
 
   /** Gives all nodes but `except` more time to return, because a manager has closed connections or has failed. */
-  excuseNodes(except: string, cause: 'closed' | 'failed'): void {
+  excuseNodes(except: string): void {
     for (const [nodeId, actor] of this.#nodes.list())
       if (nodeId !== except) actor.send({ type: 'excuse' });
-    if (cause === 'closed') this.#outageAt = this.#ports.clock.now();
   }
 
   /** Whether a node's silence can mean that the node is lost. */
@@ -281,6 +280,7 @@ export class Dispatcher {
     const connected = this.#isReceiving();
     for (const [, actor] of this.#nodes.list()) actor.send({ type: 'bus', connected });
     if (connected && this.#isOutage) this.#outageAt = this.#ports.clock.now();
-    this.#isOutage = !connected;
+    // while only the lease lapses, nodes can still reach this leader's server
+    this.#isOutage = !connected && (this.#isOutage || !this.#ports.bus.isConnected());
   }
 }

@@ -1,0 +1,25 @@
+import { connect } from 'node:net';
+import type { ProbeHost } from '../../actors/manager/ports.ts';
+import { defaultPorts } from '../../domain/network/swarm-ports.ts';
+
+const patienceMs = 1_000;
+
+/**
+ * Probes the port of image distribution, which firewalls between nodes must let pass. A connection carries no data.
+ * @param ownPort this node's setting, which the others are assumed to share; 0 for any port
+ */
+export const hostProber =
+  (ownPort: number): ProbeHost =>
+  (host) =>
+    new Promise((resolve) => {
+      const socket = connect({ host, port: ownPort || defaultPorts.images, timeout: patienceMs });
+      const end: typeof resolve = (answer) => {
+        socket.destroy();
+        resolve(answer);
+      };
+      socket.on('connect', () => end('daemon'));
+      socket.on('timeout', () => end('nothing'));
+      socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+        end(code === 'ECONNREFUSED' ? 'host' : 'nothing'),
+      );
+    });
