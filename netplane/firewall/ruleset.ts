@@ -78,7 +78,7 @@ export const removalText = (families: readonly string[]): string =>
 export const loadText = (shape: Shape): string =>
   [
     `table ip natswarm {\n${common(shape)}\n${shape.mesh ? mesh(shape.mesh, shape.rulesFrames) : ''}\n}`,
-    ...(shape.hasIpv6 === true ? [dualStack(shape)] : []),
+    ...(shape.hasIpv6 === true ? [`table ip6 natswarm {${dualStack(shape)}${unpublished('ip6', shape)}\n}`] : []),
     ...(shape.underlay ? [strangers(shape.underlay)] : []),
     ...(shape.rulesFrames ? [frames(shape)] : []),
   ].join('\n');
@@ -192,7 +192,7 @@ const routingRules = ({ bridges }: Shape): string => `
  * marks: their subnets are in the main routing table (ipv6.ts). Nothing leaves the machine from ::1, so that programs fall back to
  * 127.0.0.1. Redirects would tell containers the MACs of users' containers, by which other nodes do not find them.
  */
-const dualStack = ({ bridges, mesh: isMeshed }: Shape): string => `table ip6 natswarm {
+const dualStack = ({ bridges, mesh: isMeshed }: Shape): string => `
   map vip_services { type ipv6_addr : verdict; }
   map vip_backends { type ipv6_addr . classid : ipv6_addr; }
   set idle { type ipv6_addr; }
@@ -228,8 +228,7 @@ ${published('ip6')}
   chain redirects {
     type filter hook output priority filter; policy accept;
     oifname "${bridges}" icmpv6 type nd-redirect drop
-  }
-}`;
+  }`;
 
 /**
  * Accepts packets of a network only from its nodes. Packets of other programs' networks at the same port pass. The network's
@@ -255,6 +254,20 @@ const isolation = `
     type filter hook forward priority filter - 10; policy accept;
     ct original ip daddr @proxied ip daddr @proxied ip saddr != @proxies ip daddr != @proxies drop
     ip saddr @proxied ip daddr 224.0.0.0/3 drop
+  }`;
+
+/**
+ * All tasks with published ports share the ingress network. They accept connections there only at the targets of these ports, and at
+ * those that the engine has translated.
+ */
+const unpublished = (family: 'ip' | 'ip6', { mesh: isMeshed }: Shape): string => `
+  set targets { type ${addressType[family]} . inet_proto . inet_service; }
+  chain unpublished {
+    type filter hook forward priority filter - 10; policy accept;
+    ct state established,related accept
+    ct status dnat accept
+    ${family} daddr . meta l4proto . th dport @targets accept
+    ${isMeshed ? `oifname ${oneOf(isMeshed.bridges)} meta l4proto { ${protocols.join(', ')} } drop` : ''}
   }`;
 
 /** RFC 863, "discard". Nodes refuse it ahead of other firewalls, which shows `natswarm doctor` that packets pass both ways. */
@@ -329,7 +342,7 @@ ${published('ip')}
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${routingRules(shape)}${isolation}`;
+  }${routingRules(shape)}${isolation}${unpublished('ip', shape)}`;
 };
 
 /**

@@ -232,7 +232,20 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
       ...(service.hidesClients === true ? [hidden] : []),
     ];
   });
-  return { peers: [], elements };
+  return { peers: [], elements: [...elements, ...targetsOf(table, network, service)] };
+}
+
+/** The ports at which the service's tasks accept connections on the ingress network. */
+function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entries {
+  const ports = new Set(
+    publishedPortsOf(service).map(({ Protocol, TargetPort }) => `${Protocol} . ${TargetPort}`),
+  );
+  return table
+    .tasksOf(service)
+    .flatMap(({ address }) => bothOf(network, address))
+    .flatMap((address) =>
+      Array.from(ports, (port) => [`${isIPv4(address) ? 'ip' : 'ip6'} targets ${address} . ${port}`, ''] as const),
+    );
 }
 
 /** Clients of a sleeping service wait at its port. */
