@@ -17,7 +17,7 @@ export interface Resolved {
 /**
  * Resolves names on the networks of this node, from their tables. A container can resolve only names on its own networks. A name of two
  * services on one network resolves to both. Services and tasks have priority over users' containers with the same name, on all of
- * these networks. An update costs O(changed rows).
+ * these networks, and hostnames of tasks come last. An update costs O(changed rows).
  */
 export class ClusterNames {
   readonly #networks = new Map<string, NetworkNames>();
@@ -50,7 +50,8 @@ export class ClusterNames {
     return (
       find((network) => network.resolveOwn(wanted, id)) ??
       find((network) => network.resolve(wanted)) ??
-      find((network) => network.resolveAttached(wanted, nodeId))
+      find((network) => network.resolveAttached(wanted, nodeId)) ??
+      find((network) => network.resolveHostname(wanted))
     );
   }
 
@@ -117,6 +118,8 @@ class NetworkNames {
   readonly #named = new Map<string, Set<string>>();
   /** The same for the containers of users. */
   readonly #attached = new Map<string, Set<string>>();
+  /** The same for the hostnames of tasks. */
+  readonly #hostnames = new Map<string, Set<string>>();
   /** Keys of services and tasks, by address. */
   readonly #at = new Map<string, string>();
   /** Tasks, by service. */
@@ -141,6 +144,7 @@ class NetworkNames {
       this.#overlay = row.overlay;
     }
     if (row.kind === 'task') add(this.#tasks, row.serviceId, key);
+    if (row.kind === 'task' && row.hostname) add(this.#hostnames, row.hostname, key);
     for (const name of namesOf(row)) add(this.#namesLike(row), name, key);
     const address = addressOf(row);
     if (address !== undefined) this.#at.set(address, key);
@@ -151,6 +155,7 @@ class NetworkNames {
     if (row === undefined) return;
     this.#rows.delete(key);
     if (row.kind === 'task') drop(this.#tasks, row.serviceId, key);
+    if (row.kind === 'task' && row.hostname) drop(this.#hostnames, row.hostname, key);
     for (const name of namesOf(row)) drop(this.#namesLike(row), name, key);
     const address = addressOf(row);
     // Another row that came first may already have the address.
@@ -210,6 +215,17 @@ class NetworkNames {
     return (
       this.#holders(name, nodeId) ?? (bare === undefined ? undefined : this.#holders(bare, nodeId))
     );
+  }
+
+  /** Resolves to the serving tasks with this hostname. While none serves, it resolves to the others, like their own names. */
+  resolveHostname(name: string): Resolved | undefined {
+    const keys = this.#hostnames.get(name) ?? this.#hostnames.get(this.#withoutSuffix(name) ?? '');
+    if (keys === undefined) return undefined;
+    const all = [...keys].map((key) => this.#rows.get(key) as TaskRow);
+    const serving = all.filter(({ isServing }) => isServing);
+    const addresses = (serving.length > 0 ? serving : all).map(({ address }) => address);
+    const yields = all.some((row) => row.hostnameYields && row.hostname === name);
+    return { addresses, ...(yields && { yields }) };
   }
 
   #withoutSuffix(name: string): string | undefined {

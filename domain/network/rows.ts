@@ -70,6 +70,10 @@ export interface TaskRow {
   readonly name: string;
   /** The ID of its container, or the names that a user gave to a container. */
   readonly aliases?: readonly string[];
+  /** The hostname in its spec. All other names take precedence. */
+  readonly hostname?: string;
+  /** An external name takes precedence, too: the hostname is a domain, or that of the node. */
+  readonly hostnameYields?: true;
   /** When a user's container was attached, ms since 1970: the first one with a name keeps it. */
   readonly attachedAt?: number;
   readonly address: string;

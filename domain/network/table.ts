@@ -16,6 +16,7 @@ import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
+import { hostnameOf } from './hostname.ts';
 import {
   type NetworkRow,
   type NodeRow,
@@ -197,6 +198,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     nodeId: task.nodeId,
     serviceId: task.serviceId,
     ...namesOf(task, network),
+    ...(!network.spec.Ingress && !network.isProxied && hostnameOf(task, view.node(task.nodeId))),
     address,
     isServing: mayServe(task) && takesClients(view.node(task.nodeId)),
     ...(network.isProxied &&

@@ -3,6 +3,7 @@ import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
 import { rowKey, type TableRow } from './rows.ts';
 import { ingressOf, isHere, mayServe, networksOfNode } from './table.ts';
 
@@ -68,6 +69,7 @@ function touchTask(before: Task | undefined, after: Task | undefined, touch: Tou
     isHere(before) &&
     isHere(after) &&
     (mayServe(before) !== mayServe(after) ||
+      isWanted(before.desired) !== isWanted(after.desired) ||
       before.status.container?.id !== after.status.container?.id);
   const task = after ?? before;
   if (task === undefined || !(isMoving || isOther)) return;
@@ -86,9 +88,10 @@ function touchNode(
   const id = after?.id ?? before?.id ?? '';
   if (isOtherNode(before, after))
     for (const networkId of networksOfNode(view, id)) touch(networkId, 'node', id);
-  if (takesClients(before) === takesClients(after)) return;
+  // hostnames of tasks can be templates of the description
+  if (takesClients(before) === takesClients(after) && before?.description === after?.description) return;
   for (const task of view.tasksOfNode(id))
-    if (isHere(task) && mayServe(task))
+    if (isHere(task))
       for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
 }
 
