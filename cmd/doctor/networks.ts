@@ -7,7 +7,7 @@ import { ifMissing } from '../../lib/missing.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
-import { sealedPort } from '../../netplane/links/overlay.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { todoFor } from '../../netplane/problems.ts';
 import { nameserversIn } from '../../netplane/dns/resolv-conf.ts';
 import { changeText, loadText, type Shape } from '../../netplane/firewall/ruleset.ts';

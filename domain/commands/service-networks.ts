@@ -3,6 +3,7 @@ import { networksLevel } from '../format/levels.ts';
 import type { Network, Service } from '../model/objects.ts';
 import { usesMesh } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { checkSwarmPorts } from '../network/swarm-ports.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import { clusterNetworks } from '../spec/networks.ts';
@@ -35,7 +36,7 @@ const sameEndpoint = (a: ServiceSpec, b: ServiceSpec): boolean =>
   JSON.stringify(a.EndpointSpec) === JSON.stringify(b.EndpointSpec);
 
 /**
- * Refuses a spec with unsuitable networks, without a routing mesh that it needs, or with ports of another service.
+ * Refuses a spec with unsuitable networks, without a routing mesh that it needs, or with ports of another service or of the swarm.
  * @param service the present service; undefined for a new one
  */
 export function checkConnections(
@@ -52,8 +53,10 @@ export function checkConnections(
         `Service cannot be explicitly attached to the ingress network ${quote(network.spec.Name)}`,
       );
   }
-  if (service === undefined || !sameEndpoint(spec, service.spec))
+  if (service === undefined || !sameEndpoint(spec, service.spec)) {
     checkPortConflicts(view, spec.EndpointSpec, service?.id ?? '');
+    checkSwarmPorts(view, spec, service?.spec);
+  }
   if (!usesMesh(spec.EndpointSpec)) return;
   requireNetworks(view);
   const [ingress] = view.where('network', 'ingress', 'ingress');

@@ -1,6 +1,6 @@
 import { challengePort } from '../../domain/model/proxy.ts';
 import type { DeviceNames } from '../links/names.ts';
-import { sealedPort } from '../links/overlay.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { ifNoRules, type RunProgram } from '../run.ts';
 

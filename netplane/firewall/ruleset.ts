@@ -1,7 +1,7 @@
 import { countedMark } from '../connections/connections.ts';
 import { heldRules, isHeldChain } from '../connections/held.ts';
 import type { EntryChanges } from '../tables/ledger.ts';
-import { sealedPort } from '../links/overlay.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { markBits } from '../tables/traces.ts';
 import { tunnelSubnet } from '../links/wireguard.ts';

@@ -7,6 +7,7 @@ import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
 import type { Presence } from '../presence.ts';
 import { routingTable } from './routing.ts';
 import { gatewayMac, gatewayOf } from '../tables/traces.ts';
+import { sealedPort } from '../../domain/network/swarm-ports.ts';
 
 /** A network on this machine: a bridge of the engine with a VXLAN device to the other nodes. */
 export interface LocalOverlay extends StandInNetwork {
@@ -47,9 +48,6 @@ export type OverlayStep =
   | { readonly do: 'loosen'; readonly bridge: string }
   /** Marks connections that containers began before natswarm's rules existed. */
   | { readonly do: 'adopt'; readonly subnet: string };
-
-/** UDP port of encrypted networks within the tunnel: packets to it from elsewhere are dropped. */
-export const sealedPort = 4_790;
 
 /** VXLAN's headers, bytes, in packets of IPv4 and IPv6. */
 const overheadBytes = { ipv4: 50, ipv6: 70 } as const;
