@@ -64,7 +64,8 @@ export interface ManagerOptions extends Runtime {
   readonly newUnlockKey: CommandContext['newUnlockKey'];
   /** Since when this node has supported no leader's lease, on the clock. Default: since the manager's start. */
   readonly noGrantSince?: number;
-  readonly probeHost: ProbeHost;
+  /** Without it no host answers. */
+  readonly probeHost?: ProbeHost;
   /** Without it the CA stays as it is. */
   readonly ca?: CaPorts;
   /** Loaded when the HTTPS proxy is enabled. */

@@ -89,7 +89,8 @@ function touchNode(
   if (isOtherNode(before, after))
     for (const networkId of networksOfNode(view, id)) touch(networkId, 'node', id);
   // hostnames of tasks can be templates of the description
-  if (takesClients(before) === takesClients(after) && before?.description === after?.description) return;
+  if (takesClients(before) === takesClients(after) && before?.description === after?.description)
+    return;
   for (const task of view.tasksOfNode(id))
     if (isHere(task))
       for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);

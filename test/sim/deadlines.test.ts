@@ -1,6 +1,7 @@
 // The documented recovery times, on the simulated clock. The benchmarks `failover` and `nodeloss` measure them on real hosts.
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { takesClients } from '../../domain/assign/node-state.ts';
 import { drawOptions } from './options.ts';
 import { range, sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
@@ -24,6 +25,7 @@ async function msUntil(condition: () => boolean): Promise<number> {
 }
 
 const isDown = ({ id }: SimHost): boolean => cluster.audit.store.node(id)?.status.state === 'down';
+const getsClients = ({ id }: SimHost): boolean => takesClients(cluster.audit.store.node(id));
 const runsWithout = (lost?: SimHost): boolean =>
   [...cluster.audit.store.list('task')].filter(
     ({ status, nodeId }) => status.state === 'running' && nodeId !== lost?.id,
@@ -98,6 +100,52 @@ describe.each(sample(range(1, 11), 2))('seed %i', (seed) => {
       expect(await msUntil(() => lost.every(isDown))).toBeLessThan(12_000);
       await cluster.run(limitMs);
       expect(cluster.hosts.filter(isDown)).toHaveLength(2);
+    },
+  );
+
+  describe.each(['the leader', 'another manager'])('after %s stops cleanly', (which) => {
+    test.each([0, 300, 1_000, 3_000])(
+      'a worker that is lost %i ms later is down within 12 s',
+      async (ms) => {
+        const follower = cluster.hosts.find((host) => host.isManager && host !== leader) as SimHost;
+        const stopped = which === 'the leader' ? leader : follower;
+        // as after a join, when the servers take the new manager's key
+        for (const host of cluster.hosts) if (host.isManager) host.reloadServer();
+        stopped.stop();
+        await cluster.run(ms);
+        powerOff(worker);
+        expect(await msUntil(() => isDown(worker))).toBeLessThan(12_000);
+        await cluster.run(limitMs);
+        expect(
+          cluster.hosts
+            .filter(isDown)
+            .map(({ id }) => id)
+            .sort(),
+        ).toEqual([stopped.id, worker.id].sort());
+      },
+    );
+  });
+
+  test('the tasks of a stopped daemon get clients for the stop grace, through a leader change', async () => {
+    worker.stop();
+    await cluster.run(10_000, () => !getsClients(worker));
+    expect(isDown(worker)).toBe(true);
+    powerOff(leader);
+    await cluster.run(45_000, () => !getsClients(worker));
+    expect(await msUntil(() => !getsClients(worker))).toBeGreaterThan(4_000);
+  });
+
+  test.each([0, 10_000])(
+    'they get none within 5 s if the host loses power %i ms later, and stay',
+    async (ms) => {
+      worker.stop();
+      await cluster.run(100 + ms);
+      powerOff(worker);
+      expect(await msUntil(() => !getsClients(worker))).toBeLessThan(5_000);
+      expect(cluster.audit.store.node(worker.id)?.heldUntil).toBeDefined();
+      worker.engine.up();
+      worker.start();
+      await msUntil(() => getsClients(worker));
     },
   );
 

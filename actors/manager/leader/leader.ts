@@ -46,7 +46,10 @@ export interface LeaderPorts
       'command' | 'newJoinToken' | 'newUnlockKey' | 'secretDrivers' | 'networkDrivers'
     >,
     Pick<LeasePorts, 'managers' | 'ownFrom' | 'diskRoom'>,
-    Pick<ManagerOptions, 'ca' | 'generation' | 'group' | 'probeHost' | 'volumeControllers' | 'siteCertificates'> {
+    Pick<
+      ManagerOptions,
+      'ca' | 'generation' | 'group' | 'probeHost' | 'volumeControllers' | 'siteCertificates'
+    > {
   readonly replica: Replica;
   readonly committer: Committer;
   readonly realUse: RealUse;
@@ -87,6 +90,7 @@ export class Leader {
       room: () => lease.room(),
       acknowledgedAt: (manager: string) => lease.acknowledgedAt(manager),
       isAbsent: (manager: string) => lease.isAbsent(manager),
+      probeHost: ports.probeHost ?? (() => Promise.resolve('nothing' as const)),
       view: replica.store,
       propose: committer.propose.bind(committer),
       now: committer.now,

@@ -28,7 +28,8 @@ export function stoppedHostsOf(ports: StoppedHostsPorts): ClusterReconciler {
     name,
     observe: (applied) =>
       applied.some(
-        ({ kind, id, after }) => kind === 'node' && after && servesWhileStopped(after) && !missed.has(id),
+        ({ kind, id, after }) =>
+          kind === 'node' && after && servesWhileStopped(after) && !missed.has(id),
       ),
     async plan() {
       const wakeAt = now() + probeEveryMs;

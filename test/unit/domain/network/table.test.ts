@@ -1,4 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
+import type { NodeDescription } from '../../../../domain/model/objects.ts';
 import { rowKey, type TableRow } from '../../../../domain/network/rows.ts';
 import {
   ingressOf,
@@ -146,6 +147,8 @@ function drawChange(random: Random, store: Store): Change {
     case 3:
       return put.node(node, {
         ...(random.chance(0.5) && { mesh: { index: random.int(1, 9), address: '' } }),
+        ...(random.chance(0.5) && { stoppedAt: 1, heldUntil: 9, hostLostAt: random.int(0, 1) }),
+        description: { hostname: random.pick(['a', 'b']) } as NodeDescription,
         status: {
           state: random.pick(['ready', 'down'] as const),
           message: '',
@@ -161,7 +164,10 @@ function drawChange(random: Random, store: Store): Change {
         ? { op: 'delete', kind: 'network', id: 'ing' }
         : put.network('ing', random.int(5, 9), { Ingress: true });
     default:
-      if (store.task(task) === undefined) return put.task(task, node, networks);
+      if (store.task(task) === undefined)
+        return put.task(task, node, networks, {
+          spec: { ContainerSpec: { Image: 'i', Hostname: '{{.Node.Hostname}}' }, ForceUpdate: 0 },
+        });
       return patchTask(task, {
         status: {
           ...status(random.pick(states)),

@@ -1,7 +1,9 @@
 import { expect, test } from '@jest/globals';
+import { hostLost, nodesSilent, nodeStops } from '../../../../domain/assign/node-status.ts';
 import { homesLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { sitesOf } from '../../../../domain/proxy/routes.ts';
+import type { Node } from '../../../../domain/model/objects.ts';
+import { affectsSites, sitesOf } from '../../../../domain/proxy/routes.ts';
 import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import { SiteLog } from '../../../../domain/proxy/site-log.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
@@ -143,4 +145,22 @@ test('proxies get sites in bounded pages, and afterwards only changes', () => {
   expect(log.pageAfter(4)).toBeUndefined();
   log.update(sites.slice(1));
   expect(log.pageAfter(4)).toEqual({ version: 5, changed: [], hosts: ['b', 'c'] });
+});
+
+test('the tasks of a stopped daemon stay backends until its host is lost', () => {
+  const world = withProxy();
+  publish(world, 'web', { host });
+  world.run(1_000);
+  serve(world, 'web');
+  const { nodeId = '' } = world.tasks('web')[0] ?? {};
+  const before = ports(world);
+  expect(before).toContain('80');
+  world.apply(nodeStops(world.store, nodeId, world.now));
+  world.apply(nodesSilent(world.store, [nodeId], world.now, () => false));
+  const stopped = world.store.node(nodeId) as Node;
+  expect([stopped.status.state, ports(world)]).toEqual(['down', before]);
+  world.apply(hostLost(world.store, stopped, world.now));
+  expect(ports(world)?.length).toBeLessThan(before?.length ?? 0);
+  const after = world.store.node(nodeId);
+  expect(affectsSites({ kind: 'node', id: nodeId, before: stopped, after })).toBe(true);
 });
