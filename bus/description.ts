@@ -2,6 +2,7 @@ import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription } from '../domain/model/objects.ts';
 import { parseAddress } from '../domain/schedule/address.ts';
+import { portKeyText } from './probe-bodies.ts';
 import { count, cutLabels, cutLine, cutList, name, reader, whole } from './wire.ts';
 
 const short = name(limits.descriptionNameMax);
@@ -39,6 +40,7 @@ export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe
     wireguardKey: v.exactOptional(wireguardKey),
     csi: v.exactOptional(cutList(csiInfo, limits.descriptionListMax)),
     ranges: v.exactOptional(cutList(short, limits.descriptionListMax)),
+    sparedPorts: v.exactOptional(cutList(portKeyText, limits.descriptionListMax)),
     featureLevel: v.exactOptional(count),
     allows: v.exactOptional(cutList(short, limits.descriptionListMax)),
     platform: v.object({ architecture: short, os: short }),

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
-import { count, name, reader, shortText } from './wire.ts';
+import { count, cutLine, cutList, name, reader, shortText } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
 /** A manager has the node request an HTTP address from the network of one of its tasks. */
@@ -13,3 +13,17 @@ export const probeAskFrom = reader(probeAsk);
 
 const probeReply = v.union([v.object({ ok: v.literal(true), status: count }), refusalBody]);
 export const probeReplyFrom = reader(probeReply);
+
+export const portKeyText = v.pipe(v.string(), v.regex(/^(?:tcp|udp|sctp)\/\d{1,5}$/));
+
+/** The leader asks which of these ports programs of the host listen on. */
+const portsAsk = v.object({
+  ports: v.pipe(v.array(v.object({ key: portKeyText, bind: v.string() })), v.readonly()),
+});
+export type PortsAsk = Readonly<v.InferOutput<typeof portsAsk>>;
+export const portsAskFrom = reader(portsAsk);
+
+const heldPort = v.object({ key: portKeyText, program: cutLine(limits.programNameMax) });
+export const portsReplyFrom = reader(
+  v.object({ held: cutList(heldPort, limits.descriptionListMax) }),
+);

@@ -1,9 +1,10 @@
 import type { BusMessage } from '../../bus/ports.ts';
-import { probeAskFrom } from '../../bus/probe-bodies.ts';
+import { portsAskFrom, probeAskFrom } from '../../bus/probe-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
+import type { HostListeners } from './ports/networks.ts';
 
 export interface ProbeAnswer {
   readonly status: number;
@@ -13,18 +14,22 @@ export interface ProbeAnswer {
 /** Requests an HTTP address from the network of a task of this node. Ends by itself after some seconds. */
 export type Probe = (taskId: string, url: ProbeUrl) => Promise<ProbeAnswer>;
 
-/** Answers managers that check an address during an update. */
+/** Answers managers that check an address during an update, or ports before they are published. */
 export class ProbeHandler {
   readonly #probe: Probe;
+  readonly #host: HostListeners | undefined;
   #running = 0;
 
-  constructor(probe: Probe) {
+  constructor(probe: Probe, host?: HostListeners) {
     this.#probe = probe;
+    this.#host = host;
   }
 
   /** Never rejects. */
   answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => {
+      const { ports } = portsAskFrom(body) ?? {};
+      if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
       const ask = probeAskFrom(body);
       const url = ask && probeUrlIn(ask.url);
       if (ask === undefined || url === undefined)

@@ -99,6 +99,8 @@ export interface NodeDescription {
   readonly dataAddr?: string;
   /** Its public key for encrypted networks (WireGuard, base64); absent if it does not support them. */
   readonly wireguardKey?: string;
+  /** Ports of the routing mesh that it does not publish, because a program of the host listens on them: `tcp/22`. */
+  readonly sparedPorts?: readonly string[];
   /** The highest feature level that its agent supports; absent for versions without levels. */
   readonly featureLevel?: number;
   /** Devices and privileges that its owner allows (`--allow` of the daemon). */

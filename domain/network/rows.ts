@@ -54,6 +54,8 @@ export interface ServiceRow {
   readonly prefersLocal?: boolean;
   /** The only IPv4 address or interface on which the mesh publishes it; absent for all. */
   readonly bind?: string;
+  /** Nodes publish its ports even if a program of the host listens on them. */
+  readonly takesOver?: true;
   /** Nodes report how many connections it has. */
   readonly isCounted?: boolean;
   /** Clients wait while no task serves, and the leader is notified of them. */
@@ -88,10 +90,9 @@ export const publishedPortsOf = ({
   ports,
   bind,
   boundPorts = [],
-}: ServiceRow): readonly (PortConfig & { readonly bind: string | undefined })[] => [
-  ...ports.map((port) => ({ ...port, bind })),
-  ...boundPorts,
-];
+}: Pick<ServiceRow, 'ports' | 'bind' | 'boundPorts'>): readonly (PortConfig & {
+  readonly bind: string | undefined;
+})[] => [...ports.map((port) => ({ ...port, bind })), ...boundPorts];
 
 export const rowKey = ({ kind, id }: Pick<TableRow, 'kind' | 'id'>): string => `${kind}/${id}`;
 

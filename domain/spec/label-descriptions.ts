@@ -65,6 +65,11 @@ export const labelDescriptions = {
     value: 'list, such as `8181=127.0.0.1,53/udp=eth1`',
     description: 'Publishes individual ports on one address or interface each.',
   },
+  'natswarm.publish.take-over': {
+    value: '`true`',
+    description:
+      'Publishes the ports even on nodes where [another program listens](network.md#ports-that-a-host-uses) on them. That program gets no more connections.',
+  },
   'natswarm.scale.min': {
     value: '0 to 100,000; default 1',
     description: 'Minimum number of replicas. 0 enables [scale to zero](autoscaling.md).',

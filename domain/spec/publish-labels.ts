@@ -6,11 +6,13 @@ import type { ServiceRow } from '../network/rows.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
 
+export const takeOverLabel = 'natswarm.publish.take-over';
 const names = {
   hidesClients: 'natswarm.publish.snat',
   prefersLocal: 'natswarm.publish.prefer-local',
   bind: 'natswarm.publish.bind',
   bindPorts: 'natswarm.publish.bind-ports',
+  takesOver: takeOverLabel,
 } as const;
 export const publishLabels = Object.values(names);
 
@@ -21,6 +23,8 @@ export interface Publishing {
   readonly prefersLocal: boolean;
   /** The only IPv4 address or interface on which nodes publish the ports; absent for all. */
   readonly bind?: string;
+  /** Nodes publish the ports even if a program of the host listens on them. */
+  readonly takesOver?: true;
 }
 
 /** A valid interface name of Linux; a value that looks like an address must be one. */
@@ -43,7 +47,7 @@ export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
 export function checkPublishLabels(labels: Labels): void {
   if (![...portBindingsIn(labels).values()].every(isPlace))
     throw invalid(`label ${names.bindPorts} must be a list such as 8181=127.0.0.1,53/udp=eth1`);
-  for (const name of [names.hidesClients, names.prefersLocal]) {
+  for (const name of [names.hidesClients, names.prefersLocal, names.takesOver]) {
     const value = labelOf(labels, name);
     if (value !== undefined && value !== 'true' && value !== 'false')
       throw invalid(`label ${name} must be true or false`);
@@ -60,6 +64,7 @@ export function publishingOf(labels: Labels): Publishing {
     hidesClients: labelOf(labels, names.hidesClients) === 'true',
     prefersLocal: labelOf(labels, names.prefersLocal) === 'true',
     ...(place !== undefined && isPlace(place) && { bind: place }),
+    ...(labelOf(labels, names.takesOver) === 'true' && { takesOver: true }),
   };
 }
 

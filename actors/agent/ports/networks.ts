@@ -1,6 +1,7 @@
 import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
 import type { TableChange } from '../../../domain/network/rows.ts';
 
 /** A container's place on the cluster's networks, for the body that creates it. */
@@ -83,8 +84,16 @@ export interface ServiceClients {
   onHeld(listener: (serviceId: string) => void): Unsubscribe;
 }
 
+/** The programs that listen on this machine. */
+export interface HostListeners {
+  /** Those whose connections these ports would take. Rejects if they cannot be listed. */
+  heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]>;
+}
+
 /** The interface for the node, which also maintains it. */
-export interface NodeNetplane extends Netplane, ServiceClients {
+export interface NodeNetplane extends Netplane, ServiceClients, HostListeners {
+  /** Ports of the routing mesh that are left to programs of this machine, such as `tcp/22`. */
+  sparedPorts(): readonly string[];
   /** Checks the machine's network and repairs it. Called at the start and then every few seconds. Never rejects. */
   check(): Promise<void>;
   /** Removes all of the cluster's networks from this machine and disconnects their containers. Rejects with the first error. */

@@ -10,18 +10,21 @@ import type { SentLoad } from '../../../domain/commands/service.ts';
 import { refusedFor } from '../../../domain/disk-room.ts';
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
+import { newMeshPorts } from '../../../domain/network/host-listeners.ts';
 import { dependencySpecFrom } from '../../../domain/spec/dependency.ts';
 import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';
 import { tracer } from '../../../lib/tracer.ts';
 import type { NetworkDrivers, SecretDrivers } from '../ports.ts';
-import type { Committed } from './committer.ts';
+import type { Committed, Decide, Origin } from './committer.ts';
 import { nextRun } from './next-run.ts';
+import { checkPorts, type PortCheckPorts, UncheckedPorts } from './port-check.ts';
 import type { TermPorts } from './ports.ts';
 import type { CaReconciler } from './reconcile/ca.ts';
 
 export interface LeaderCommandsPorts
-  extends Pick<TermPorts, 'bus' | 'committer' | 'room' | 'random' | 'report'> {
+  extends Pick<TermPorts, 'bus' | 'committer' | 'room' | 'random' | 'report'>,
+    Omit<PortCheckPorts, 'bus'> {
   /** Runs a command as soon as this manager may answer for the cluster; rejects with a Fault. */
   readonly command: (name: string, body: unknown) => Promise<Committed<unknown>>;
   readonly newJoinToken: CommandContext['newJoinToken'];
@@ -70,24 +73,33 @@ export class LeaderCommands {
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
     const sender = senderIn(body);
     const cause = sender && { command: name, ...sender };
+    const decide: Decide<unknown> = (view, ctx) =>
+      decideOnce(command, name, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
-      committer.propose(
-        (view, ctx) =>
-          decideOnce(
-            command,
-            name,
-            view,
-            { ...ctx, ...given, ...(ca && { ca }), networkPlugin },
-            body,
-          ),
-        { id, cause, traceparent },
-      ),
+      this.#propose(decide, { id, cause, traceparent }),
     );
     if (name === 'service.load') this.#takeLoad(done.result as SentLoad);
     const about = { command: name, id: idOf(body) ?? idOf(done.result), index: done.index };
     report('command', about, 'debug');
     return done;
   };
+
+  /** Asks the nodes before a decision publishes new ports. */
+  async #propose(decide: Decide<unknown>, origin: Origin): Promise<Committed<unknown>> {
+    const { committer } = this.#ports;
+    try {
+      return await committer.propose((view, ctx) => {
+        const decision = decide(view, ctx);
+        const ports = newMeshPorts(view, decision.changes);
+        if (ports.length > 0) throw new UncheckedPorts(ports);
+        return decision;
+      }, origin);
+    } catch (error) {
+      if (!(error instanceof UncheckedPorts)) throw error;
+      await checkPorts(this.#ports, error.ports);
+      return committer.propose(decide, origin);
+    }
+  }
 
   /** Swarm refuses a secret whose driver the leader does not find. */
   async #findDriver(input: unknown): Promise<void> {

@@ -174,7 +174,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   });
   const images = ports.images?.(identity(), report, scope);
   const { handler, imageParts } = images ? shareImages(images, { bus, nodeId }, scope) : {};
-  const prober = ports.probe && new ProbeHandler(ports.probe);
+  const prober = ports.probe && new ProbeHandler(ports.probe, netplane);
   const volumes = ports.volumes?.(report);
   const storage = new StorageHandler({ storage: ports.storage, clock, terms: files.terms, scope });
   const agent = new Agent({
@@ -322,6 +322,7 @@ async function describe(
   const wireguardKey = await netplane?.(nodeId).encryptionKey();
   emit({ type: 'part.status', status: { encryptsNetworks: wireguardKey !== undefined } });
   const ranges = await netplane?.(nodeId).ranges();
+  const sparedPorts = netplane?.(nodeId).sparedPorts() ?? [];
   const csi = (await volumes?.plugins(scope)) ?? [];
   return {
     ...description,
@@ -331,5 +332,6 @@ async function describe(
     ...(dataAddr !== undefined && { dataAddr }),
     ...(wireguardKey !== undefined && { wireguardKey }),
     ...(ranges !== undefined && ranges.length > 0 && { ranges }),
+    ...(sparedPorts.length > 0 && { sparedPorts }),
   };
 }

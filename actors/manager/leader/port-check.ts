@@ -1,0 +1,53 @@
+import type { Bus } from '../../../bus/ports.ts';
+import { type PortsAsk, portsReplyFrom } from '../../../bus/probe-bodies.ts';
+import { subjects } from '../../../bus/subjects.ts';
+import { copiesLevel, levelOf } from '../../../domain/format/levels.ts';
+import type { Node } from '../../../domain/model/objects.ts';
+import {
+  type MeshPort,
+  portsToCheck,
+  refuseHeldPorts,
+} from '../../../domain/network/host-listeners.ts';
+import { isDown } from '../../../domain/network/table.ts';
+import type { View } from '../../../domain/store/view.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { askNodes } from '../remote/ask-nodes.ts';
+
+export interface PortCheckPorts {
+  readonly bus: Pick<Bus, 'request'>;
+  readonly clock: Clock;
+  readonly view: View;
+}
+
+const answerMs = 2_000;
+
+/** A decision that would publish these ports. It is made again after `checkPorts`. */
+export class UncheckedPorts extends Error {
+  readonly ports: readonly MeshPort[];
+
+  constructor(ports: readonly MeshPort[]) {
+    super('the nodes were not asked about these ports');
+    this.ports = ports;
+  }
+}
+
+/** Rejects with a `Fault` if a host listens on one of the ports. Nodes that do not answer check for themselves before they publish. */
+export async function checkPorts(
+  { bus, clock, view }: PortCheckPorts,
+  ports: readonly MeshPort[],
+): Promise<void> {
+  const nodes = [...view.list('node')].filter(
+    (node) => !isDown(node) && levelOf(node.description) >= copiesLevel,
+  );
+  const heldOn = async (node: Node) => {
+    const ask: PortsAsk = { ports: portsToCheck(view, node, ports) };
+    const reply = await bus
+      .request(subjects.node(node.id, 'probe'), ask, answerMs)
+      .then(portsReplyFrom, () => undefined);
+    const held = new Map(reply?.held.map(({ key, program }) => [key, program]));
+    return ask.ports.flatMap(({ key }) =>
+      held.has(key) ? { key, program: held.get(key) ?? '', node } : [],
+    );
+  };
+  refuseHeldPorts((await askNodes(clock, nodes, heldOn)).flat());
+}

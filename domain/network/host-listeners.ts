@@ -1,0 +1,87 @@
+/** A newly published port must not take the connections of a program that listens on a node, such as sshd. */
+import { nodeNameOf } from '../model/node-names.ts';
+import type { Node } from '../model/objects.ts';
+import { hostPorts, isMeshPort, isOpen, portKey } from '../model/ports.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { invalid } from '../spec/faults.ts';
+import { publishingOf, splitByBinding, takeOverLabel } from '../spec/publish-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal } from '../task-state.ts';
+import { listed } from '../troubles/trouble.ts';
+import { publishedPortsOf } from './rows.ts';
+
+/** A port of the routing mesh. */
+export interface MeshPort {
+  /** `tcp/8080` */
+  readonly key: string;
+  /** Its only address or interface; '' for all. */
+  readonly bind: string;
+}
+
+/** A program of a host that listens on such a port. */
+export interface HeldPort {
+  readonly key: string;
+  /** '' if it is unknown. */
+  readonly program: string;
+}
+
+export const meshPortsOf = (row: Parameters<typeof publishedPortsOf>[0]): readonly MeshPort[] =>
+  publishedPortsOf(row).map((port) => ({ key: portKey(port), bind: port.bind ?? '' }));
+
+/** Those of `wanted` that would be reachable at an address at which `had` are not. */
+export function newAmong(
+  wanted: readonly MeshPort[],
+  had: readonly MeshPort[],
+): readonly MeshPort[] {
+  const binds = new Map(had.map(({ key, bind }) => [key, bind]));
+  return wanted.filter(({ key, bind }) => binds.get(key) !== '' && binds.get(key) !== bind);
+}
+
+function fixedPortsOf({ EndpointSpec, Labels }: ServiceSpec): readonly MeshPort[] {
+  const ports = (EndpointSpec?.Ports ?? []).filter((port) => isMeshPort(port) && !isOpen(port));
+  return meshPortsOf({ ...splitByBinding(ports, Labels), ...publishingOf(Labels) });
+}
+
+/** The ports that a decision would begin to publish, unless their service may take them over. */
+export const newMeshPorts = (view: View, changes: readonly Change[]): readonly MeshPort[] =>
+  changes.flatMap((change) => {
+    if (change.kind !== 'service' || change.op === 'delete') return [];
+    const { spec } = change.op === 'put' ? change.object : change.fields;
+    if (!spec?.EndpointSpec?.Ports || publishingOf(spec.Labels).takesOver) return [];
+    const before = change.op === 'patch' ? view.service(change.id)?.spec : undefined;
+    return newAmong(fixedPortsOf(spec), before ? fixedPortsOf(before) : []);
+  });
+
+/** Leaves out the host-mode ports of the node's tasks. Commands have refused those that will stay. */
+export function portsToCheck(
+  view: View,
+  { id }: Node,
+  ports: readonly MeshPort[],
+): readonly MeshPort[] {
+  const live = [...view.tasksOfNode(id)].filter(({ status }) => !isTerminal(status.state));
+  const own = new Set(live.flatMap(({ endpoint }) => hostPorts(endpoint).map(portKey)));
+  return ports.filter(({ key }) => !own.has(key));
+}
+
+/** `8080/tcp`, as Docker prints it. */
+export const portText = (key: string): string => key.split('/').toReversed().join('/');
+
+export const portRemedy = `Publish another port, stop that program, or publish on one address with the label natswarm.publish.bind. To take the program's connections, set the label ${takeOverLabel}=true`;
+
+/** Throws a `Fault` that names the nodes with a listener on the first of these ports. */
+export function refuseHeldPorts(held: readonly (HeldPort & { readonly node: Node })[]): void {
+  const key = held[0]?.key;
+  if (key === undefined) return;
+  const places = held
+    .filter((one) => one.key === key)
+    .map(
+      ({ node, program }) =>
+        `${nodeNameOf(node, 'hostname') || node.id}${program && ` (${program})`}`,
+    )
+    .sort();
+  const noun = places.length === 1 ? 'node' : 'nodes';
+  throw invalid(
+    `port ${portText(key)} is already in use on ${noun} ${listed(places)}. ${portRemedy}`,
+  );
+}
