@@ -12,11 +12,16 @@ import { TableStore } from '../netplane/tables/tables.ts';
 import { Tunnel } from '../netplane/links/wireguard.ts';
 import type { Config } from './config.ts';
 import { actorLog, type Logger } from './log.ts';
+import type { NodeFiles } from './node/node-files.ts';
+import { storedList } from '../storage/stored-list.ts';
+import type { MeshPort } from '../domain/network/host-listeners.ts';
+import type { PublishedPorts } from '../netplane/host-ports.ts';
 
 export interface NetplaneWiring {
   readonly config: Pick<Config, 'runDir'>;
   readonly networks: StandInNetworks;
   readonly logger: Logger;
+  readonly files: Pick<NodeFiles, 'path'>;
 }
 
 /** This machine's part of the cluster's networks, by node ID: one for the life of the daemon. */
@@ -28,7 +33,10 @@ export function netplanes(wiring: NetplaneWiring): (nodeId: string) => NodeNetpl
   };
 }
 
-function newNetplane({ config, networks, logger }: NetplaneWiring, nodeId: string): NodeNetplane {
+function newNetplane(
+  { config, networks, logger, files }: NetplaneWiring,
+  nodeId: string,
+): NodeNetplane {
   const dir = join(config.runDir, 'network');
   const hadNetworks = existsSync(dir);
   const names = new ClusterNames();
@@ -39,6 +47,7 @@ function newNetplane({ config, networks, logger }: NetplaneWiring, nodeId: strin
     nodeId,
     tables,
     machine: linuxMachine(dir),
+    published: publishedPorts(files.path('ports.json')),
     networks,
     dns: new DnsResponder({
       names: nameSource(names, resolvDir, Math.random),
@@ -51,4 +60,19 @@ function newNetplane({ config, networks, logger }: NetplaneWiring, nodeId: strin
     keyFile: join(dir, 'wireguard.key'),
     report,
   });
+}
+
+/** A node gets the file when it joins, so only an upgraded one lacks it. A damaged one counts as missing. */
+function publishedPorts(file: string): PublishedPorts {
+  const list = storedList<MeshPort>(file);
+  return {
+    ...list,
+    read() {
+      try {
+        return existsSync(file) ? list.read() : undefined;
+      } catch {
+        return undefined;
+      }
+    },
+  };
 }

@@ -8,6 +8,7 @@ import { addressText } from '../domain/schedule/address.ts';
 import { watchArrivals } from './connections/arrivals.ts';
 import { Conntrack } from './connections/conntrack.ts';
 import { EngineFirewall } from './firewall/engine-firewall.ts';
+import { listenersIn } from './host-ports.ts';
 import { hairpinIn } from './links/hairpin.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
 import type { Machine, NetworkDevice, Opening, Routing } from './ports.ts';
@@ -124,6 +125,8 @@ export const linuxMachine = (
     return { text: texts.join(''), keptS: Number(kept) };
   },
   arrivals: watchArrivals,
+  listeners: async (withPrograms) =>
+    listenersIn(await run(['ss', withPrograms ? '-HlntuSp' : '-HlntuS'])),
   routing,
   routes: async (family) => {
     const text = await run(['ip', family === 'ipv6' ? '-6' : '-4', '-json', 'route', 'show']);

@@ -18,6 +18,7 @@ import type { Task } from '../domain/model/objects.ts';
 import { subnetsOf } from '../domain/model/network.ts';
 import { hostPorts } from '../domain/model/ports.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
+import type { HeldPort, MeshPort } from '../domain/network/host-listeners.ts';
 import { ipv4Block } from '../domain/network/ipv4.ts';
 import { rowKey, type TableChange } from '../domain/network/rows.ts';
 import { standInId } from '../domain/network/stand-in.ts';
@@ -27,6 +28,7 @@ import { openConnections, countedAddresses, countedMark } from './connections/co
 import { Devices } from './links/devices.ts';
 import { Encryption, type EncryptionOptions } from './links/encryption.ts';
 import { heldChain } from './connections/held.ts';
+import { HostPorts, type PublishedPorts } from './host-ports.ts';
 import { DeviceNames, macOf } from './links/names.ts';
 import type { DnsListener, Machine } from './ports.ts';
 import { isNeeded, Presence } from './presence.ts';
@@ -42,6 +44,7 @@ export interface NetplaneOptions {
   /** The tables of this node; the name server reads them, too. */
   readonly tables: TableStore;
   readonly machine: Machine;
+  readonly published: PublishedPorts;
   readonly networks: StandInNetworks;
   readonly dns: DnsListener;
   /** Folder for files that containers mount: it must outlive the daemon. */
@@ -68,6 +71,7 @@ class Plane implements NodeNetplane {
   readonly #devices: Devices;
   readonly #traffic: Traffic;
   readonly #sleepers: Sleepers;
+  readonly #hostPorts: HostPorts;
   readonly #encryption: Encryption;
   /** `table`: a table has changed. `check`: failed operations may be repeated. `held`: a client waits for a service. */
   readonly #events = new EventEmitter().setMaxListeners(0);
@@ -88,7 +92,12 @@ class Plane implements NodeNetplane {
       hadNetworks: options.hadNetworks,
     };
     this.#sleepers = new Sleepers({ ...common, onHeld: (chain) => this.#onHeld(chain) });
-    this.#traffic = new Traffic({ ...common, sleepers: this.#sleepers });
+    this.#hostPorts = new HostPorts({ ...options, ...common });
+    this.#traffic = new Traffic({
+      ...common,
+      sleepers: this.#sleepers,
+      hostPorts: this.#hostPorts,
+    });
     const { networks, dns, newTunnel, keyFile } = options;
     this.#encryption = new Encryption({ ...common, newTunnel, keyFile });
     const onGone = (presence: Presence): void => this.#drop(presence);
@@ -191,6 +200,14 @@ class Plane implements NodeNetplane {
   onHeld(listener: (serviceId: string) => void): Unsubscribe {
     this.#events.on('held', listener);
     return () => this.#events.off('held', listener);
+  }
+
+  heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]> {
+    return this.#hostPorts.heldPorts(ports);
+  }
+
+  sparedPorts(): readonly string[] {
+    return this.#hostPorts.held;
   }
 
   encryptionKey(): Promise<string | undefined> {

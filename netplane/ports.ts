@@ -1,3 +1,4 @@
+import type { HeldPort } from '../domain/network/host-listeners.ts';
 import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
 import type { DeviceNames } from './links/names.ts';
@@ -58,6 +59,12 @@ export interface Firewall {
   readonly published: readonly string[];
 }
 
+/** A socket that accepts connections or datagrams. */
+export interface Listener extends HeldPort {
+  /** `*` for all addresses of both families. */
+  readonly address: string;
+}
+
 /** The programs and files of this machine. Texts are in these programs' own languages. Rejections have their error messages. */
 export interface Machine {
   links(): Promise<ReadonlyMap<string, NetworkDevice>>;
@@ -77,6 +84,8 @@ export interface Machine {
   connections(mark: string | undefined, hasIpv6: boolean): Promise<ConnectionList>;
   /** Watches for clients that rules hold. Returns the function that stops it. */
   arrivals(listener: ArrivalListener): () => void;
+  /** @param withPrograms whether to find their names, which reads the files of every process */
+  listeners(withPrograms: boolean): Promise<readonly Listener[]>;
   routing(): Promise<Routing>;
   /** The main routing table of a family (IPv4 when absent) without default routes. */
   routes(family?: 'ipv6'): Promise<readonly Way[]>;

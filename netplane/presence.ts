@@ -35,6 +35,8 @@ export class Presence {
   mtu = 0;
   /** Whether that device uses IPv6, and so reaches only nodes with such addresses. */
   isOverIpv6 = false;
+  /** Whether the engine's network has IPv6, which an engine may be set to give to every network. */
+  hasIpv6 = false;
   /** Why it is incomplete. */
   problem: EngineError | undefined;
   name = '';

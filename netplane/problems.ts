@@ -3,7 +3,7 @@ import type { Report } from '../lib/report.ts';
 const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/nft ENOENT/, 'install nftables'],
   [/conntrack ENOENT/, 'install conntrack: connections to lost tasks hang without it'],
-  [/(?:ip|bridge) ENOENT/, 'install iproute2'],
+  [/(?:ip|bridge|ss) ENOENT/, 'install iproute2'],
   [/iptables ENOENT/, 'install iptables, as the engine needs it'],
   [
     /inet firewalld[^]*not permitted|not permitted[^]*inet firewalld/,

@@ -6,6 +6,7 @@ import { Rounds } from '../lib/async.ts';
 import { Cuts } from './connections/cuts.ts';
 import { isHeldVerdict } from './connections/held.ts';
 import type { Entries, EntryChanges } from './tables/ledger.ts';
+import type { HostPorts } from './host-ports.ts';
 import { Pace } from './pace.ts';
 import type { Machine } from './ports.ts';
 import type { PlaneParts, Presence } from './presence.ts';
@@ -21,6 +22,7 @@ export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
     'bridge' | 'connections' | 'conntrack' | 'ip' | 'nft' | 'peers' | 'tables'
   >;
   readonly sleepers: Pick<Sleepers, 'watch'>;
+  readonly hostPorts: Pick<HostPorts, 'review' | 'closed'>;
 }
 
 /** Directs packets: by the peers of the VXLAN devices and by natswarm's nftables. */
@@ -124,14 +126,18 @@ export class Traffic {
 
   /** Resolves with the UDP ports that lead to tasks for the first time. */
   async #update(): Promise<readonly string[]> {
-    const { presences } = this.#options;
+    const { presences, hostPorts } = this.#options;
+    await hostPorts.review();
     if (presences.size === 0) {
       await this.#rules.remove();
       return [];
     }
     await this.#updatePeers();
     this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
-    return this.#rules.update(await this.#shape());
+    const shape = await this.#shape();
+    // in the same turn as the update, so that no port of a newer table is missing
+    this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
+    return this.#rules.update(shape);
   }
 
   async #updatePeers(): Promise<void> {
@@ -163,7 +169,8 @@ export class Traffic {
       tunnel,
       rulesFrames,
       hasIpv6: [...presences.values()].some(
-        ({ device, table }) => device !== undefined && table.network?.overlay.ipv6,
+        ({ device, table: { network }, hasIpv6 }) =>
+          device !== undefined && (network?.overlay.ipv6 || (hasIpv6 && network?.isIngress)),
       ),
       ...(mesh !== undefined && { mesh }),
       ...(underlay !== undefined && { underlay }),
@@ -217,6 +224,9 @@ const publishedBy = ({ id, published }: Presence): readonly [string, Entries] =>
   publishedIn(id),
   published.map((port) => [`ip published_by_engine ${port}`, ''] as const),
 ];
+
+const closedPort = (key: string): Entries =>
+  ['ip', 'ip6'].map((family) => [`${family} closed ${key.replace('/', ' . ')}`, '']);
 
 const keepsNone = 'published ports show tasks the address of a node instead of the client’s';
 

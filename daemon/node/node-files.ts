@@ -183,6 +183,8 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   }
 
   writeIdentity(identity: NodeIdentity): void {
+    // a new node publishes no ports yet, unlike one of an earlier version (wire-netplane.ts)
+    if (!existsSync(this.path('node.json'))) this.#write('ports.json', []);
     this.#write('node.json', identity);
   }
   /** The managers that a worker knows, kept over restarts. */
@@ -311,6 +313,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
       'managers.json',
       'renewal.json',
       'epoch.json',
+      'ports.json',
     ])
       rmSync(this.path(name), { recursive: true, force: true });
     this.#unlockKey = undefined;

@@ -116,7 +116,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
   return {
     files,
     executor,
-    ...(networks !== undefined && { netplane: netplanes({ config, networks, logger }) }),
+    ...(networks !== undefined && { netplane: netplanes({ config, networks, logger, files }) }),
     fileStore: taskFileStore(config.runDir),
     ...(networks !== undefined && {
       volumes: (report) =>

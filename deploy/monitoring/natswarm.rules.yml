@@ -29,6 +29,13 @@ groups:
         annotations:
           summary: '{{ $value }} nodes are flapping and are temporarily excluded from scheduling.'
           todo: Check their network and power.
+      - alert: SwarmPortInUse
+        expr: max(natswarm_troubles{kind="port-in-use"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} published ports are closed on some nodes, because another program listens there.'
+          todo: natswarm doctor names the services and nodes. Stop that program, or publish another port.
       - alert: NatswarmNotRunning
         expr: up{job="natswarm"} == 0
         for: 1m

@@ -11,6 +11,7 @@ export const troubleKinds = [
   'volume-unavailable',
   'service-short',
   'domain-failing',
+  'port-in-use',
   'update-stopped',
   'tasks-failing',
   'node-down',

@@ -7,6 +7,7 @@ import { clusterTroubles } from './cluster.ts';
 import { jobTroubles } from './jobs.ts';
 import { nodeTroubles } from './nodes.ts';
 import { PlaceSearch } from './place-search.ts';
+import { portTroubles } from './ports.ts';
 import { serviceTroubles } from './services.ts';
 import { type Shortage, shortageTroubles } from './shortage.ts';
 import { type KnownState, type Trouble, troubleKinds } from './trouble.ts';
@@ -26,6 +27,7 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
       ...ofServices(view, now),
       ...volumeTroubles(view),
       ...domainTroubles(view, now),
+      ...portTroubles(view),
     );
   return found.sort(
     (a, b) =>

@@ -5,6 +5,7 @@ import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
 /** Number of unused chains, beyond those after the last full load, that cause another full load. */
 const unusedChainsMax = 64;
 const udpPorts = 'ip udp_services ';
+const closedUdpPorts = 'ip closed udp . ';
 
 /** natswarm's nftables on this machine. While their state is known, only changes are applied; otherwise they are replaced. */
 export class Rules {
@@ -44,9 +45,11 @@ export class Rules {
       const changes = this.elements.take();
       if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, there.chains));
       this.#there = there;
-      return [...changes].flatMap(([name, { was }]) =>
-        was === undefined && name.startsWith(udpPorts) ? [name.slice(udpPorts.length)] : [],
-      );
+      return [...changes].flatMap(([name, { was, now }]) => {
+        if (was === undefined && name.startsWith(udpPorts)) return name.slice(udpPorts.length);
+        const isOpened = now === undefined && name.startsWith(closedUdpPorts);
+        return isOpened ? name.slice(closedUdpPorts.length) : [];
+      });
     }
     const chains = new Set<string>();
     const all = changesFrom(new Map(), this.elements.takeAll());

@@ -6,6 +6,8 @@ import { routingMarks } from '../links/routing.ts';
 import { markBits } from '../tables/traces.ts';
 import { tunnelSubnet } from '../links/wireguard.ts';
 import { entryIn } from '../../domain/maps.ts';
+import { proxyIsolation, ingressIsolation } from './isolation.ts';
+import { addressType, each, oneOf, protocols } from './syntax.ts';
 
 /*
  * The text of natswarm's nftables. The rules do not depend on the tables: services, published ports and nodes are elements of
@@ -48,11 +50,6 @@ export interface Mesh {
   readonly sourcePorts: string | undefined;
 }
 
-const protocols = ['tcp', 'udp', 'sctp'] as const;
-const oneOf = (devices: readonly string[]): string =>
-  `{ ${devices.map((name) => `"${name}"`).join(', ')} }`;
-const each = (line: (protocol: string) => string): string => protocols.map(line).join('\n');
-
 /** Number of different port ranges; with more nodes, two may share one. */
 const slicesMax = 64;
 const portMin = 1_024;
@@ -78,7 +75,11 @@ export const removalText = (families: readonly string[]): string =>
 export const loadText = (shape: Shape): string =>
   [
     `table ip natswarm {\n${common(shape)}\n${shape.mesh ? mesh(shape.mesh, shape.rulesFrames) : ''}\n}`,
-    ...(shape.hasIpv6 === true ? [`table ip6 natswarm {${dualStack(shape)}${unpublished('ip6', shape)}\n}`] : []),
+    ...(shape.hasIpv6 === true
+      ? [
+          `table ip6 natswarm {${dualStack(shape)}${ingressIsolation('ip6', shape.mesh?.bridges)}\n}`,
+        ]
+      : []),
     ...(shape.underlay ? [strangers(shape.underlay)] : []),
     ...(shape.rulesFrames ? [frames(shape)] : []),
   ].join('\n');
@@ -246,34 +247,10 @@ const strangers = ({ family, port }: Underlay): string => `table ${family} natsw
   }
 }`;
 
-/** On proxy networks, one end of each connection is a proxy. The original address covers virtual IPs, and exempts published ports. */
-const isolation = `
-  set proxied { type ipv4_addr; flags interval; }
-  set proxies { type ipv4_addr; }
-  chain isolated {
-    type filter hook forward priority filter - 10; policy accept;
-    ct original ip daddr @proxied ip daddr @proxied ip saddr != @proxies ip daddr != @proxies drop
-    ip saddr @proxied ip daddr 224.0.0.0/3 drop
-  }`;
-
-/**
- * All tasks with published ports share the ingress network. They accept connections there only at the targets of these ports, and at
- * those that the engine has translated.
- */
-const unpublished = (family: 'ip' | 'ip6', { mesh: isMeshed }: Shape): string => `
-  set targets { type ${addressType[family]} . inet_proto . inet_service; }
-  chain unpublished {
-    type filter hook forward priority filter - 10; policy accept;
-    ct state established,related accept
-    ct status dnat accept
-    ${family} daddr . meta l4proto . th dport @targets accept
-    ${isMeshed ? `oifname ${oneOf(isMeshed.bridges)} meta l4proto { ${protocols.join(', ')} } drop` : ''}
-  }`;
-
 /** RFC 863, "discard". Nodes refuse it ahead of other firewalls, which shows `natswarm doctor` that packets pass both ways. */
 export const probePort = 9;
 
-/** Finds the tasks of a published port. */
+/** Finds the tasks of a published port. Ports in `closed` are left to programs of this machine. */
 const published = (family: 'ip' | 'ip6'): string => `
 ${each(
   (protocol) => `
@@ -282,18 +259,20 @@ ${each(
   map ${protocol}_at_address { type ${addressType[family]} . inet_service : verdict; }
   map ${protocol}_at_device { type ifname . inet_service : verdict; }`,
 )}
+  set closed { type inet_proto . inet_service; }
   chain published {
     ${family === 'ip' ? 'ip daddr @gateways return' : ''}
+    meta l4proto . th dport @closed return
 ${each(
   (protocol) => `    ${protocol} dport vmap @${protocol}_services
     ${family} daddr . ${protocol} dport vmap @${protocol}_at_address
     iifname . ${protocol} dport vmap @${protocol}_at_device`,
 )}
   }`;
-const addressType = { ip: 'ipv4_addr', ip6: 'ipv6_addr' } as const;
 
 /**
- * Packets to gateways reach the name server there, even if a service publishes port 53. Between the subnets of a network
+ * Packets to gateways reach the name server there, even if a service publishes port 53. While the daemon restarts, queries are not
+ * refused (`names_away`), so that resolvers repeat them. Between the subnets of a network
  * (`across`) packets keep their addresses: translated to the same one, they pass the engine's rules for packets to the outside.
  */
 const common = (shape: Shape): string => {
@@ -337,12 +316,16 @@ ${published('ip')}
     type filter hook output priority filter - 10; policy accept;
     oifname != "${tunnel}" ip daddr ${tunnelSubnet} udp dport ${sealedPort} drop
   }
+  chain names_away {
+    type filter hook output priority filter - 10; policy accept;
+    oifname "${bridges}" ip saddr @gateways icmp type destination-unreachable @th,240,16 53 drop
+  }
   chain refused {
     type filter hook forward priority filter - 10; policy accept;
     oifname "${bridges}" iifname != "${bridges}" ct direction original ct status & dnat != dnat drop
     ip daddr @idle ip saddr . ip daddr @within meta l4proto tcp reject with tcp reset
     ip daddr @idle ip saddr . ip daddr @within reject
-  }${routingRules(shape)}${isolation}${unpublished('ip', shape)}`;
+  }${routingRules(shape)}${proxyIsolation}${ingressIsolation('ip', isMeshed?.bridges)}`;
 };
 
 /**

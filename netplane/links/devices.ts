@@ -309,7 +309,9 @@ export class Devices {
       presence.device = isHere ? device?.index : undefined;
       presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
-      presence.name = found.networks?.find((network) => network.id === id)?.name ?? presence.name;
+      const standIn = found.networks?.find((network) => network.id === id);
+      presence.name = standIn?.name ?? presence.name;
+      presence.hasIpv6 ||= standIn?.ipv6 !== undefined;
       presence.problem ??= isHere
         ? undefined
         : new EngineError('the engine is not responding', true);

@@ -156,7 +156,7 @@ const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): bool
   network.isInternal === wanted.isInternal;
 
 function bridgeLines(
-  { bridge, mac, ipv6 }: LocalOverlay,
+  { bridge, mac, ipv6, isIngress }: LocalOverlay,
   found: NetworkDevice | undefined,
 ): readonly string[] {
   return [
@@ -164,7 +164,8 @@ function bridgeLines(
     ...(found?.isFiltered === true
       ? []
       : [`link set dev ${bridge} type bridge nf_call_iptables 1`]),
-    ...(ipv6 === undefined || found?.isFilteredInIpv6 === true
+    // an engine may give the ingress network IPv6 on its own
+    ...((ipv6 === undefined && !isIngress) || found?.isFilteredInIpv6 === true
       ? []
       : [`link set dev ${bridge} type bridge nf_call_ip6tables 1`]),
   ];

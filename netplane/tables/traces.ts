@@ -232,7 +232,7 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
       ...(service.hidesClients === true ? [hidden] : []),
     ];
   });
-  return { peers: [], elements: [...elements, ...targetsOf(table, network, service)] };
+  return { peers: [], elements: [...targetsOf(table, network, service), ...elements] };
 }
 
 /** The ports at which the service's tasks accept connections on the ingress network. */
@@ -244,7 +244,10 @@ function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entr
     .tasksOf(service)
     .flatMap(({ address }) => bothOf(network, address))
     .flatMap((address) =>
-      Array.from(ports, (port) => [`${isIPv4(address) ? 'ip' : 'ip6'} targets ${address} . ${port}`, ''] as const),
+      Array.from(
+        ports,
+        (port) => [`${isIPv4(address) ? 'ip' : 'ip6'} targets ${address} . ${port}`, ''] as const,
+      ),
     );
 }
 

@@ -52,6 +52,7 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
       problems: new Problems((_, fields) => progress(JSON.stringify(fields))),
       presences: new Map([['net', presence]]),
       hadNetworks: false,
+      hostPorts: { review: nothing, closed: () => [] },
       sleepers: { watch: () => undefined },
     });
     const timed = async (keys: readonly string[]): Promise<number> => {

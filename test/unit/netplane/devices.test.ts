@@ -37,6 +37,7 @@ const planeOn = (host: Host): NodeNetplane =>
     networks: host.engine,
     dns: { listen: () => Promise.resolve(), close: () => Promise.resolve() },
     resolvDir: join(dir, 'resolv'),
+    published: { read: () => [], write: () => undefined },
     hadNetworks: false,
     newTunnel: () => {
       throw new Error('nothing is encrypted here');

@@ -81,6 +81,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
       networks: as('engine', host.engine),
       dns: as('dns', { listen: done, close: done }),
       resolvDir: join(dir, 'resolv'),
+      published: { read: () => [], write: () => undefined },
       hadNetworks: true,
       newTunnel: () => as('tunnel', tunnel),
       keyFile: join(dir, 'key'),

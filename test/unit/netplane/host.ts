@@ -35,6 +35,7 @@ export class Host {
     conntrack: () => Promise.resolve(),
     connections: () => Promise.resolve({ text: '', keptS: 120 }),
     arrivals: () => () => undefined,
+    listeners: () => Promise.resolve([]),
     routes: () =>
       Promise.resolve([
         { to: '10.0.1.0/24', device: 'br-compose' },

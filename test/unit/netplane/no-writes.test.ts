@@ -33,6 +33,7 @@ test('the file of a container that cannot be removed is reported', async () => {
       networks: { list: never, create: never, remove: never },
       dns: { listen: never, close: never },
       resolvDir,
+      published: { read: () => [], write: () => undefined },
       hadNetworks: false,
       newTunnel: never,
       keyFile: '',

@@ -114,6 +114,7 @@ class FakeMachine {
         ...(word('address') !== '' && { mac: word('address') }),
         ...(word('master') !== '' && { bridge: word('master') }),
         ...(line.includes('nf_call_iptables 1') && { isFiltered: true }),
+        ...(line.includes('nf_call_ip6tables 1') && { isFilteredInIpv6: true }),
         ...(line.includes('hairpin on') && { isHairpin: true }),
       });
     }

@@ -43,6 +43,8 @@ const elementsOf = ({ elements }: Traces): readonly string[] =>
 test('a published port leads to the tasks that serve', () => {
   const table = tableWith({ isIngress: true }, service(), task(1, self), task(2, 'n2', false));
   expect(elementsOf(tracesOf(table, 'service/web', self))).toEqual([
+    'ip targets 10.0.1.11 . tcp . 80',
+    'ip targets 10.0.1.12 . tcp . 80',
     'ip tcp_backends 8080 . 0 = 10.0.1.11 . 80',
     'ip tcp_services 8080 = goto tcp_1',
   ]);
@@ -140,9 +142,14 @@ test('an ingress network with IPv6 publishes ports by both, unless they are for 
     return elementsOf(tracesOf(table, 'service/web', self)).filter((one) => one.startsWith('ip6'));
   };
   const backend = 'ip6 tcp_backends 8080 . 0 = fd00::10b . 80';
-  expect(publish()).toEqual([backend, 'ip6 tcp_services 8080 = goto tcp_1']);
-  expect(publish('eth1')).toEqual([backend, 'ip6 tcp_at_device "eth1" . 8080 = goto tcp_1']);
-  expect(publish('192.0.2.7')).toEqual([]);
+  const target = 'ip6 targets fd00::10b . tcp . 80';
+  expect(publish()).toEqual([target, backend, 'ip6 tcp_services 8080 = goto tcp_1']);
+  expect(publish('eth1')).toEqual([
+    target,
+    backend,
+    'ip6 tcp_at_device "eth1" . 8080 = goto tcp_1',
+  ]);
+  expect(publish('192.0.2.7')).toEqual([target]);
 });
 
 test('clients of a service that sleeps wait, and connections are counted where the service wants it', () => {

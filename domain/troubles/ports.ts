@@ -1,0 +1,25 @@
+import { entryIn } from '../maps.ts';
+import { nodeNameOf } from '../model/node-names.ts';
+import type { Node } from '../model/objects.ts';
+import { portRemedy, portText } from '../network/host-listeners.ts';
+import { isDown } from '../network/table.ts';
+import type { View } from '../store/view.ts';
+import { listed, type Trouble } from './trouble.ts';
+
+/** Finds services whose port a node leaves to a program of its host, such as a node that joined later. */
+export function portTroubles(view: View): readonly Trouble[] {
+  const nodesByPort = new Map<string, Node[]>();
+  for (const node of view.list('node'))
+    for (const key of (!isDown(node) && node.description?.sparedPorts) || [])
+      entryIn(nodesByPort, key, () => []).push(node);
+  return [...nodesByPort].flatMap(([key, nodes]) =>
+    Array.from(view.where('service', 'port', key), ({ id, spec }) => ({
+      kind: 'port-in-use' as const,
+      name: spec.Name,
+      what: `is not published on port ${portText(key)} of ${listed(nodes.map((node) => nodeNameOf(node, 'hostname') || node.id).sort())}`,
+      why: `Another program listens on that port. ${portRemedy}.`,
+      ids: [id],
+      missing: 0,
+    })),
+  );
+}

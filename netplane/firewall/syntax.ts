@@ -1,0 +1,10 @@
+/** Pieces of nftables text that all rules share. */
+
+export const protocols = ['tcp', 'udp', 'sctp'] as const;
+export const addressType = { ip: 'ipv4_addr', ip6: 'ipv6_addr' } as const;
+
+export const oneOf = (devices: readonly string[]): string =>
+  `{ ${devices.map((name) => `"${name}"`).join(', ')} }`;
+
+/** One line for each protocol. */
+export const each = (line: (protocol: string) => string): string => protocols.map(line).join('\n');

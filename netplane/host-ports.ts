@@ -1,0 +1,118 @@
+import { isIPv4 } from 'node:net';
+import { limits } from '../domain/limits.ts';
+import {
+  type HeldPort,
+  type MeshPort,
+  meshPortsOf,
+  newAmong,
+} from '../domain/network/host-listeners.ts';
+import { sameData } from '../domain/same-data.ts';
+import type { Listener, Machine } from './ports.ts';
+import type { PlaneParts } from './presence.ts';
+import type { Table, TableStore } from './tables/tables.ts';
+
+/** The ports that this node publishes. They outlive a reboot, after which other programs listen first. */
+export interface PublishedPorts {
+  /** Undefined if an earlier version ran here, which published all ports. */
+  read(): readonly MeshPort[] | undefined;
+  write(ports: readonly MeshPort[]): void;
+}
+
+export interface HostPortsOptions extends Pick<PlaneParts, 'presences' | 'problems'> {
+  readonly machine: Pick<Machine, 'listeners' | 'uplink'>;
+  readonly tables: Pick<TableStore, 'all'>;
+  readonly published: PublishedPorts;
+}
+
+const socketLine =
+  /^(tcp|udp|sctp)\s+\S+\s+\d+\s+\d+\s+(\S+):(\d+)\s+\S+(?: +users:\(\("([^"]*))?/gm;
+
+/** Reads the output of `ss`. */
+export const listenersIn = (text: string): readonly Listener[] =>
+  Array.from(text.matchAll(socketLine), ([, protocol, address = '', port, program = '']) => ({
+    key: `${protocol}/${port}`,
+    address: address.replace(/%.*|[[\]]/g, '').replace(/^::ffff:(?=.*\.)/, ''),
+    program,
+  }));
+
+/** Publishes a port of the routing mesh only when no program of this machine listens on it. From then on it stays published. */
+export class HostPorts {
+  readonly #options: HostPortsOptions;
+  #published: readonly MeshPort[] | undefined;
+  /** Ports that the last review left to their listeners. */
+  #held: readonly string[] = [];
+
+  constructor(options: HostPortsOptions) {
+    this.#options = options;
+    this.#published = options.published.read();
+  }
+
+  get held(): readonly string[] {
+    return this.#held.slice(0, limits.descriptionListMax);
+  }
+
+  /** Ports that must not be published now: held ones, and those that have appeared since the last review. */
+  closed(): readonly string[] {
+    const { guarded } = this.#wanted();
+    return newAmong(guarded, this.#published ?? guarded).map(({ key }) => key);
+  }
+
+  /** Opens the ports that have no listener. Never rejects. */
+  async review(): Promise<void> {
+    const { problems, published } = this.#options;
+    if (this.#ingress === undefined) return;
+    const { all, guarded } = this.#wanted();
+    try {
+      const held = await this.#listenersOn(newAmong(guarded, this.#published ?? guarded), false);
+      this.#held = held.map(({ key }) => key);
+      const before = this.#published;
+      this.#published = all.filter(({ key }) => !this.#held.includes(key));
+      if (!sameData(before, this.#published)) published.write(this.#published);
+      problems.resolve('ports');
+    } catch (error) {
+      problems.report('ports', error);
+    }
+  }
+
+  async heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]> {
+    const held = await this.#listenersOn(ports, false);
+    return held.length === 0 ? held : this.#listenersOn(ports, true);
+  }
+
+  get #ingress(): Table | undefined {
+    return [...this.#options.tables.all()].find(
+      (one) => one.network?.isIngress && !one.isForgotten,
+    );
+  }
+
+  #wanted(): Readonly<Record<'all' | 'guarded', readonly MeshPort[]>> {
+    const services = [...(this.#ingress?.all('service') ?? [])];
+    const guarded = services.filter(({ takesOver }) => !takesOver).flatMap(meshPortsOf);
+    return { all: services.flatMap(meshPortsOf), guarded };
+  }
+
+  async #listenersOn(
+    ports: readonly MeshPort[],
+    withPrograms: boolean,
+  ): Promise<readonly HeldPort[]> {
+    if (ports.length === 0) return [];
+    const binds = new Map(ports.map(({ key, bind }) => [key, bind]));
+    const held = new Map<string, HeldPort>();
+    for (const { key, address, program } of await this.#options.machine.listeners(withPrograms)) {
+      const bind = binds.get(key);
+      if (bind !== undefined && this.#wouldTake(bind, address)) held.set(key, { key, program });
+    }
+    return [...held.values()];
+  }
+
+  /** Whether a port that is published at `bind` gets the connections to `address`. Those to gateways and to ::1 are exempt. */
+  #wouldTake(bind: string, address: string): boolean {
+    const { machine, presences } = this.#options;
+    if (address === '*' || address === '0.0.0.0') return true;
+    const isThere = bind === '' || bind === address || bind === machine.uplink(address);
+    if (isIPv4(address))
+      return isThere && ![...presences.values()].some(({ dns }) => dns === address);
+    const hasIpv6 = this.#ingress?.network?.overlay.ipv6 !== undefined && !isIPv4(bind);
+    return hasIpv6 && (address === '::' || (isThere && address !== '::1'));
+  }
+}
