@@ -88,6 +88,20 @@ test('the routing mesh serves a port on hosts without a task, and keeps the clie
     await untilPage(hosts, host, 8081, new RegExp(`asked by ${hosts.gateway}`));
 });
 
+test('a published port spares a host’s listener, and opens no other port of its task', async () => {
+  await two.exec(['sh', '-c', 'busybox httpd -p 2222 -h /tmp >/dev/null 2>&1']);
+  const git = await one.docker('service', 'create', '--detach', '--publish=2222:22', WEB_1);
+  expect(git.stderr).toContain(`port 2222/tcp is already in use on node ${two.name}`);
+  const node = await docker('service ps --format={{.Node}} shop');
+  const host = hosts.all.find(({ name }) => name === node) as Host;
+  const address = await inside(host, 'shop', 'sh', '-c', 'httpd -p 5432 -h /www; hostname -i');
+  await create('other', 1, `--publish=8089:80 --constraint=node.hostname==${node} ${WEB_1}`);
+  const ask = (port: number): Promise<string> =>
+    inside(host, 'other', 'sh', '-c', `timeout 2 wget -qO- ${address}:${port} || echo nothing`);
+  expect([await ask(80), await ask(5432)]).toEqual([expect.stringContaining('web'), 'nothing']);
+  await docker('service rm other');
+});
+
 test('an encrypted network sends its traffic through WireGuard only', async () => {
   await docker('network create --driver=overlay --opt=encrypted private');
   await create('safe', 3, `--mode=global --network=private ${WEB_1}`);
