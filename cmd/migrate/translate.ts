@@ -1,11 +1,12 @@
 import { errorText } from '../../domain/errors.ts';
 import type { DependencyKind } from '../../domain/model/dependency.ts';
 import { vniOption } from '../../domain/model/network.ts';
-import type { Labels } from '../../domain/model/spec.ts';
+import type { Labels, PortConfig } from '../../domain/model/spec.ts';
 import { parseConstraints } from '../../domain/schedule/constraint.ts';
 import { dependencySpecFrom } from '../../domain/spec/dependency.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { networkSpecFrom } from '../../domain/spec/network.ts';
+import { withAllocatedPorts } from '../../domain/spec/ports.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type {
   ApiFile,
@@ -290,18 +291,11 @@ function constraintsFrom(given: readonly string[], nodes: readonly ApiNode[]): r
 }
 
 /** Ports that Swarm has chosen stay the same. */
-function portsFrom({ Spec: { EndpointSpec }, Endpoint }: ApiService): readonly Port[] {
-  const chosen = [...(Endpoint?.Ports ?? [])];
-  return (EndpointSpec?.Ports ?? []).map((port) => {
-    if ((port.PublishedPort ?? 0) !== 0 || port.PublishMode === 'host') return port;
-    const at = chosen.findIndex(
-      ({ TargetPort, Protocol, PublishMode }) =>
-        TargetPort === port.TargetPort && Protocol === port.Protocol && PublishMode !== 'host',
-    );
-    const [own] = at < 0 ? [] : chosen.splice(at, 1);
-    return own?.PublishedPort === undefined ? port : { ...port, PublishedPort: own.PublishedPort };
-  });
-}
+const portsFrom = ({ Spec: { EndpointSpec }, Endpoint }: ApiService): readonly Port[] =>
+  withAllocatedPorts(withDefaults(EndpointSpec?.Ports), withDefaults(Endpoint?.Ports));
+
+const withDefaults = (ports: readonly Port[] | null | undefined): readonly PortConfig[] =>
+  (ports ?? []).map((port) => ({ Protocol: 'tcp', PublishMode: 'ingress', ...port }) as PortConfig);
 
 /** The spec with the IDs that secrets and configs have in the new swarm. */
 export function withIds(spec: Spec, idOf: (kind: DependencyKind, name: string) => string): Spec {

@@ -60,15 +60,19 @@ function checkMeshPort(port: PortConfig, mode: EndpointSpec['Mode']): void {
 }
 
 /** The ports of the spec; allocated published ports stay while the target is the same. */
-export function publishedPorts({
+export const publishedPorts = ({
   spec,
   endpoint,
-}: Pick<Service, 'spec' | 'endpoint'>): readonly PortConfig[] {
-  const ports = spec.EndpointSpec?.Ports ?? [];
+}: Pick<Service, 'spec' | 'endpoint'>): readonly PortConfig[] =>
+  withAllocatedPorts(spec.EndpointSpec?.Ports ?? [], endpoint?.ports ?? []);
+
+/** Gives each open mesh port an allocated one with its target and protocol, unless the spec names that one itself. */
+export function withAllocatedPorts(
+  ports: readonly PortConfig[],
+  allocated: readonly PortConfig[],
+): readonly PortConfig[] {
   const fixed = new Set(ports.filter((port) => !isOpen(port)).map(portKey));
-  const chosen = (endpoint?.ports ?? []).filter(
-    (port) => isMeshPort(port) && !fixed.has(portKey(port)),
-  );
+  const chosen = allocated.filter((port) => isMeshPort(port) && !fixed.has(portKey(port)));
   return ports.map((port) => {
     if (!isMeshPort(port) || !isOpen(port)) return port;
     const i = chosen.findIndex(

@@ -28,6 +28,13 @@ const refusal = async (...args: string[]): Promise<string> => {
   expect(code).toBe(1);
   return stderr;
 };
+const portsIn = async (docker: Pick<Host, 'mustDocker'>): Promise<readonly string[]> => {
+  const format =
+    '{{range .Endpoint.Ports}}{{.PublishedPort}}/{{.Protocol}}/{{.PublishMode}} {{end}}';
+  return (await docker.mustDocker('service', 'inspect', `--format=${format}`, 'db'))
+    .split(' ')
+    .sort();
+};
 const password = async (): Promise<string> => {
   const id = await host.engine.mustDocker('ps', '--quiet', '--filter=name=db.');
   return host.engine.mustDocker('exec', id, 'cat', '/data/mark', '/run/secrets/password');
@@ -41,12 +48,16 @@ test('a single host goes to natswarm and back', async () => {
   await engine.mustDocker('secret', 'create', 'password', join(dir, 'password'));
   await engine.mustDocker('network', 'create', '--driver=overlay', 'back');
   const flags =
-    '--detach --no-resolve-image --secret=password --name=db --network=back --mount=source=db,target=/data';
+    '--detach --no-resolve-image --secret=password --name=db --network=back --mount=source=db,target=/data ' +
+    '-p 8080:80 -p 80 -p 8080:80/udp -p 80/udp -p mode=host,published=8081,target=80';
   await engine.mustDocker('service', 'create', ...flags.split(' '), 'natswarm-sleep:1');
   const inEngine = () => isWhole((...args) => engine.mustDocker(...args));
   await until(inEngine, 30_000, 'the service');
   const id = await engine.mustDocker('ps', '--quiet', '--filter=name=db.');
   await engine.mustDocker('exec', id, 'sh', '-c', 'echo rows >/data/mark');
+
+  const ports = await portsIn(engine);
+  expect(new Set(ports).size).toBe(5);
 
   const job =
     '--mode=replicated-job --name=import --no-resolve-image --quiet natswarm-sleep:1 true';
@@ -70,6 +81,10 @@ test('a single host goes to natswarm and back', async () => {
   expect(await password()).toBe('rows\nsesame');
   expect(existsSync(join(there, 'secrets'))).toBe(false);
   expect(await host.mustDocker('service', 'ps', '--format={{.Error}}', 'db')).toBe('');
+  expect(await portsIn(host)).toEqual(ports);
+  await host.mustDocker('service', 'update', '--quiet', '--publish-add=8082:80', 'db');
+  const more = [...ports, '8082/tcp/ingress'].sort();
+  expect(await portsIn(host)).toEqual(more);
 
   const [natswarm, docker] = [`unix://${host.daemon.socket}`, `unix://${engine.socket}`];
   await mkdir(join(back, 'secrets'), { recursive: true });
@@ -78,6 +93,7 @@ test('a single host goes to natswarm and back', async () => {
   await mustMigrate(host, '', 'export', back, '--from', natswarm, '--replace');
   await mustMigrate(host, '', 'switch', back, '--from', natswarm, '--host', docker);
   await until(inEngine, 30_000, 'it in Docker again');
+  expect(await portsIn(engine)).toEqual(more);
   expect(await readdir(join(back, 'secrets'))).toEqual(['tls.key']);
   expect(await password()).toBe('rows\nsesame');
 });

@@ -121,6 +121,36 @@ test('a port that Swarm has chosen stays; one of a host is chosen there', () => 
 });
 
 test.each([
+  ['8080:80 0:80', '8080:80 30000:80', [8_080, 30_000]],
+  ['0:80 8080:80', '8080:80 30000:80', [30_000, 8_080]],
+  ['0:80 0:80 8080:80', '30001:80 8080:80 30000:80', [30_001, 30_000, 8_080]],
+  [
+    '53:53/udp 0:53 0:53/udp 53:53',
+    '53:53 53:53/udp 30000:53/udp 30001:53',
+    [53, 30_001, 30_000, 53],
+  ],
+  [
+    '8080:80/tcp/host 0:80/tcp/host 0:80',
+    '8080:80/tcp/host 0:80/tcp/host 30000:80',
+    [8_080, 0, 30_000],
+  ],
+  ['8080:80 0:80', '8080:80', [8_080, 0]],
+])('the ports %s, published as %s, become %j', (wanted, published, expected) => {
+  const ports = (text: string) =>
+    text.split(' ').map((port) => {
+      const [from, to, Protocol = 'tcp', PublishMode = 'ingress'] = port.split(/[:/]/);
+      return { PublishedPort: Number(from), TargetPort: Number(to), Protocol, PublishMode };
+    });
+  const found = {
+    ...service('web', {}, { EndpointSpec: { Ports: ports(wanted) } }),
+    Endpoint: { Ports: ports(published) },
+  };
+  expect(only(found).spec?.EndpointSpec?.Ports).toEqual(
+    ports(wanted).map((port, i) => ({ ...port, PublishedPort: expected[i] })),
+  );
+});
+
+test.each([
   ['complete', 0, 3, undefined, 'is complete and left out'],
   ['not complete', 1, 2, 'import', 'starts again'],
 ])('a job that is %s', (_, RunningTasks, CompletedTasks, name, remark) => {
