@@ -32,7 +32,7 @@ export function senderIn(caller: Caller): Omit<Caller, 'idempotencyKey'> {
 export interface RouteCall {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
-  /** What stands for `{id}` in the route's path. */
+  /** What stands for `{id}` or `{name}` in the route's path. */
   readonly id: string;
   readonly query: Query;
   /** The API version asked for, or the newest. */

@@ -173,8 +173,9 @@ export class DockerController implements Controller {
 
   /** The swarm's login comes first. The service's own credential may be for another account on that registry. */
   #credentials(): readonly (string | undefined)[] {
-    const { registryAuth, spec } = this.#task;
-    return [...(registryAuth ? [registryAuth] : []), spec.ContainerSpec.PullOptions?.RegistryAuth];
+    const { registryAuth, serviceAuth, spec } = this.#task;
+    const own = serviceAuth ?? spec.ContainerSpec.PullOptions?.RegistryAuth;
+    return [...(registryAuth ? [registryAuth] : []), own];
   }
 
   async #refresh(image: string, scope: AbortSignal): Promise<boolean> {

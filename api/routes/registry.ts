@@ -1,6 +1,7 @@
 import { requireFeature } from '../../domain/commands/feature.ts';
 import { daemonFault, errorText } from '../../domain/errors.ts';
 import { proxyLevel } from '../../domain/format/levels.ts';
+import { loginFor } from '../../domain/images/credentials.ts';
 import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import {
@@ -10,11 +11,13 @@ import {
   type ObjectActions,
   ok,
   okObjects,
+  type RouteCall,
   type RouteReply,
   type Routes,
 } from '../call.ts';
 import { type AskedFields, requireFields } from '../clients/fields.ts';
 import { readJson } from '../http/body.ts';
+import { passThrough } from '../proxy/passthrough.ts';
 import { required } from '../resolve.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
@@ -26,7 +29,7 @@ export interface ApiRegistry {
 }
 
 export const loginFields = ['id', 'username', 'password'] as const;
-const loginLimitMs = 60_000;
+const registryLimitMs = 60_000;
 
 export const listRegistries: ObjectActions['list'] = async ({ swarm }, asked) => {
   asked.filters.allow();
@@ -57,7 +60,7 @@ export async function logIn(
     serveraddress: id === 'docker.io' ? 'https://index.docker.io/v1/' : id,
   };
   await engine
-    .send({ method: 'POST', path: '/auth', body, signal: timeoutSignal(loginLimitMs) })
+    .send({ method: 'POST', path: '/auth', body, signal: timeoutSignal(registryLimitMs) })
     .catch((error: unknown) => {
       throw daemonFault(
         'InvalidArgument',
@@ -88,7 +91,31 @@ export async function logOut(
   return ok({ ID: id });
 }
 
+/**
+ * The docker CLI pins tags to digests with this request. As in a pull, the swarm's login comes first, then the client's credential. A failure
+ * with the login is not relayed, because a registry's error may quote it.
+ */
+async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
+  const { swarm, engine } = deps;
+  const { id: image, req, res, raw } = call;
+  // only managers have the state
+  const view = await swarm
+    .read()
+    .catch(() => swarm.lastState())
+    .catch(() => undefined);
+  const registryAuth = view && loginFor(view, image);
+  if (registryAuth !== undefined) {
+    const path = `/distribution/${encodeURIComponent(image)}/json`;
+    const signal = timeoutSignal(registryLimitMs);
+    const found = await engine.send({ path, registryAuth, signal }).catch(() => undefined);
+    if (found !== undefined) return ok(found);
+  }
+  if (!res.destroyed) passThrough(deps, req, res, raw);
+  return undefined;
+}
+
 export const registryRoutes = (deps: Deps): Routes => ({
+  'GET /distribution/{name}/json': (call) => resolveDigest(deps, call),
   'GET /natswarm/registries': ({ query }) => listRegistries(deps, listRequest(query)),
   'POST /natswarm/registries/login': async ({ req, caller }) =>
     logIn(deps, fieldsOrNone(await readJson(req)), caller),

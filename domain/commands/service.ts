@@ -10,6 +10,7 @@ import {
   scaleLevel,
   sentLoadLevel,
 } from '../format/levels.ts';
+import { storedAuth, withAuth, withNewerAuth } from '../images/credentials.ts';
 import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
@@ -41,19 +42,6 @@ import { requireFeature } from './feature.ts';
 import { withLocalImages } from './local-images.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
 import { checkRoutes, routeWarnings, withProxyNetwork } from './service-routes.ts';
-
-/** Registry credentials are part of the spec, so that nodes can pull images. */
-function withAuth(spec: ServiceSpec, registryAuth: string): ServiceSpec {
-  if (registryAuth === '') return spec;
-  const ContainerSpec = {
-    ...spec.TaskTemplate.ContainerSpec,
-    PullOptions: { RegistryAuth: registryAuth },
-  };
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
-}
-
-const authOf = (spec: ServiceSpec): string =>
-  spec.TaskTemplate.ContainerSpec.PullOptions?.RegistryAuth ?? '';
 
 /**
  * A job runs when it is created or changed; one with a schedule runs only at its times, or by force.
@@ -136,16 +124,16 @@ export const serviceCreate: Command = {
   },
 };
 
-/** The credentials of an update: new ones, or those of the present or previous spec. */
-function authFor(service: Service, body: Body): string {
+/** The credential of an update: a new one, or the newest for its image's registry, whichever spec `registryAuthFrom` names. */
+function authFor(service: Service, spec: ServiceSpec, body: Body): string | undefined {
   const given = body.text('registryAuth');
   if (given !== '') return given;
   const from = body.text('registryAuthFrom');
-  if (from === '' || from === 'spec') return authOf(service.spec);
-  if (from !== 'previous-spec') throw daemonFault('Unknown', 'unsupported registryAuthFrom value');
-  if (service.previousSpec === undefined)
+  if (!['', 'spec', 'previous-spec'].includes(from))
+    throw daemonFault('Unknown', 'unsupported registryAuthFrom value');
+  if (from === 'previous-spec' && service.previousSpec === undefined)
     throw daemonFault('Unknown', 'service does not have a previous spec');
-  return authOf(service.previousSpec);
+  return storedAuth(spec.TaskTemplate, [service.spec, service.previousSpec]);
 }
 
 function isRollback(body: Body): boolean {
@@ -165,8 +153,8 @@ function checkFixed(service: Service, spec: ServiceSpec): void {
 
 type ServiceFields = Extract<Change, { op: 'patch'; kind: 'service' }>['fields'];
 
-/** Swaps the two specs. The rollback's own settings apply. */
-function rolledBack(view: View, service: Service, now: number): ServiceFields {
+/** Swaps the two specs. The rollback's own settings apply; of the `sent` spec, only a new credential does. */
+function rolledBack(view: View, service: Service, sent: ServiceSpec, now: number): ServiceFields {
   const spec = rollbackSpecOf(service);
   if (spec === undefined)
     throw new Fault('FailedPrecondition', `service ${service.id} does not have a previous spec`);
@@ -174,9 +162,9 @@ function rolledBack(view: View, service: Service, now: number): ServiceFields {
   checkRoutes(view, spec, service.spec);
   checkDependencies(view, spec);
   return {
-    spec,
+    spec: withNewerAuth(spec, sent),
     // a second rollback must not roll out a spec that has not passed its gates
-    previousSpec: isGated(service) ? undefined : service.spec,
+    previousSpec: isGated(service) ? undefined : withNewerAuth(service.spec, sent),
     // a job runs again at once, not step by step
     ...(!isJob(service) && {
       updateStatus: {
@@ -226,7 +214,7 @@ export const serviceUpdate: Command = {
     const id = body.id();
     const service = view.service(id);
     if (service === undefined) throw objectNotFound('service', id);
-    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, body));
+    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
     const spec = withLocalImages(view, whole, service.spec, body.raw('images'));
     const rollback = isRollback(body);
     checkServiceSpec(spec, service.spec);
@@ -238,7 +226,7 @@ export const serviceUpdate: Command = {
     checkSchedule(spec, ctx.now, ctx.nextRun);
     checkUpdateWindows(spec, ctx.now, ctx.nextRun);
     checkFixed(service, spec);
-    const next = rollback ? rolledBack(view, service, ctx.now) : updatedTo(service, spec);
+    const next = rollback ? rolledBack(view, service, spec, ctx.now) : updatedTo(service, spec);
     checkSpecVersion(service, body.version());
     const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
     const change: Change = scaled

@@ -364,6 +364,8 @@ export interface Task extends Stored {
   /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */
   readonly registryAuth?: string;
   readonly proxyRole?: 'proxy' | 'backend';
+  /** In assignments only: the service's credential for that registry, if it is newer than the one in `spec`. */
+  readonly serviceAuth?: string;
   /** Its node is down, and it stays there because of its volumes. */
   readonly isStranded?: boolean;
   /** For a sidecar: the task whose network namespace it joins. */

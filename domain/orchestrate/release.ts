@@ -1,6 +1,7 @@
 // Gates are what an update waits for before it reaches all slots: a pre-update job, canaries and a check. Until they have passed,
 // `previousSpec` remains the last release that passed its own, whatever other updates arrive.
 
+import { withNewerAuth } from '../images/credentials.ts';
 import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { type Template, templateFrom } from '../model/template.ts';
@@ -49,7 +50,8 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
     isSame && !isGated(service) && (isReleasing(service) || progress?.hasPassed === true);
   const kept =
     isGated(service) || (continues && !isRollback(service)) ? service.previousSpec : undefined;
-  const fields = { spec, previousSpec: kept ?? service.spec, updateStatus: undefined };
+  const previousSpec = kept ? withNewerAuth(kept, service.spec) : service.spec;
+  const fields = { spec, previousSpec, updateStatus: undefined };
   if (!hasGates(spec) || (isSame && !continues && kept === undefined))
     return { ...fields, updateProgress: undefined };
   const isReturn = !isSame && isSameRelease(spec, fields.previousSpec);
@@ -76,12 +78,12 @@ export function scaledDuringRelease(service: Service, spec: ServiceSpec) {
   return { spec, previousSpec, scaled: undefined };
 }
 
-/** The spec that a rollback restores: the previous release, at the size that autoscaling has reached since. */
+/** The spec that a rollback restores: the previous release, at the size that autoscaling has reached since, with the newest credential. */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
   const resized = { ...previousSpec, Mode: spec.Mode };
   const keepsSize =
     isAsleep(previousSpec) ||
     (scaled?.to === 0 ? isAsleep(resized) : scaled !== undefined && scaleRuleOf(previousSpec));
-  return keepsSize ? resized : previousSpec;
+  return withNewerAuth(keepsSize ? resized : previousSpec, spec);
 }

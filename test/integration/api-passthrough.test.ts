@@ -404,3 +404,28 @@ test('no connection to the engine is left behind', async () => {
   while (engine.sockets.size > 0) await once([...engine.sockets][0] as Socket, 'close');
   expect(engine.seen).toHaveLength(20);
 });
+
+test.each([
+  ['a.example/shop/web:1', 200, ['login']],
+  ['a.example%2Fshop%2Fweb:1', 200, ['login']],
+  ['a.example/denied:1', 401, ['login', 'client']],
+  ['a.example.org/web:1', 200, ['client']],
+  ['b.example/a.example/web:1', 200, ['client']],
+  ['a.example/web%3Fx', 200, ['client']],
+])(
+  'the digest of %s is resolved with status %d and the credentials %j',
+  async (image, status, sent) => {
+    const object = { id: 'a.example', username: 'ci', auth: 'login' };
+    swarm.apply({ op: 'put', kind: 'registry', object });
+    const seen: unknown[] = [];
+    engine.handle = ({ url = '', headers: { 'x-registry-auth': auth } }, res) => {
+      seen.push(auth);
+      if (url.includes('denied')) res.writeHead(401).end(JSON.stringify({ message: auth }));
+      else res.end('{"Descriptor":{}}');
+    };
+    const headers = { 'X-Registry-Auth': 'client' };
+    const reply = await call('GET', `/v1.48/distribution/${image}/json`, undefined, headers);
+    expect([reply.status, seen]).toEqual([status, sent]);
+    expect(reply.text).not.toContain('login');
+  },
+);

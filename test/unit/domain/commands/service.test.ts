@@ -90,7 +90,7 @@ test('registry credentials are kept with the spec, and kept over updates', () =>
   world.update(id, web, { registryAuth: 'second' });
   expect(authOf(id)).toStrictEqual({ RegistryAuth: 'second' });
   world.update(id, web, { registryAuthFrom: 'previous-spec' });
-  expect(authOf(id)).toStrictEqual({ RegistryAuth: 'first' });
+  expect(authOf(id)).toStrictEqual({ RegistryAuth: 'second' });
   expect(faultOf(() => world.update(id, web, { registryAuthFrom: 'x' }))).toBe(
     'daemon Unknown: unsupported registryAuthFrom value',
   );
