@@ -66,7 +66,7 @@ export interface LocalSwarm {
   /** The actors of these nodes, in their order, and those of these clients of the bus, by name. */
   trees(nodeIds: readonly string[], clients?: readonly string[]): Promise<readonly NodeTree[]>;
   images(nodeIds: readonly string[]): Promise<readonly ImagesOfNode[]>;
-  /** Removes images of these nodes that came from others and that no service uses; with `isDry` it only finds them. */
+  /** Removes images of these nodes that natswarm has brought there and that nothing uses; with `isDry` it only finds them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;
   /** What the name of an image means at this time, as far as nodes have it and no registry. */
   imagesMeant(image: string): Promise<MeantImages>;

@@ -50,15 +50,15 @@ const source = v.object({
 
 const sources = cutList(source, limits.imageSourcesMax);
 
-/** Asks a node to remove an image if its disk usage is above `cleanup` percent. The lists are never cut. */
-const cleanupAsk = v.object({
-  cleanup: countWithin(1, 99),
-  keep: v.object({ references: v.array(image), keys: v.array(key) }),
-});
+/** The images that services use. The lists are never cut. */
+const keep = v.object({ references: v.array(image), keys: v.array(key) });
+
+/** Asks a node to remove an image if its disk usage is above `cleanup` percent. */
+const cleanupAsk = v.object({ cleanup: countWithin(1, 99), keep });
 export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
 
 /**
- * What managers ask a node: to offer an image, to fetch one, to list all, to name those that others can get, to list those from other nodes, or
+ * What managers ask a node: to offer an image, to fetch one, to list all, to name those that others can get, to list those that may be removed, or
  * to remove some of these.
  */
 const imageAsk = v.union([
@@ -66,7 +66,7 @@ const imageAsk = v.union([
   v.object({ push: image, sources }),
   v.object({ list: countWithin(1, limits.imagesListedMax) }),
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
-  v.object({ fetched: countWithin(1, limits.imagesListedMax) }),
+  v.object({ fetched: countWithin(1, limits.imagesListedMax), keep: v.exactOptional(keep) }),
   v.object({ remove: cutList(image, limits.imagesListedMax) }),
   cleanupAsk,
 ]);

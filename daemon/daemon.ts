@@ -12,6 +12,7 @@ import type { Report } from '../lib/report.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
 import { jointRestarts, trees } from '../supervisors/trees.ts';
 import type { Config } from './config.ts';
+import { pullTracker } from './wire-images.ts';
 import { NodeFiles } from './node/node-files.ts';
 import { nodePorts } from './node/wire-node.ts';
 import { isShuttingDown } from './systemd.ts';
@@ -97,6 +98,7 @@ async function serve(
       isOffline: config.preferOfflineImage,
       allowed: config.allowed,
       registryRetryMs: config.registryRetryMs,
+      trackPull: pullTracker(config, files, actorLog(logger, { actor: 'engine' })),
       pluginUses: storedList(files.path('plugins.json')),
       report: actorLog(logger, { actor: 'engine' }),
     });

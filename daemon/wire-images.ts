@@ -14,7 +14,7 @@ import { listenHost, tlsOf } from './wiring.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import { BlobStore } from '../storage/images/blob-store.ts';
 import { followEvents } from '../engine/engine-changes.ts';
-import { EngineImages, type ImageExchangeOptions } from '../storage/images/image-exchange.ts';
+import { EngineImages } from '../storage/images/image-exchange.ts';
 import { type ImageListener, listenForImages } from '../storage/images/image-listener.ts';
 import { memberReader } from '../storage/images/member.ts';
 
@@ -28,6 +28,19 @@ interface ImagesWiring {
 const sweepEveryMs = 60_000;
 const listenEveryMs = 3_000;
 
+const cleanupOf = (engine: EngineClient, files: NodeFiles, report: Report): ImageCleanup =>
+  new ImageCleanup(engine, storedList(files.path('fetched-images.json')), report);
+
+/** Records the images that tasks pull, for `natswarm image prune` and automatic cleanup. */
+export function pullTracker(
+  config: Pick<Config, 'engineSocket'>,
+  files: NodeFiles,
+  report: Report,
+): ImageCleanup['trackPull'] {
+  const cleanup = cleanupOf(new EngineClient(config.engineSocket), files, report);
+  return (image) => cleanup.trackPull(image);
+}
+
 /** Images that the node gives to others and gets from them while its agent runs. */
 export function nodeImages(
   { config, files, storage }: ImagesWiring,
@@ -40,9 +53,9 @@ export function nodeImages(
   const memberOf = memberReader(files);
   let listener: ImageListener | undefined;
   const engine = new EngineClient(config.engineSocket);
-  const fetched: ImageExchangeOptions['fetched'] = storedList(files.path('fetched-images.json'));
+  const cleanup = cleanupOf(engine, files, report);
   const peers = { port: () => listener?.port, nodeId, tls: () => tlsOf(files), memberOf };
-  const images = new EngineImages({ engine, store, fetched, ...peers, report, scope });
+  const images = new EngineImages({ engine, store, cleanup, ...peers, report, scope });
   const listen = (): Promise<ImageListener> =>
     listenForImages({
       ...peers,
@@ -91,6 +104,5 @@ export function nodeImages(
   };
   const watch: NodeImages['watch'] = (onChange, until) =>
     followEvents(engine, { type: ['image'] }, (announce = onChange), until);
-  const cleanup = new ImageCleanup(engine, report);
   return Object.assign(images, { serve, watch, close, cleanUp: cleanup.removeOne.bind(cleanup) });
 }

@@ -226,7 +226,7 @@ export const limits = {
   imagesSoughtMax: 256,
   /** Images whose transfer managers have asked for, and of which a node remembers how far it is. */
   imagePushesMax: 64,
-  /** Images of which a node remembers that it has got them from others. */
+  /** Images of which a node remembers that it has pulled or fetched them. */
   imagesFetchedKept: 1_000,
   /** Images that one node lists; those that it names to managers, and how long managers use that, ms. */
   imagesListedMax: 1_000,

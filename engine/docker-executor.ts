@@ -42,7 +42,7 @@ import {
   traitsOf,
   usageOf,
 } from './docker-facts.ts';
-import { Images } from './docker-images.ts';
+import { type ImageOptions, Images } from './docker-images.ts';
 import { containerLog } from './docker-logs.ts';
 import { followEvents } from './engine-changes.ts';
 import { EngineClient } from './engine-client.ts';
@@ -61,6 +61,7 @@ export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly isOffline?: boolean;
   /** Time for which a silent registry is not contacted about images that the engine has; 0 by default. */
   readonly registryRetryMs?: number;
+  readonly trackPull?: ImageOptions['trackPull'];
   /** Devices and privileges that containers may have; none by default. */
   readonly allowed?: readonly string[];
   /** Creates and starts at the same time; `limits.engineOperationsMax` when absent. */
@@ -105,6 +106,7 @@ class DockerExecutor implements Executor {
       images: new Images(docker, {
         isOffline: options.isOffline ?? false,
         registryRetryMs: options.registryRetryMs ?? 0,
+        trackPull: options.trackPull,
         report: options.report ?? (() => undefined),
         clock: systemClock,
       }),

@@ -14,6 +14,8 @@ export interface ImageOptions {
   readonly isOffline: boolean;
   /** Time for which a silent registry is not contacted about images that the engine has, ms. */
   readonly registryRetryMs: number;
+  /** Called before a pull; the result is called after its success. Neither rejects. */
+  readonly trackPull?: ((image: string) => Promise<() => Promise<void>>) | undefined;
   readonly report: Report;
   readonly clock: Clock;
 }
@@ -159,6 +161,7 @@ export class Images {
     const { clock } = this.#options;
     const giveUp = (): void => silence.abort();
     left.addEventListener('abort', giveUp);
+    const record = await this.#options.trackPull?.(image);
     const begunAt = clock.now();
     const timer = clock.setTimeout(
       () => this.#ifHere(image, silence.signal, giveUp),
@@ -173,6 +176,7 @@ export class Images {
         const { error } = JSON.parse(line) as { readonly error?: string };
         if (error !== undefined) return { failure: new EngineError(error, false) };
       }
+      await record?.();
       return {};
     } catch (error) {
       if (silence.signal.aborted && !left.aborted)

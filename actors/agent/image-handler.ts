@@ -61,7 +61,7 @@ export class ImageHandler {
     if ('push' in ask) return { push: await this.#push(ask.push, ask.sources) };
     if ('list' in ask) return firstOf(await this.#images.list(), ask.list);
     if ('names' in ask) return this.#names(ask.names);
-    if ('fetched' in ask) return firstOf(await this.#images.fetched(), ask.fetched);
+    if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);
     if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };
     if ('remove' in ask) return { removed: await this.#remove(ask.remove) };
     const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? []);

@@ -50,7 +50,7 @@ export function registryHostFrom(server: string): string {
 
 /** The name as engines show it: `docker.io/library/nginx` is `nginx:latest`. */
 export function shortImageName(image: string): string {
-  const short = image.replace(/^docker\.io\/(?:library\/)?/, '');
+  const short = image.replace(/^(?:index\.)?docker\.io\/(?:library\/)?/, '');
   return /[:@]/.test(short.slice(short.lastIndexOf('/') + 1)) ? short : `${short}:latest`;
 }
 

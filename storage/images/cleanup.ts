@@ -1,50 +1,123 @@
-import type { CleanupAsk } from '../../bus/image-bodies.ts';
+import type { StoredList } from '../../actors/agent/ports/agent.ts';
+import { EngineError } from '../../actors/agent/ports/executor.ts';
+import type { CleanupAsk, ImageList } from '../../bus/image-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { InspectedImage } from '../../domain/images/offer.ts';
+import {
+  currentRecord,
+  type ImageRecord,
+  ownReferences,
+  referredToBy,
+  tagsOf,
+  withRecord,
+} from '../../domain/images/removable.ts';
+import { sameData } from '../../domain/same-data.ts';
+import { shortImageName } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import type { Report } from '../../lib/report.ts';
 import { spaceOf } from '../disk-space.ts';
 import { engineRootDir } from '../engine-root.ts';
-import {
-  createdAtOf,
-  inspectImage,
-  keyOf,
-  type ListedImage,
-  listImages,
-  variantsOf,
-} from './engine-image.ts';
+import { inspectImage, keyOf, type ListedImage, listImages, variantsOf } from './engine-image.ts';
 
 type Engine = Pick<EngineClient, 'send' | 'json'>;
 
-/** An image that was just built, tagged or loaded may be about to be deployed, ms. */
+/** An image that has just arrived may be about to be deployed, ms. */
 const graceMs = 600_000;
 
-/** Removes unused images from a full disk, the oldest first. */
+/** Records the images that natswarm brings to this node, and removes them by the rule of `domain/images/removable.ts`. */
 export class ImageCleanup {
   readonly #engine: Engine;
+  readonly #records: StoredList<ImageRecord>;
   readonly #report: Report;
   readonly #wallNow: () => number;
-  /** When each image appeared; 0 for those of the first check. */
-  #seenAt: ReadonlyMap<string, number> | undefined;
 
-  constructor(engine: Engine, report: Report, wallNow = Date.now) {
+  constructor(
+    engine: Engine,
+    records: StoredList<ImageRecord>,
+    report: Report,
+    wallNow = Date.now,
+  ) {
     this.#engine = engine;
+    this.#records = records;
     this.#report = report;
     this.#wallNow = wallNow;
   }
 
-  /** Resolves with the ID of the removed image, if any. After an error it removes nothing. */
+  /** Never throws: the task can start without the record. */
+  record(image: string, id: string, replacedId: string | undefined): void {
+    const name = image.includes('@') ? '' : shortImageName(image);
+    const added = { name, id, at: new Date(this.#wallNow()).toISOString() };
+    try {
+      this.#records.write(withRecord(this.#records.read(), added, replacedId));
+    } catch (error) {
+      this.#report('image_not_recorded', { image, error }, 'warn');
+    }
+  }
+
+  /** Called before a pull. Resolves with the function to call after its success. Neither rejects. */
+  async trackPull(image: string): Promise<() => Promise<void>> {
+    const inspect = (): Promise<string | undefined> =>
+      inspectImage(this.#engine, image).then((found) => found?.Id);
+    const before = inspect();
+    await Promise.allSettled([before]);
+    return () =>
+      Promise.all([inspect(), before]).then(
+        ([id, replacedId]) => (id === undefined ? undefined : this.record(image, id, replacedId)),
+        (error: unknown) => this.#report('image_not_recorded', { image, error }, 'warn'),
+      );
+  }
+
+  /**
+   * What may be removed, the oldest first, with the space that only it takes.
+   * @param keep absent from managers of earlier versions, which filter by tag and so get only tags
+   */
+  async removable(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
+    const images = await this.#recordedImages();
+    if (images.length === 0) return [];
+    const containers = (await this.#engine.send({
+      path: '/containers/json',
+      query: { all: 1 },
+    })) as readonly { readonly ImageID: string }[];
+    const isUsed = referredToBy(keep?.references ?? []);
+    const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
+    const records = this.#records.read();
+    const found: ImageList['images'][number][] = [];
+    for (const image of images.toSorted((a, b) => a.Created - b.Created)) {
+      const { Id: id, Size, SharedSize = 0, Created } = image;
+      if (ofContainers.has(id) || isUsed(image)) continue;
+      if (await this.#isPinned(id, keep?.keys ?? [])) continue;
+      const [bytes, createdAt] = [Size - Math.max(0, SharedSize), Created * 1_000];
+      for (const name of ownReferences(records, image))
+        if (keep !== undefined || name !== id) found.push({ name, id, bytes, createdAt });
+    }
+    return found;
+  }
+
+  /** Removes a name that `removable` has listed, and the image with its last tag. Rejects if the engine refuses. */
+  async remove(name: string): Promise<void> {
+    const image = await inspectImage(this.#engine, name);
+    if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
+      throw new EngineError(`${name} was not pulled or fetched by natswarm`, false);
+    await this.#delete(name);
+    // a reference by digest may be left
+    const rest = await inspectImage(this.#engine, image.Id);
+    const isLeftOver = rest !== undefined && tagsOf(rest).length === 0;
+    if (isLeftOver && name !== image.Id) await this.#delete(image.Id).catch(ignoreRefusal);
+    const left = isLeftOver ? await inspectImage(this.#engine, image.Id) : rest;
+    this.#records.write(
+      this.#records.read().flatMap((one) => (one.id === image.Id ? currentRecord(one, left) : one)),
+    );
+    this.#report('image_removed', { image: image.Id, names: name === image.Id ? [] : [name] });
+  }
+
+  /** Automatic cleanup. Resolves with the ID of the removed image, if any. After an error it removes nothing. */
   async removeOne({ cleanup: percent, keep }: CleanupAsk): Promise<readonly string[]> {
     try {
-      const images = await this.#list();
       const { free, size } = await spaceOf(await engineRootDir(this.#engine));
       if (100 * (1 - free / size) < percent) return [];
-      const used = await this.#used(keep.references);
-      for (const { Id } of images.toSorted((a, b) => a.Created - b.Created)) {
-        const image = used.has(Id) ? undefined : await inspectImage(this.#engine, Id);
-        if (image && !(await this.#isKept(image, keep.keys)) && (await this.#remove(image)))
-          return [Id];
+      for (const { name, id } of await this.removable(keep)) {
+        if (this.#isNew(id)) continue;
+        if (await this.remove(name).then(() => true, ignoreRefusal)) return [id];
       }
     } catch (error) {
       this.#report('image_cleanup_failed', { error: errorText(error) }, 'warn');
@@ -52,46 +125,41 @@ export class ImageCleanup {
     return [];
   }
 
-  async #list(): Promise<readonly ListedImage[]> {
-    const images = await listImages(this.#engine);
-    const before = this.#seenAt;
-    this.#seenAt = new Map(
-      images.map(({ Id }) => [Id, before ? (before.get(Id) ?? this.#wallNow()) : 0]),
-    );
-    return images;
+  /** Also drops what is no longer true from the records. */
+  async #recordedImages(): Promise<readonly ListedImage[]> {
+    const before = this.#records.read();
+    if (before.length === 0) return [];
+    const listed = await listImages(this.#engine, { 'shared-size': 'true' });
+    const byId = new Map(listed.map((image) => [image.Id, image]));
+    const current = before.flatMap((one) => currentRecord(one, byId.get(one.id)));
+    // the list may not have an image that was recorded meanwhile
+    if (!sameData(before, current) && sameData(before, this.#records.read()))
+      this.#records.write(current);
+    return listed.filter(({ Id }) => current.some(({ id }) => id === Id));
   }
 
-  /** IDs of the images behind these references, and of those of all containers. */
-  async #used(references: readonly string[]): Promise<ReadonlySet<string | undefined>> {
-    const containers = (await this.#engine.send({
-      path: '/containers/json',
-      query: { all: 1 },
-    })) as readonly { readonly ImageID: string }[];
-    const used = new Set<string | undefined>(containers.map(({ ImageID }) => ImageID));
-    for (const reference of references) used.add((await inspectImage(this.#engine, reference))?.Id);
-    return used;
+  #isNew(image: string): boolean {
+    return this.#records
+      .read()
+      .some(({ id, at = '' }) => id === image && this.#wallNow() - Date.parse(at) < graceMs);
   }
 
-  async #isKept(image: InspectedImage, keys: readonly string[]): Promise<boolean> {
-    const taggedAt = Date.parse(image.Metadata?.LastTagTime ?? '') || 0;
-    const newest = Math.max(createdAtOf(image), taggedAt, this.#seenAt?.get(image.Id) ?? 0);
-    if (this.#wallNow() - newest < graceMs) return true;
-    return (await variantsOf(this.#engine, image)).some((one) => keys.includes(keyOf(one)));
+  /** A pinned build may have lost its name. */
+  async #isPinned(id: string, keys: readonly string[]): Promise<boolean> {
+    const image = keys.length === 0 ? undefined : await inspectImage(this.#engine, id);
+    const variants = image === undefined ? [] : await variantsOf(this.#engine, image);
+    return variants.some((one) => keys.includes(keyOf(one)));
   }
 
-  async #remove({ Id, RepoTags }: InspectedImage): Promise<boolean> {
-    try {
-      // `force` is for several tags; an untagged parent may be a pinned build, and gets its own check
-      await this.#engine.send({
-        method: 'DELETE',
-        path: `/images/${Id}`,
-        query: { force: 1, noprune: 1 },
-      });
-      this.#report('image_removed', { image: Id, names: RepoTags });
-      return true;
-    } catch (error) {
-      if (hasStatus(error, 409) || hasStatus(error, 404)) return false;
-      throw error;
-    }
+  /** Never with `force`, so the engine protects containers and other tags too. */
+  #delete(name: string): Promise<unknown> {
+    const path = `/images/${encodeURIComponent(name)}`;
+    return this.#engine.send({ method: 'DELETE', path, query: { noprune: 1 } });
   }
+}
+
+/** The image is in use, or gone. */
+function ignoreRefusal(error: unknown): false {
+  if (hasStatus(error, 409) || hasStatus(error, 404)) return false;
+  throw error;
 }

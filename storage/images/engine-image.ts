@@ -102,14 +102,15 @@ export async function renameImage(
   pulled: string,
   wanted: string,
   isForced: boolean,
-): Promise<Record<'id' | 'name', string>> {
+): Promise<Record<'id' | 'name', string> & { readonly replacedId: string | undefined }> {
   const image = (await engine.send({ path: `${pathOf(pulled)}/json` })) as InspectedImage;
   const present = isForced ? undefined : await inspectImage(engine, wanted);
   const isOlder = present !== undefined && createdAtOf(image) < createdAtOf(present);
   const name = isOlder ? aliasOf(wanted, keyOf(image)) : withTag(wanted);
+  const replaced = await inspectImage(engine, name);
   const colon = name.lastIndexOf(':');
   const query = { repo: name.slice(0, colon), tag: name.slice(colon + 1) };
   await engine.send({ method: 'POST', path: `${pathOf(image.Id)}/tag`, query });
   await engine.send({ method: 'DELETE', path: pathOf(pulled) });
-  return { id: image.Id, name };
+  return { id: image.Id, name, replacedId: replaced?.Id };
 }

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { abortedError, EngineError } from '../../actors/agent/ports/executor.ts';
 import type {
   ImageExchange,
@@ -8,7 +7,7 @@ import type {
   LocatedImage,
 } from '../../actors/agent/ports/images.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import type { ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
+import type { CleanupAsk, ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import {
   type ImageOffer,
@@ -19,12 +18,12 @@ import {
 } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
 import { entryIn } from '../../domain/maps.ts';
-import { shortImageName } from '../../domain/spec/image.ts';
 import { within } from '../../lib/async.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
+import type { ImageCleanup } from './cleanup.ts';
 import {
   createdAtOf,
   formerImages,
@@ -44,8 +43,7 @@ import { ImagePeers } from './peers.ts';
 export interface ImageExchangeOptions {
   readonly engine: Pick<EngineClient, 'send' | 'open'>;
   readonly store: BlobStore;
-  /** The images that came from other nodes, oldest first: `natswarm image prune` removes no others. */
-  readonly fetched: StoredList<{ readonly name: string; readonly id: string }>;
+  readonly cleanup: Pick<ImageCleanup, 'record' | 'removable' | 'remove'>;
   /** Where this node serves images; undefined while it does not. */
   readonly port: () => number | undefined;
   readonly nodeId: string;
@@ -150,30 +148,12 @@ export class EngineImages implements ImageExchange {
       .flatMap(({ Id: id, RepoTags }) => (RepoTags ?? []).map((name) => ({ name, id })));
   }
 
-  async fetched(): Promise<ImageList['images']> {
-    const { engine, fetched } = this.#options;
-    const known = new Map(fetched.read().map(({ name, id }) => [name, id]));
-    if (known.size === 0) return [];
-    const found = await listImages(engine, { 'shared-size': 'true' });
-    return found.flatMap(({ Id: id, RepoTags, Size, SharedSize = 0, Created }) =>
-      (RepoTags ?? [])
-        // somebody may have built another one under that name
-        .filter((name) => known.get(name) === id)
-        .map((name) => ({
-          name,
-          id,
-          bytes: Size - Math.max(0, SharedSize),
-          createdAt: Created * 1_000,
-        })),
-    );
+  fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
+    return this.#options.cleanup.removable(keep);
   }
 
-  async remove(image: string): Promise<void> {
-    const { engine, fetched } = this.#options;
-    if (!(await this.fetched()).some(({ name }) => name === image))
-      throw new EngineError(`${image} could not be transferred from another node`, false);
-    await engine.send({ method: 'DELETE', path: `/images/${encodeURIComponent(image)}` });
-    fetched.write(fetched.read().filter((one) => one.name !== image));
+  remove(image: string): Promise<void> {
+    return this.#options.cleanup.remove(image);
   }
 
   async has(image: string, key: string): Promise<boolean> {
@@ -262,18 +242,11 @@ export class EngineImages implements ImageExchange {
     peers: ImagePeers,
     isForced: boolean,
   ): Promise<void> {
-    const { engine, fetched, report } = this.#options;
+    const { engine, cleanup, report } = this.#options;
     const beganAt = systemClock.now();
     const { pulled, packed } = await fetch.run();
-    const { id, name: tag } = await renameImage(engine, pulled, image, isForced);
-    try {
-      const name = shortImageName(tag);
-      const others = fetched.read().filter((one) => one.name !== name);
-      fetched.write([...others, { name, id }].slice(-limits.imagesFetchedKept));
-    } catch (error) {
-      // the task can start; only pruning is affected
-      report('image_not_recorded', { image, error }, 'warn');
-    }
+    const { id, name, replacedId } = await renameImage(engine, pulled, image, isForced);
+    cleanup.record(name, id, replacedId);
     // others get it in the same parts
     if (packed !== undefined) this.#exported(id, packed);
     const tookMs = Math.round(systemClock.now() - beganAt);

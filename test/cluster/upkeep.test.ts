@@ -1,10 +1,7 @@
-// What a swarm needs after months: new registry tokens, new secrets, and disk space.
+// What a swarm needs after months: new registry tokens and new secrets.
 
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { EngineClient } from '../../engine/engine-client.ts';
-import { ImageCleanup } from '../../storage/images/cleanup.ts';
-import { inspectImage, keyOf } from '../../storage/images/engine-image.ts';
 import { Programs } from '../support/bus-clients.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
@@ -169,60 +166,3 @@ test('a secret is a variable in the container only, and its updates and rollback
   await manager.mustDocker('service', 'rollback', '--detach', 'db');
   await untilValue('hush 2');
 });
-
-const has = async ({ engine }: Host, image: string): Promise<boolean> =>
-  (await engine.docker('image', 'inspect', image)).code === 0;
-
-test('cleanup removes unused images, but not new ones or those of a service or its rollback', async () => {
-  await build(manager, 'fresh:1');
-  await createOn(manager, worker, 'idle', '--replicas=0', 'natswarm-web:1');
-  await manager.mustDocker(
-    'service',
-    'update',
-    '--detach',
-    '--no-resolve-image',
-    `--image=${SLEEP}`,
-    'idle',
-  );
-  expect(await has(manager, 'natswarm-web:2')).toBe(true);
-  await mustRun(manager, 'swarm', 'label', 'natswarm.images.cleanup=1');
-  await until(async () => !(await has(manager, 'natswarm-web:2')), 40_000, 'the removal');
-  await mustRun(manager, 'swarm', 'label', 'natswarm.images.cleanup=99');
-  for (const image of ['natswarm-web:1', SLEEP, 'fresh:1'])
-    expect(await has(manager, image)).toBe(true);
-});
-
-test.each([1, 2])(
-  'cleanup in the image store of h%d keeps a pinned build that has lost its name',
-  async (n) => {
-    const host = hosts.host(n);
-    const engine = new EngineClient(host.engine.socket);
-    await build(host, 'app:1');
-    const pinned = (await inspectImage(engine, 'app:1'))!;
-    await build(host, 'app:1', 1_000, 'app:1');
-    await host.engine.mustDocker('tag', 'app:1', 'other:1');
-    const events: string[] = [];
-    const tomorrow = new ImageCleanup(
-      engine,
-      (event) => void events.push(event),
-      () => Date.now() + 86_400_000,
-    );
-    const keep = {
-      references: ['docker.io/library/natswarm-web:1', 'missing:1'],
-      keys: [keyOf(pinned)],
-    };
-    expect(await tomorrow.removeOne({ cleanup: 100, keep })).toEqual([]);
-    await until(
-      async () => (await tomorrow.removeOne({ cleanup: 0, keep })).length === 0,
-      30_000,
-      'the cleanup',
-    );
-    engine.close();
-    expect(new Set(events)).toEqual(new Set(['image_removed']));
-    expect([
-      await has(host, pinned.Id),
-      await has(host, 'natswarm-web:1'),
-      await has(host, 'app:1'),
-    ]).toEqual([true, true, false]);
-  },
-);

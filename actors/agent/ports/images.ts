@@ -17,8 +17,8 @@ export interface ImageExchange {
   list(): Promise<ImageList['images']>;
   /** The names and IDs of those that other nodes can get from here. */
   names(): Promise<ImageNamesReply['names']>;
-  /** Those of them that came from other nodes, with the space that only they take. */
-  fetched(): Promise<ImageList['images']>;
+  /** The unused images that natswarm has pulled or fetched, with the space that only they take. */
+  fetched(keep?: CleanupAsk['keep']): Promise<ImageList['images']>;
   /** Removes the name of such an image, and the image if it has no other. Rejects if a container uses it. */
   remove(image: string): Promise<void>;
   /** Resolves with the IDs of the removed images. */

@@ -9,7 +9,7 @@ import type { Bus } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { wireFaultFrom } from '../../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../../domain/errors.ts';
-import { imagesInUse } from '../../../domain/images/in-use.ts';
+import { imagesInUse, imagesToKeep } from '../../../domain/images/in-use.ts';
 import { onlyPinned, type PinnedImage, sourcesOfOne } from '../../../domain/images/offer.ts';
 import { limits } from '../../../domain/limits.ts';
 import { plainFields } from '../../../domain/same-data.ts';
@@ -33,6 +33,8 @@ export interface PushOfNode extends PushState {
 }
 
 const answerLimitMs = 5_000;
+/** A node may inspect each of its images, ms. */
+const findLimitMs = 20_000;
 /** Large images take a while, ms. */
 const removeLimitMs = 60_000;
 
@@ -46,10 +48,11 @@ const listsOf = (
   bus: Requests,
   nodeIds: readonly string[],
   ask: object,
+  limitMs = answerLimitMs,
 ): Promise<readonly ImagesOfNode[]> =>
   inTurn(nodeIds, async (nodeId) => {
     const none = { nodeId, images: [], left: 0 };
-    const answer = await answerOf(bus, nodeId, ask);
+    const answer = await answerOf(bus, nodeId, ask, limitMs);
     if (typeof answer === 'string') return { ...none, error: answer };
     const list = imageListFrom(answer);
     return list === undefined
@@ -58,7 +61,7 @@ const listsOf = (
   });
 
 /**
- * Removes the images of these nodes that came from others and that no service uses. Resolves with what was removed, or with what would be.
+ * Removes the images of these nodes that natswarm has brought there and that nothing uses. Resolves with what was removed, or with what would be.
  * Never rejects.
  */
 export async function pruneImages(
@@ -67,8 +70,10 @@ export async function pruneImages(
   nodeIds: readonly string[],
   isDry: boolean,
 ): Promise<readonly ImagesOfNode[]> {
+  const ask = { fetched: limits.imagesListedMax, keep: imagesToKeep(view) };
+  const found = await listsOf(bus, nodeIds, ask, findLimitMs);
+  // nodes of earlier versions ignore `keep`
   const used = imagesInUse(view);
-  const found = await listsOf(bus, nodeIds, { fetched: limits.imagesListedMax });
   return Promise.all(
     found.map(async ({ nodeId, images, ...rest }): Promise<ImagesOfNode> => {
       const unused = images.filter(({ name }) => !used.has(name));

@@ -1,6 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { EngineImages } from '../../../../storage/images/image-exchange.ts';
-import { storedList } from '../../../../storage/stored-list.ts';
 import { Member } from './members.ts';
 
 const member = new Member('n1');
@@ -19,7 +18,7 @@ test('tasks that start together look once at their image', async () => {
       },
     },
     store: member.store,
-    fetched: storedList('/nowhere'),
+    cleanup: {} as never,
     port: () => undefined,
     nodeId: 'n1',
     tls: () => ({}) as never,

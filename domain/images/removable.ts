@@ -1,0 +1,76 @@
+// The rule of `natswarm image prune` and of automatic cleanup:
+//
+// - Only images that natswarm has pulled or fetched are removed, and only tags that it has created.
+// - An image without a tag of natswarm's is removed only if it has no tag at all.
+// - An image stays while a container, a task, a service or its rollback uses it.
+
+import { limits } from '../limits.ts';
+import { shortImageName } from '../spec/image.ts';
+
+/** An image that natswarm has brought to this node. */
+export interface ImageRecord {
+  /** The tag that natswarm has created for it; empty if there is none. */
+  readonly name: string;
+  readonly id: string;
+  /** When it arrived, ISO 8601. Absent in the records of earlier versions. */
+  readonly at?: string;
+}
+
+export interface EngineImage {
+  readonly Id: string;
+  readonly RepoTags?: readonly string[] | null;
+  readonly RepoDigests?: readonly string[] | null;
+}
+
+/** The containerd store lists references by digest among the tags. */
+export const tagsOf = ({ RepoTags }: EngineImage): readonly string[] =>
+  (RepoTags ?? []).filter((name) => !/[@<]/.test(name));
+
+/** @param replacedId the image that had the name before. A user's tag remains the user's when natswarm moves it. */
+export function withRecord(
+  records: readonly ImageRecord[],
+  added: ImageRecord,
+  replacedId: string | undefined,
+): readonly ImageRecord[] {
+  if (added.id === replacedId) return records;
+  const isOwnTag =
+    replacedId === undefined ||
+    records.some(({ name, id }) => name === added.name && id === replacedId);
+  const others = records
+    .map((one) => (one.name === added.name ? { ...one, name: '' } : one))
+    .filter(({ name, id }) => name !== '' || id !== added.id);
+  return [...others, isOwnTag ? added : { ...added, name: '' }].slice(-limits.imagesFetchedKept);
+}
+
+/** The record as far as it is still true: a tag that has been removed or moved may be the user's when it returns. */
+export function currentRecord(
+  record: ImageRecord,
+  image: EngineImage | undefined,
+): readonly ImageRecord[] {
+  if (image === undefined) return [];
+  return [tagsOf(image).includes(record.name) ? record : { ...record, name: '' }];
+}
+
+/** The references by which natswarm may remove an unused image: its own tags, or the ID. */
+export function ownReferences(
+  records: readonly ImageRecord[],
+  image: EngineImage,
+): readonly string[] {
+  const own = records.filter(({ id }) => id === image.Id).map(({ name }) => name);
+  const tags = tagsOf(image);
+  if (own.length > 0 && tags.length === 0) return [image.Id];
+  return tags.filter((tag) => own.includes(tag));
+}
+
+const digestOf = (reference: string): string | undefined => reference.split('@')[1];
+
+/** Returns a test of whether one of the references, by tag, digest or ID, means an image. */
+export function referredToBy(references: readonly string[]): (image: EngineImage) => boolean {
+  const names = new Set(references.map((one) => digestOf(one) ?? shortImageName(one)));
+  const ids = references.flatMap((one) => /^(?:sha256:)?([0-9a-f]{4,64})$/.exec(one)?.[1] ?? []);
+  return (image) =>
+    tagsOf(image).some((tag) => names.has(tag)) ||
+    (image.RepoDigests ?? []).some((one) => names.has(digestOf(one) ?? '')) ||
+    names.has(image.Id) ||
+    ids.some((id) => image.Id.startsWith(`sha256:${id}`));
+}
