@@ -14,6 +14,7 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   let count = 0;
   const waiting: (() => void)[] = [];
   const images: string[] = [];
+  const credentials: (string | undefined)[] = [];
   let fetched: string | undefined;
   const shared: Shared = {
     docker: client.docker,
@@ -25,7 +26,8 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
         seen < count ? Promise.resolve() : new Promise((resolve) => waiting.push(resolve)),
     },
     images: {
-      refresh: async (image) => {
+      refresh: async (image, auth) => {
+        credentials.push(auth);
         images.push(`refresh ${image}`);
         return false;
       },
@@ -44,6 +46,7 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   return {
     client,
     images,
+    credentials,
     controller: new DockerController(task, shared, hooks),
     change: () => {
       count += 1;
@@ -309,4 +312,16 @@ test('hooks prepare the container, and run again when it is healthy and before i
   expect(await ended).toMatchObject({ reason: 'unhealthy container' });
   expect(said.at(-1)).toBe('stopping after GET json');
   expect(h.client.calls.at(-2)).toBe('POST stop');
+});
+
+test.each([
+  [{}, ['own']],
+  [{ serviceAuth: 'newer' }, ['newer']],
+  [{ registryAuth: 'login', serviceAuth: 'newer' }, ['login', 'newer']],
+])('a task that is assigned with %j pulls with %j', async (assigned, tried) => {
+  const ContainerSpec = { Image: 'web:1', PullOptions: { RegistryAuth: 'own' } };
+  const h = harness({ ...taskOf(), spec: { ContainerSpec, ForceUpdate: 0 }, ...assigned });
+  h.client.on('POST create', { Id: 'c1' });
+  await h.controller.prepare(scope());
+  expect(h.credentials).toEqual(tried);
 });
