@@ -22,6 +22,8 @@ describe.each([
 ])('%s stores', (_, containerd: number[]) => {
   let hosts: Hosts;
   let [one, two, three] = [] as unknown as [Host, Host, Host];
+  /** The ID of a fetched image that has lost its tag to a later push. */
+  let replaced = '';
   const push = (image: string) => one.daemon.natswarm({}, 'image', 'push', image, '--to', 'h2');
 
   beforeAll(async () => {
@@ -68,6 +70,7 @@ describe.each([
   test('a push replaces an older image, and brings back a removed one', async () => {
     await build(one, 'next:1');
     expect(await push('next:1')).toMatchObject({ code: 0 });
+    replaced = await two.engine.mustDocker('image', 'inspect', '--format={{.Id}}', 'next:1');
     const mark = await build(one, 'next:1');
     for (const _round of [1, 2]) {
       expect(await push('next:1')).toMatchObject({ code: 0 });
@@ -137,7 +140,9 @@ describe.each([
 
   test('images from other nodes go when nothing uses them; a node’s own stay', async () => {
     const { text } = await one.daemon.api('POST', '/natswarm/images/prune', { Nodes: ['h2'] });
-    expect(JSON.parse(text)).toMatchObject([{ Hostname: 'h2', Images: [{ Name: 'next:1' }] }]);
+    expect(JSON.parse(text)).toMatchObject([
+      { Hostname: 'h2', Images: [{ Name: replaced }, { Name: 'next:1' }] },
+    ]);
     const left = await two.engine.mustDocker('image', 'ls', '--format={{.Repository}}');
     expect(left.split('\n')).toEqual(expect.arrayContaining(['app', 'big', 'same']));
     expect(left).not.toContain('next');
