@@ -1,5 +1,7 @@
 import { existsSync } from 'node:fs';
+import { errorText } from '../../domain/errors.ts';
 import { sameData } from '../../domain/same-data.ts';
+import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
@@ -118,8 +120,25 @@ async function makeServices(ask: Ask, { Services }: Moved, failed: string[]): Pr
         .slice(i, i + atOnce)
         .map((service) =>
           attempt(`service ${service.Name}`, failed, async () =>
-            ask('POST', '/services/create', withIds(service, idOf)),
+            makeService(ask, withIds(service, idOf)),
           ),
         ),
     );
+}
+
+/** Swarm has published the service's ports, even where a program of a host listens on them, so they stay published. */
+async function makeService(ask: Ask, spec: Moved['Services'][number]): Promise<void> {
+  try {
+    await ask('POST', '/services/create', spec);
+  } catch (error) {
+    const [conflict] = /port \S+ is already in use on node.*?(?=\. )/.exec(errorText(error)) ?? [];
+    if (conflict === undefined) throw error;
+    progress(
+      `service ${spec.Name}: ${conflict}; keeping it published with the label ${takeOverLabel}`,
+    );
+    await ask('POST', '/services/create', {
+      ...spec,
+      Labels: { ...spec.Labels, [takeOverLabel]: 'true' },
+    });
+  }
 }

@@ -47,6 +47,8 @@ test('a single host goes to natswarm and back', async () => {
   await engine.mustDocker('swarm', 'init', '--advertise-addr', host.ip);
   await engine.mustDocker('secret', 'create', 'password', join(dir, 'password'));
   await engine.mustDocker('network', 'create', '--driver=overlay', 'back');
+  // Swarm publishes a port even if a program listens on it
+  await host.exec(['sh', '-c', 'busybox httpd -p 127.0.0.1:8080 >/dev/null 2>&1']);
   const flags =
     '--detach --no-resolve-image --secret=password --name=db --network=back --mount=source=db,target=/data ' +
     '-p 8080:80 -p 80 -p 8080:80/udp -p 80/udp -p mode=host,published=8081,target=80';
@@ -82,6 +84,7 @@ test('a single host goes to natswarm and back', async () => {
   expect(existsSync(join(there, 'secrets'))).toBe(false);
   expect(await host.mustDocker('service', 'ps', '--format={{.Error}}', 'db')).toBe('');
   expect(await portsIn(host)).toEqual(ports);
+  expect(await host.mustDocker('service', 'inspect', 'db')).toContain('publish.take-over');
   await host.mustDocker('service', 'update', '--quiet', '--publish-add=8082:80', 'db');
   const more = [...ports, '8082/tcp/ingress'].sort();
   expect(await portsIn(host)).toEqual(more);
