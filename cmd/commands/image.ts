@@ -52,7 +52,7 @@ export function addImageCommands(program: Command): void {
     );
   image
     .command('prune')
-    .description('remove unused images that natswarm pulled or received from other nodes')
+    .description('remove unused images that natswarm pulled, built or received from other nodes')
     .option(...hostFlag)
     .option('--node <NODE...>', 'nodes to prune, by ID or hostname (default: all)')
     .option('-f, --force', 'do not prompt for confirmation')

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { buildSuffix } from '../../domain/images/removable.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { dockerAt } from '../stack-deploy.ts';
 import type { Program, ReadProject } from './compose.ts';
@@ -64,7 +65,6 @@ export async function withBuiltImages(
   return { ...project, services };
 }
 
-const idLength = 12;
 const tagLengthMax = 128;
 
 /** `app:1` → `app`, `1-f0e1d2c3b4a5` */
@@ -73,7 +73,7 @@ export function contentName(
   id: string,
 ): { readonly repo: string; readonly tag: string } {
   const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
-  const short = id.replace(/^sha256:/, '').slice(0, idLength);
-  const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - idLength - 1)}-`;
+  const short = buildSuffix(id);
+  const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
   return { repo, tag: before + short };
 }

@@ -5,6 +5,7 @@ import { errorText } from '../../domain/errors.ts';
 import {
   currentRecord,
   type ImageRecord,
+  isOldBuild,
   ownReferences,
   referredToBy,
   tagsOf,
@@ -97,7 +98,7 @@ export class ImageCleanup {
   async remove(name: string): Promise<void> {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
-      throw new EngineError(`${name} was not pulled or fetched by natswarm`, false);
+      throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
     await this.#delete(name);
     // a reference by digest may be left
     const rest = await inspectImage(this.#engine, image.Id);
@@ -128,14 +129,13 @@ export class ImageCleanup {
   /** Also drops what is no longer true from the records. */
   async #recordedImages(): Promise<readonly ListedImage[]> {
     const before = this.#records.read();
-    if (before.length === 0) return [];
     const listed = await listImages(this.#engine, { 'shared-size': 'true' });
     const byId = new Map(listed.map((image) => [image.Id, image]));
     const current = before.flatMap((one) => currentRecord(one, byId.get(one.id)));
     // the list may not have an image that was recorded meanwhile
     if (!sameData(before, current) && sameData(before, this.#records.read()))
       this.#records.write(current);
-    return listed.filter(({ Id }) => current.some(({ id }) => id === Id));
+    return listed.filter((image) => isOldBuild(image) || current.some(({ id }) => id === image.Id));
   }
 
   #isNew(image: string): boolean {

@@ -159,6 +159,21 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
   });
 
+  test('image prune removes a replaced build, but not that of the rollback', async () => {
+    const images: string[] = [];
+    for (const GREETING of ['one', 'two', 'three']) {
+      const web = { build: { context: '.', args: { GREETING } }, deploy: { replicas: 0 } };
+      await writeFile(file(), JSON.stringify({ services: { web } }));
+      expect(await deploy('builds')).toMatchObject({ code: 0 });
+      const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
+      images.push(await daemon.mustDocker('service', 'inspect', format, 'builds_web'));
+    }
+    expect(await daemon.natswarm({}, 'image', 'prune', '--force')).toMatchObject({ code: 0 });
+    const left = await engine.mustDocker('images', '--format={{.Repository}}:{{.Tag}}');
+    expect(images.map((image) => left.includes(image))).toEqual([false, true, true]);
+    await daemon.mustDocker('stack', 'rm', 'builds');
+  });
+
   test('a failed deploy names the failing service and prints its last log lines', async () => {
     const services = `
 services:
