@@ -1,5 +1,7 @@
 /** A program that natswarm needs on a machine. */
 export interface Requirement {
+  /** Part of the `id` of its finding in `natswarm doctor`. */
+  readonly id: string;
   /** Its name in `natswarm doctor` and the manual. */
   readonly name: string;
   /** The oldest version with which the tests pass. */
@@ -8,17 +10,38 @@ export interface Requirement {
 }
 
 export const requirements = {
-  node: { name: 'Node.js', oldest: '20', todo: 'install Node.js 20 or newer' },
-  engine: { name: 'Docker Engine', oldest: '28', todo: 'install Docker Engine 28 or newer' },
+  node: { id: 'node', name: 'Node.js', oldest: '20', todo: 'install Node.js 20 or newer' },
+  engine: {
+    id: 'docker',
+    name: 'Docker Engine',
+    oldest: '28',
+    todo: 'install Docker Engine 28 or newer',
+  },
   natsServer: {
+    id: 'nats-server',
     name: 'nats-server',
     // with older versions a manager that was removed and returns keeps its copy of the log
     oldest: '2.15.1',
     todo: 'install nats-server 2.15.1 or newer, or name another one with --nats-server',
   },
-  nftables: { name: 'nftables', oldest: '1.0.2', todo: 'install nftables 1.0.2 or newer' },
-  iproute2: { name: 'iproute2', oldest: '5.9', todo: 'install iproute2 5.9 or newer' },
-  conntrack: { name: 'conntrack', oldest: '1.4.6', todo: 'install conntrack 1.4.6 or newer' },
+  nftables: {
+    id: 'nftables',
+    name: 'nftables',
+    oldest: '1.0.2',
+    todo: 'install nftables 1.0.2 or newer',
+  },
+  iproute2: {
+    id: 'iproute2',
+    name: 'iproute2',
+    oldest: '5.9',
+    todo: 'install iproute2 5.9 or newer',
+  },
+  conntrack: {
+    id: 'conntrack',
+    name: 'conntrack',
+    oldest: '1.4.6',
+    todo: 'install conntrack 1.4.6 or newer',
+  },
 } as const satisfies Readonly<Record<string, Requirement>>;
 
 /** Finds the version in the output of a program: `nats-server: v2.15.1`, `ip utility, iproute2-6.1.0, …`. */

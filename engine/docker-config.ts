@@ -12,6 +12,7 @@ import {
   isPrivileged,
 } from '../domain/spec/access-labels.ts';
 import { usableDns } from '../domain/spec/dns.ts';
+import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
@@ -229,13 +230,22 @@ const filled = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
 
 const enginePort = (port: PortConfig): string => `${port.TargetPort}/${port.Protocol}`;
 
+interface PortBinding {
+  readonly HostIp?: string;
+  readonly HostPort: string;
+}
+
 /** One target port may be published several times. No published port: the engine chooses one. */
-function portBindings(task: Task): Record<string, { readonly HostPort: string }[]> {
-  const bindings: Record<string, { readonly HostPort: string }[]> = {};
-  for (const port of hostPorts(task.endpoint))
-    (bindings[enginePort(port)] ??= []).push({
-      HostPort: (port.PublishedPort ?? 0) === 0 ? '' : String(port.PublishedPort),
-    });
+function portBindings(task: Task): Record<string, PortBinding[]> {
+  const bindings: Record<string, PortBinding[]> = {};
+  for (const port of hostPorts(task.endpoint)) {
+    const HostPort = (port.PublishedPort ?? 0) === 0 ? '' : String(port.PublishedPort);
+    const bound = hostAddressesOf(port, task.spec.ContainerSpec.Labels).map((HostIp) => ({
+      HostIp,
+      HostPort,
+    }));
+    (bindings[enginePort(port)] ??= []).push(...(filled(bound) ?? [{ HostPort }]));
+  }
   return bindings;
 }
 
@@ -279,7 +289,7 @@ function securityOptions(spec: ContainerSpec): readonly string[] {
     options.push(`seccomp=${Buffer.from(Seccomp.Profile ?? '', 'base64').toString()}`);
   if (AppArmor?.Mode === 'disabled') options.push('apparmor=unconfined');
   if (NoNewPrivileges === true) options.push('no-new-privileges=true');
-  return options;
+  return [...options, ...securityOptionsIn(spec.Labels)];
 }
 
 /** Swarm's checks on the node, made after templates are filled in. */

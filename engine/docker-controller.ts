@@ -44,7 +44,7 @@ import {
   hasEnded,
 } from './docker-facts.ts';
 import type { Images } from './docker-images.ts';
-import { checkTaskVolumes, withKeptVolumes } from './docker-volumes.ts';
+import { checkTaskVolumes, withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import { asBody } from './engine-client.ts';
 
 export interface Shared {
@@ -221,6 +221,8 @@ export class DockerController implements Controller {
   /** Resolves with the container's ID. */
   async #create(body: ContainerBody, scope: AbortSignal): Promise<string> {
     let { HostConfig } = body;
+    if (this.#task.volumesFrom !== undefined)
+      HostConfig = { ...HostConfig, Mounts: withVolumesFrom(this.#task, HostConfig.Mounts) };
     if (keepsAnonymous(this.#task.serviceLabels))
       HostConfig = {
         ...HostConfig,

@@ -59,6 +59,15 @@ export async function checkTaskVolumes(
   return warnings;
 }
 
+/** Adds the anonymous volumes of other services, at the paths where the container has no mount of its own. */
+export function withVolumesFrom(
+  { volumesFrom = [] }: Task,
+  mounts: readonly Mount[] = [],
+): readonly Mount[] {
+  const taken = new Set(mounts.map(({ Target }) => cleanTarget(Target)));
+  return [...mounts, ...volumesFrom.filter(({ Target }) => !taken.has(cleanTarget(Target)))];
+}
+
 /** Names the anonymous volumes of the spec and the image after the task's slot, so that its next task finds them. */
 export async function withKeptVolumes(
   docker: Docker,

@@ -1,3 +1,4 @@
+import { levelOf } from '../../domain/format/levels.ts';
 import type { LogStatus } from '../../domain/members/log-status.ts';
 import { type Deps, ok, type Routes } from '../call.ts';
 import { getNode } from '../resolve.ts';
@@ -13,6 +14,12 @@ export function stateLogRoutes({ swarm, identity }: Deps): Routes {
       return undefined;
     },
     'GET /natswarm/log': async () => ok(statusView(await swarm.logStatus())),
+    'GET /natswarm/level': async () => {
+      const view = await swarm.read();
+      const nodes = [...view.list('node')].filter(({ status }) => status.state === 'ready');
+      const levels = nodes.map(({ description }) => levelOf(description));
+      return ok({ CommonLevel: Math.min(levelOf(view.cluster()), ...levels) });
+    },
     'POST /natswarm/log/follow': async () => {
       await swarm.follow();
       return ok();

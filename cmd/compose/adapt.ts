@@ -1,24 +1,47 @@
 import type { ApiInfo } from '../../api/view/info.ts';
+import { copiesLevel } from '../../domain/format/levels.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import type { ApiNode, ApiObject, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { hasEngineLabels } from '../../domain/spec/engine-labels.ts';
 import { volumePolicyIn } from '../../domain/spec/volume-labels.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
 import { HttpError } from '../../lib/http-error.ts';
+import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
+import { exitedServices } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
 import { deployedAs, withDataPlaced } from './stateful.ts';
 import { risksIn } from './unsafe.ts';
+import { withVolumesFrom } from './volumes-from.ts';
+
+function unlessTooOld(error: unknown): undefined {
+  if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
+  throw error;
+}
 
 /** Undefined while a manager is too old for local volumes, and for the labels that came with them. */
 export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | undefined> =>
-  api.get<readonly LocalVolume[]>('/natswarm/volumes').catch((error: unknown) => {
-    if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
-    throw error;
-  });
+  api.get<readonly LocalVolume[]>('/natswarm/volumes').catch(unlessTooOld);
+
+/**
+ * Older nodes get no tasks with these labels, so a stack waits for all nodes to be upgraded before it uses them. It then keeps
+ * them: an old node that returns must not open a port.
+ */
+async function mayUseEngineLabels(
+  api: StackApi,
+  services: readonly ApiService[],
+): Promise<boolean> {
+  if (services.some(({ Spec }) => hasEngineLabels(Spec.TaskTemplate.ContainerSpec?.Labels ?? {})))
+    return true;
+  const reply = await api
+    .get<{ readonly CommonLevel: number }>('/natswarm/level')
+    .catch(unlessTooOld);
+  return (reply?.CommonLevel ?? 0) >= copiesLevel;
+}
 
 export interface Adapting {
   readonly nodes: readonly ApiNode[];
@@ -50,7 +73,9 @@ export async function adaptProject(
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
   if (!isCurrent) warn('Services are not pinned to their volumes until all managers are upgraded.');
-  const project = isCurrent ? withFieldsLabelled(withDataPlaced(given, target), stack) : given;
+  const labelling = { ...target, hasEngineLabels: await mayUseEngineLabels(api, services) };
+  const plain = withVolumesFrom(withDefaultAddresses(given), labelling);
+  const project = isCurrent ? withFieldsLabelled(withDataPlaced(plain, target), labelling) : plain;
   const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs);
   if (missing.length > 0)
     throw new Error(
@@ -75,12 +100,16 @@ function requireShortName(stack: string, service: string): void {
     );
 }
 
-export async function stackVolumeWarnings(api: StackApi): Promise<ReadonlySet<string>> {
-  const own = new Set((await api.list<ApiService>('services')).map(({ Spec }) => Spec.Name));
+/** Warnings about a deployed stack's exited services and its volumes. */
+export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>> {
+  const services = await api.list<ApiService>('services');
+  const exited = exitedServices(services, await api.list<ApiTask>('tasks'));
+  const own = new Set(services.map(({ Spec }) => Spec.Name));
   const volumes = (await trackedVolumes(api)) ?? [];
-  return new Set(
-    volumes.flatMap(({ Copies, Warnings }) =>
+  return new Set([
+    ...exited.map(({ name, what, remedy }) => `${name} ${what}. ${remedy}`),
+    ...volumes.flatMap(({ Copies, Warnings }) =>
       Copies.some(({ Users }) => Users.some((name) => own.has(name))) ? Warnings : [],
     ),
-  );
+  ]);
 }

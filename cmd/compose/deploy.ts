@@ -6,7 +6,7 @@ import { findHost, whileResponsive } from '../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { siteReport } from '../proxy/domains.ts';
 import { stackDeploy } from '../stack-deploy.ts';
-import { adaptProject, stackVolumeWarnings, trackedVolumes } from './adapt.ts';
+import { adaptProject, stackWarnings, trackedVolumes } from './adapt.ts';
 import { createBindSources } from './bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from './compose.ts';
 import { renewContents } from './contents.ts';
@@ -139,7 +139,7 @@ async function apply(api: StackApi, content: Fields, options: Applying): Promise
     throw new Error(await undo(api, before), { cause: error });
   }
   if (before !== undefined) for (const service of pruned) await remove(api, service);
-  for (const line of await stackVolumeWarnings(api)) warn(`Warning: ${line}`);
+  for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
   return [`Stack ${stack} is running.`, ...(await siteReport(api))].join('\n');
 }
 

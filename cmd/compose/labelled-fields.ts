@@ -1,31 +1,62 @@
 import { isIPv4, isIPv6 } from 'node:net';
+import type { ApiService } from '../../domain/model/docker-api.ts';
 import {
   groupsLabel,
   noNewPrivilegesLabel,
   restartLabel,
   sidecarLabel,
 } from '../../domain/spec/compose-labels.ts';
+import { withEngineLabels } from './engine-fields.ts';
+import { canEnd } from './progress.ts';
 import { type ComposeService, type ComposeServices, isComposeJob } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
-import { ownerIn, withDeployLabels } from './stateful.ts';
+import { deployedAs, ownerIn, withDeployLabels } from './stateful.ts';
+
+export interface LabelTarget {
+  readonly stack: string;
+  /** The stack's present services. */
+  readonly services: readonly ApiService[];
+  readonly hasEngineLabels: boolean;
+}
 
 /** Replaces the fields that stack files lack by natswarm's labels for them. */
-export function withFieldsLabelled(project: ComposeProject, stack: string): ComposeProject {
-  const { services = {} } = project;
+export function withFieldsLabelled(project: ComposeProject, target: LabelTarget): ComposeProject {
+  const services = withSidecarPortsMoved(project.services ?? {});
   const entries = Object.entries(services).map(([name, given]) => {
-    const service = asSidecar(
-      withHostAlias(withPortBindings(withPrivileges(withRoutes(given))), services),
-      services,
-      stack,
-    );
-    const hasPolicy =
-      (given.restart ?? given.deploy?.restart_policy) !== undefined || isComposeJob(name, services);
+    const confined = withPrivileges(withRoutes(given));
+    const bound = withPortBindings(target.hasEngineLabels ? withEngineLabels(confined) : confined);
+    const service = asSidecar(withHostAlias(bound, services), services, target.stack);
+    const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
     return [
       name,
-      hasPolicy ? service : withDeployLabels(service, { [restartLabel]: 'unless-done' }),
+      isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service,
     ] as const;
   });
   return { ...project, services: Object.fromEntries(entries) };
+}
+
+/**
+ * Whether a service without a restart policy stays stopped after it exits with 0, as in Compose, or restarts, as in Swarm.
+ * A deployed service keeps its behaviour. A new one that says how many tasks it needs is meant to keep running.
+ */
+function runsOnce(
+  { restart, scale, deploy = {} }: ComposeService,
+  deployed: ApiService | undefined,
+): boolean {
+  if ((restart ?? deploy.restart_policy) !== undefined) return false;
+  if (deployed !== undefined) return canEnd(deployed.Spec);
+  return (deploy.replicas ?? scale) === undefined && deploy.mode !== 'global';
+}
+
+/** A sidecar listens in its owner's network namespace, so the owner publishes its ports. */
+function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
+  const all = Object.values(services);
+  const entries = Object.entries(services).map(([name, { ports = [], ...service }]) => {
+    const moved = all.flatMap((other) => (ownerIn(other) === name ? (other.ports ?? []) : []));
+    const own = ownerIn(service) === undefined ? [...ports, ...moved] : [];
+    return [name, own.length === 0 ? service : { ...service, ports: own }] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Users of Compose are used to routes in container labels. */

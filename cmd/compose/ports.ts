@@ -10,7 +10,9 @@ export interface ComposePort {
   readonly protocol?: string;
 }
 
-const everywhere = ['', '0.0.0.0', '::'];
+/** Whether the port is published on one address only. */
+export const isBound = ({ host_ip: ip = '' }: ComposePort): boolean =>
+  !['', '0.0.0.0', '::'].includes(ip);
 
 /** The ports in the form of stack files, and the only address at which nodes publish them. */
 export function portsOf(
@@ -18,15 +20,18 @@ export function portsOf(
   note: Note,
 ): { readonly ports: readonly Fields[] | undefined; readonly bind?: string } {
   const addresses = new Set(
-    ports.map(({ host_ip: ip = '' }) => (everywhere.includes(ip) ? '' : ip)),
+    // the address applies to the routing mesh, so a host-mode port without one does not count
+    ports
+      .filter((port) => port.mode !== 'host' || isBound(port))
+      .map((port) => (isBound(port) ? port.host_ip : '')),
   );
   const [address = ''] = addresses;
   const bind = addresses.size === 1 && isIPv4(address) ? address : undefined;
   // a port that is meant for one address must not be open at all of them
-  const published = ports.filter(({ host_ip: ip = '', target }) => {
-    if (bind !== undefined || everywhere.includes(ip)) return true;
+  const published = ports.filter((port) => {
+    if (bind !== undefined || !isBound(port)) return true;
     note(
-      `ports ${ip}:${target}`,
+      `ports ${port.host_ip}:${port.target}`,
       'not published, because all ports of a service must use the same IPv4 address; use natswarm port-forward to reach it',
     );
     return false;

@@ -50,8 +50,43 @@ export function progressOf(
 const runOf = (one: ApiService['JobStatus']): number => one?.JobIteration?.Index ?? 0;
 
 /** Whether a task that ended well is left as it is. */
-const canEnd = ({ TaskTemplate: task, Labels: labels }: ApiService['Spec']): boolean =>
+export const canEnd = ({ TaskTemplate: task, Labels: labels }: ApiService['Spec']): boolean =>
   mayFinish(labels ?? {}) || /^(?:none|on-failure)$/.test(task.RestartPolicy?.Condition ?? '');
+
+export const mayHaveExited = (service: ApiService): boolean => {
+  const { Mode: mode } = service.Spec;
+  const { running, desired } = taskCounts(service);
+  return !(mode.ReplicatedJob ?? mode.GlobalJob) && canEnd(service.Spec) && running < desired;
+};
+
+export interface ExitedService {
+  readonly name: string;
+  /** Continues the name. */
+  readonly what: string;
+  readonly remedy: string;
+}
+
+/** The services, other than jobs, with tasks that have exited and will not restart. */
+export const exitedServices = (
+  services: readonly ApiService[],
+  tasks: readonly ApiTask[],
+): readonly ExitedService[] =>
+  services.filter(mayHaveExited).flatMap((service) => {
+    const { ID, Spec: spec } = service;
+    const isNever = spec.TaskTemplate.RestartPolicy?.Condition === 'none';
+    const final = isNever ? ['complete', 'failed'] : ['complete'];
+    const exited = slotsOf(tasks.filter(({ ServiceID }) => ServiceID === ID)).filter(([latest]) =>
+      final.includes(latest?.Status.State ?? ''),
+    );
+    if (exited.length === 0) return [];
+    return {
+      name: spec.Name,
+      what: `exited and will not restart (${exited.length}/${taskCounts(service).desired} tasks)`,
+      remedy: mayFinish(spec.Labels ?? {})
+        ? 'To keep it running, set "restart: always" and deploy again.'
+        : 'To keep it running, set "restart: always", or the restart condition "any".',
+    };
+  });
 
 /** The tasks of each slot, the newest first. */
 function slotsOf(tasks: readonly ApiTask[]): readonly (readonly ApiTask[])[] {

@@ -11,6 +11,7 @@ import { type PinTarget, withPin } from './pin.ts';
 import { pathOfMount, pathWithin } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
+import { sourcesOf } from './volumes-from.ts';
 
 /** The swarm, as far as the placement of data depends on it. */
 export interface DeployTarget extends PinTarget {
@@ -29,7 +30,7 @@ export const withDeployLabels = (service: ComposeService, labels: Fields): Compo
 });
 
 export const deployedAs = (
-  { services, stack }: DeployTarget,
+  { services, stack }: Pick<DeployTarget, 'services' | 'stack'>,
   name: string,
 ): ApiService | undefined => services.find(({ Spec }) => Spec.Name === `${stack}_${name}`);
 
@@ -75,7 +76,8 @@ function peersIn(
         ? `volume ${source}`
         : [];
     });
-    return isEverywhere(service) ? [] : [name, ownerIn(service) ?? name, ...local];
+    const sources = sourcesOf(name, services).map((source) => source.name);
+    return isEverywhere(service) ? [] : [name, ownerIn(service) ?? name, ...sources, ...local];
   };
   const group = new Set([first]);
   for (const name of group) {
@@ -98,7 +100,7 @@ function withConfigs(
   const volumes = (service.volumes ?? []).filter((mount) => {
     const path = pathOfMount(mount);
     const inProject = pathWithin(target.projectDir, mount);
-    if (!mount.read_only || inProject === undefined) return true;
+    if (!mount.read_only || mount['x-written-elsewhere'] || inProject === undefined) return true;
     const isDeployed = mounted.some(
       ({ Source = '', Target }) =>
         Source === path || (Target === mount.target && Source.endsWith(`/${inProject}`)),

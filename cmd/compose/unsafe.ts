@@ -1,31 +1,33 @@
+import { bridgeOption } from './bridge-options.ts';
+import { isBound } from './ports.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-type Risk = (service: ComposeService, project: ComposeProject) => unknown;
+type Risk = (service: ComposeService, project: ComposeProject) => boolean;
 
-/** Fields that cannot be deployed, and without which a service would be less secure or lose data. */
+const confinement = /^(?:seccomp|apparmor|label|no-new-privileges)\b/;
+/** Values that confine a container no more than the engine's defaults. */
+const noStricter =
+  /[:=](?:unconfined|disable|false|builtin|docker-default|type:(?:container|container_runtime|spc)_t)$/;
+/** Runtimes that isolate like the default one. Any other may be a sandbox. */
+const plainRuntime = /^(?:|runc|crun|youki|io\.containerd\.runc\.v\d|nvidia(?:-\w+)?|amd|habana)$/;
+
+/** Fields that are left after the translation, and without which a service would lose a protection. */
 const risks: Readonly<Record<string, Risk>> = {
   'network_mode: its traffic would bypass the other container': ({ network_mode: mode = '' }) =>
     /^(service|container):/.test(mode),
-  'security_opt: it would run without this confinement': ({ security_opt: options }) =>
-    options?.some((option) => !/[:=](unconfined|disable|false)$/.test(option)),
-  'runtime: it would run without this sandbox': ({ runtime = 'runc' }) =>
-    !['runc', 'crun', 'nvidia'].includes(runtime),
-  'volumes_from: data would be lost with the container; mount named volumes in both services': ({
-    volumes_from: others,
-  }) => others?.length,
-  'ports: a port in host mode would be open on all addresses': ({ ports }) =>
-    ports?.some(
-      ({ mode, host_ip: ip = '::' }) => mode === 'host' && ip !== '::' && ip !== '0.0.0.0',
-    ),
-  'networks: the restrictions in driver_opts would not apply': ({ networks = {} }, project) =>
-    Object.keys(networks).some((name) => {
-      const options = project.networks?.[name]?.driver_opts ?? {};
-      return (
-        options['com.docker.network.bridge.enable_icc'] === 'false' ||
-        options['com.docker.network.bridge.host_binding_ipv4']
-      );
-    }),
+  'security_opt: it would run without this confinement': ({ security_opt: options = [] }) =>
+    options.some((option) => confinement.test(option) && !noStricter.test(option)),
+  'runtime: it would run without this sandbox': ({ runtime = '' }) => !plainRuntime.test(runtime),
+  'ports: a port in host mode would be open on all addresses until all nodes are upgraded': ({
+    ports = [],
+    network_mode: mode,
+  }) =>
+    mode !== 'host' &&
+    mode !== 'none' &&
+    ports.some((port) => port.mode === 'host' && isBound(port)),
+  'networks: containers could reach each other despite enable_icc': (service, project) =>
+    bridgeOption(service, project, 'enable_icc').some((value) => /^(?:0|f|false)$/i.test(value)),
 };
 
 export const risksIn = (project: ComposeProject, name: string): readonly string[] =>

@@ -27,7 +27,7 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
     files = { ...known, cert: file('cert.pem'), key: file('key.pem'), ca: file('ca.pem') };
   } catch (error) {
     const todo = 'specify the directory written by natswarm client create';
-    return [{ of: 'files', verdict: 'bad', said: errorText(error), todo }];
+    return [{ id: 'client-files', of: 'files', verdict: 'bad', said: errorText(error), todo }];
   }
   const ways = await Promise.all(files.servers.map((server) => managerFindings(server, files)));
   const certificate = certificateFinding(files, Date.now());
@@ -42,8 +42,8 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
 
 /** The managers only return "Authorization Violation", so the cause is looked for here. */
 function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
-  const of = 'certificate';
-  const bad = (said: string, todo = renew): Finding => ({ of, verdict: 'bad', said, todo });
+  const check = { id: 'client-certificate', of: 'certificate' };
+  const bad = (said: string, todo = renew): Finding => ({ ...check, verdict: 'bad', said, todo });
   try {
     const certificate = new X509Certificate(cert);
     const end = Date.parse(certificate.validTo);
@@ -56,8 +56,8 @@ function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
       return bad('was not issued by the cluster whose root is in ca.pem');
     const said = `valid until ${certificate.validTo}`;
     return end - now < soonMs
-      ? { of, verdict: 'warning', said, todo: renew }
-      : { of, verdict: 'ok', said };
+      ? { ...check, verdict: 'warning', said, todo: renew }
+      : { ...check, verdict: 'ok', said };
   } catch (error) {
     return bad(errorText(error));
   }
@@ -65,11 +65,11 @@ function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
 
 async function managerFindings(server: string, files: Files): Promise<readonly Finding[]> {
   const host = server.slice(0, server.lastIndexOf(':'));
-  const way = await portFinding(host, server, 'the bus of a manager');
+  const way = await portFinding('bus-port', host, server, 'the bus of a manager');
   if (way.verdict !== 'ok') return [way];
   const { id, cert, key, ca } = files;
   const tls = { cert, key, ca, servername: 'swarm-manager' };
-  const of = `manager ${server}`;
+  const check = { id: 'client-login', of: `manager ${server}` };
   try {
     const connection = await connect({
       servers: [server],
@@ -79,27 +79,27 @@ async function managerFindings(server: string, files: Files): Promise<readonly F
       timeout: patienceMs,
     });
     await connection.close();
-    return [way, { of, verdict: 'ok', said: 'accepts the client' }];
+    return [way, { ...check, verdict: 'ok', said: 'accepts the client' }];
   } catch (error) {
     const said = errorText(error);
     const todo = said.includes('uthorization')
       ? 'on a manager: natswarm client ls shows the accepted clients'
       : 'if the root CA has been rotated (docker swarm ca --rotate), run on a manager: natswarm client renew DIR; otherwise check that ca.pem belongs to this cluster and that no proxy intercepts the connection';
-    return [way, { of, verdict: 'bad', said, todo }];
+    return [way, { ...check, verdict: 'bad', said, todo }];
   }
 }
 
 async function rightsFinding(dir: string): Promise<Finding> {
-  const of = 'rights';
+  const check = { id: 'client-permissions', of: 'rights' };
   const swarm = await Swarm.connect(dir);
   try {
     const { Name, Allow } = (await swarm.request('client.self')) as {
       readonly Name: string;
       readonly Allow: readonly string[];
     };
-    return { of, verdict: 'ok', said: `${Name} may: ${Allow.join(', ')}` };
+    return { ...check, verdict: 'ok', said: `${Name} may: ${Allow.join(', ')}` };
   } catch (error) {
-    return { of, verdict: 'bad', said: errorText(error) };
+    return { ...check, verdict: 'bad', said: errorText(error) };
   } finally {
     await swarm.close();
   }

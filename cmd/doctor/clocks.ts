@@ -6,13 +6,13 @@ const skewMs = { warning: 5_000, bad: 60_000 } as const;
 
 /** @param aheadMs undefined if it could not be measured */
 export function clockFinding(name: string, aheadMs: number | undefined): Finding {
-  const of = `clock of ${name}`;
-  if (aheadMs === undefined) return { of, verdict: 'unknown', said: 'could not be checked' };
+  const check = { id: 'clock', of: `clock of ${name}` };
+  if (aheadMs === undefined) return { ...check, verdict: 'unknown', said: 'could not be checked' };
   const apartMs = Math.abs(aheadMs);
   const said = `${Math.round(apartMs / 1_000)} s ${aheadMs < 0 ? 'behind' : 'ahead of'} this node`;
-  if (apartMs < skewMs.warning) return { of, verdict: 'ok', said };
+  if (apartMs < skewMs.warning) return { ...check, verdict: 'ok', said };
   const todo = 'synchronize both clocks with NTP: certificates and schedules depend on them';
-  return { of, verdict: apartMs < skewMs.bad ? 'warning' : 'bad', said, todo };
+  return { ...check, verdict: apartMs < skewMs.bad ? 'warning' : 'bad', said, todo };
 }
 
 /** Compares the daemons' clocks with that of the node `self`. */

@@ -6,6 +6,7 @@ import { errorText } from '../../domain/errors.ts';
 import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { skewFindings } from './clocks.ts';
+import { exitedFindings } from './exited.ts';
 import { type Finding, renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';
@@ -32,9 +33,10 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   if (info?.Swarm.ControlAvailable === true) {
     const trees = askDaemonJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1', 'GET');
     const checks = [
-      findHost(host).then(swarmFindings).catch(unchecked('swarm')),
-      findHost(host).then(volumeFindings).catch(unchecked('volumes')),
-      trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clocks')),
+      findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm')),
+      findHost(host).then(exitedFindings).catch(unchecked('service-exited', 'services')),
+      findHost(host).then(volumeFindings).catch(unchecked('volume-notice', 'volumes')),
+      trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clock', 'clocks')),
     ];
     findings.push(...(await Promise.all(checks)).flat());
   }
@@ -53,7 +55,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     )),
     ...[
       await nodeFindings(NodeID, join(runDir, 'network', 'tables'), settings.imagePort).catch(
-        unchecked('other nodes'),
+        unchecked('other-nodes', 'other nodes'),
       ),
     ].flat(),
   );
@@ -66,6 +68,7 @@ const daemonSettings = (): Config =>
   readConfig(addDaemonOptions(new Command()).parse([], { from: 'user' }));
 
 const away = (said: string): Finding => ({
+  id: 'daemon',
   of: 'daemon',
   verdict: 'bad',
   said,
@@ -83,11 +86,12 @@ function daemonFindings({
   const engine = `Docker Engine ${ServerVersion}`;
   return [
     complaint === ''
-      ? { of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
-      : { of: 'daemon', verdict: 'bad', said: complaint },
+      ? { id: 'daemon', of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
+      : { id: 'daemon', of: 'daemon', verdict: 'bad', said: complaint },
     LiveRestoreEnabled === true
-      ? { of: 'engine', verdict: 'ok', said: engine }
+      ? { id: 'engine', of: 'engine', verdict: 'ok', said: engine }
       : {
+          id: 'engine',
           of: 'engine',
           verdict: 'warning',
           said: `${engine}; restarting it stops its containers`,

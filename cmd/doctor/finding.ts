@@ -3,9 +3,14 @@ import { errorText } from '../../domain/errors.ts';
 /** `bad`: a function does not work. `unknown`: the check was not possible. */
 export type FindingLevel = 'ok' | 'warning' | 'bad' | 'unknown';
 
-export interface Finding {
+export interface Check {
+  /** Names the check for programs, and never changes. A check of several objects has a finding for each. */
+  readonly id: string;
   /** What was checked. */
   readonly of: string;
+}
+
+export interface Finding extends Check {
   readonly verdict: FindingLevel;
   readonly said: string;
   /** What to do; absent if nothing needs to be done. */
@@ -14,11 +19,12 @@ export interface Finding {
 
 /** A rejection handler for a check that could not run. */
 export const unchecked =
-  (of: string) =>
+  (id: string, of: string) =>
   (error: unknown): Finding => {
     const text = errorText(error);
     const isDenied = /permission denied|not permitted|must be root/i.test(text);
     return {
+      id,
       of,
       verdict: 'unknown',
       said: `could not be checked: ${isDenied ? 'permission denied' : text}`,

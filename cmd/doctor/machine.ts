@@ -10,12 +10,12 @@ import { networksFindings } from './networks.ts';
 
 export const machineFindings = async (stateDir: string): Promise<readonly Finding[]> => [
   ...(await networksFindings(stateDir)),
-  await disk(stateDir).catch(unchecked('disk')),
+  await disk(stateDir).catch(unchecked('disk', 'disk')),
   ...(await readdir(stateDir)
     .catch(ifMissing([]))
     .then(
       () => certificate(stateDir, Date.now()),
-      (error: unknown) => [unchecked('certificate')(error)],
+      (error: unknown) => [unchecked('certificate', 'certificate')(error)],
     )),
 ];
 
@@ -24,7 +24,7 @@ export function certificate(stateDir: string, now: number): readonly Finding[] {
   const times = certificateTimes(new NodeFiles(stateDir));
   if (times === undefined) return [];
   const { endsAt, renewBy } = times;
-  const finding = { of: 'certificate', said: endText(endsAt, now) };
+  const finding = { id: 'certificate', of: 'certificate', said: endText(endsAt, now) };
   if (now < renewBy) return [{ ...finding, verdict: 'ok' }];
   const todo =
     endsAt > now
@@ -34,12 +34,13 @@ export function certificate(stateDir: string, now: number): readonly Finding[] {
 }
 
 async function disk(stateDir: string): Promise<Finding> {
-  const of = 'disk';
+  const check = { id: 'disk', of: 'disk' };
   const space = await spaceOf(stateDir).catch(ifMissing(undefined));
-  if (space === undefined) return { of, verdict: 'unknown', said: `${stateDir} does not exist` };
+  if (space === undefined)
+    return { ...check, verdict: 'unknown', said: `${stateDir} does not exist` };
   const said = `${Math.round(space.free / 2 ** 20)} MiB available for ${stateDir}`;
   const room = roomOf(space, 'enough');
-  if (room === 'enough') return { of, verdict: 'ok', said };
+  if (room === 'enough') return { ...check, verdict: 'ok', said };
   const todo = 'free up disk space: as it runs out, a manager rejects status reports and commands';
-  return { of, verdict: room === 'none' ? 'bad' : 'warning', said, todo };
+  return { ...check, verdict: room === 'none' ? 'bad' : 'warning', said, todo };
 }

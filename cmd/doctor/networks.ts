@@ -14,7 +14,7 @@ import { changeText, loadText, type Shape } from '../../netplane/firewall/rulese
 import { ifNoRules, isInconclusive, run } from '../../netplane/run.ts';
 import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { isLocal } from '../../daemon/node/addresses.ts';
-import { type Finding, unchecked } from './finding.ts';
+import { type Check, type Finding, unchecked } from './finding.ts';
 
 /** The checks leave nothing behind: the namespace ends with the program. */
 const apart = ['unshare', '--net'] as const;
@@ -24,51 +24,51 @@ const vxlan = 'link add probe type vxlan id 1 dstport 4789 nolearning proxy\n';
 /** Checks by experiment what the cluster's networks need of this machine. */
 export const networksFindings = (stateDir: string): Promise<readonly Finding[]> =>
   Promise.all([
-    tried('overlay networks', async () => {
+    tried({ id: 'overlay-networks', of: 'overlay networks' }, async () => {
       await run([...apart, 'ip', '-batch', '-'], vxlan);
       return `the kernel supports VXLAN, with ${await versionOf('ip', '-Version')}`;
     }),
-    tried('virtual IPs and ports', async () => {
+    tried({ id: 'virtual-ips', of: 'virtual IPs and ports' }, async () => {
       await run([...apart, 'nft', '-f', '-'], exampleRules(false));
       return `${await versionOf('nft', '--version')} and the kernel accept natswarm’s rules`;
     }),
     tried(
-      'IPv6 networks',
+      { id: 'ipv6-networks', of: 'IPv6 networks' },
       async () => {
         await run([...apart, 'nft', '-f', '-'], exampleRules(true));
         return 'the kernel accepts natswarm’s rules for them';
       },
       'warning',
     ),
-    tried('client source IPs', keepsClients, 'warning'),
-    tried('bridge filtering', async () => {
+    tried({ id: 'client-source-ips', of: 'client source IPs' }, keepsClients, 'warning'),
+    tried({ id: 'bridge-filtering', of: 'bridge filtering' }, async () => {
       const file = '/proc/sys/net/bridge/bridge-nf-call-iptables';
       await readFile(file).catch(() => run(['modprobe', 'br_netfilter']));
       return 'the kernel has br_netfilter';
     }),
-    tried('connections to lost tasks', async () => {
+    tried({ id: 'connection-cleanup', of: 'connections to lost tasks' }, async () => {
       return `${await versionOf('conntrack', '--version')} closes them`;
     }),
     forwarding(),
-    engineRules().catch(unchecked('Docker firewall rules')),
-    firewalls().catch(unchecked('other firewalls')),
+    engineRules().catch(unchecked('docker-firewall', 'Docker firewall rules')),
+    firewalls().catch(unchecked('other-firewalls', 'other firewalls')),
     encryption(),
     nameServers(),
-    ownAddress(stateDir).catch(unchecked('node address')),
+    ownAddress(stateDir).catch(unchecked('node-address', 'node address')),
   ]);
 
 async function tried(
-  of: string,
+  check: Check,
   probe: () => Promise<string>,
   verdict: 'bad' | 'warning' = 'bad',
 ): Promise<Finding> {
   try {
-    return { of, verdict: 'ok', said: await probe() };
+    return { ...check, verdict: 'ok', said: await probe() };
   } catch (error) {
-    if (isInconclusive(error)) return unchecked(of)(error);
+    if (isInconclusive(error)) return unchecked(check.id, check.of)(error);
     const why = errorText(error);
     const todo = todoFor(why);
-    return { of, verdict, said: why, ...(todo !== undefined && { todo }) };
+    return { ...check, verdict, said: why, ...(todo !== undefined && { todo }) };
   }
 }
 
@@ -116,68 +116,68 @@ async function keepsClients(): Promise<string> {
 }
 
 async function forwarding(): Promise<Finding> {
-  const of = 'forwarding';
+  const check = { id: 'ip-forwarding', of: 'forwarding' };
   const value = await readFile('/proc/sys/net/ipv4/ip_forward', 'utf8');
-  if (value.trim() === '1') return { of, verdict: 'ok', said: 'net.ipv4.ip_forward is 1' };
+  if (value.trim() === '1') return { ...check, verdict: 'ok', said: 'net.ipv4.ip_forward is 1' };
   const todo =
     'sysctl -w net.ipv4.ip_forward=1, and find out what disabled it: Docker needs it, too';
   const said = 'published ports do not work: net.ipv4.ip_forward is 0';
-  return { of, verdict: 'bad', said, todo };
+  return { ...check, verdict: 'bad', said, todo };
 }
 
 /** An engine with iptables creates them at its start, and does not notice when they are removed. */
 async function engineRules(): Promise<Finding> {
-  const of = 'Docker firewall rules';
+  const check = { id: 'docker-firewall', of: 'Docker firewall rules' };
   const lists = [
     ['iptables', '--wait', '-S', 'FORWARD'],
     ['iptables', '--wait', '-t', 'nat', '-S', 'PREROUTING'],
   ] as const;
   const rules = await Promise.all(lists.map((list) => run(list).catch(ifNoRules)));
   if (rules.every((text) => text.includes('-j DOCKER')))
-    return { of, verdict: 'ok', said: 'its chains are in iptables' };
+    return { ...check, verdict: 'ok', said: 'its chains are in iptables' };
   const tables = await run(['nft', 'list', 'tables']).catch(ifNoRules);
   if (tables.includes('docker-bridges'))
-    return { of, verdict: 'ok', said: 'its tables are in nftables' };
+    return { ...check, verdict: 'ok', said: 'its tables are in nftables' };
   const settings = await readFile('/etc/docker/daemon.json', 'utf8').catch(ifMissing(''));
   if (/"iptables"\s*:\s*false/.test(settings))
-    return { of, verdict: 'ok', said: 'it is configured to create none' };
+    return { ...check, verdict: 'ok', said: 'it is configured to create none' };
   const todo =
     'restart the engine (with live-restore, containers keep running), unless it is configured to create none (iptables=false)';
   const said =
     'another program has removed them: containers have no external access, and no ports can be published';
-  return { of, verdict: 'bad', said, todo };
+  return { ...check, verdict: 'bad', said, todo };
 }
 
 /** natswarm opens them for names and ports, but not for what containers send elsewhere: that is up to the author of the rules. */
 async function firewalls(): Promise<Finding> {
-  const of = 'other firewalls';
+  const check = { id: 'other-firewalls', of: 'other firewalls' };
   const firewall = new HostFirewall(run);
   const blocking = names.tunnel in networkInterfaces() ? await firewall.blocking(names) : [];
   if (blocking.length > 0) {
     const said = `${blocking.join(', ')}: drops encrypted network traffic`;
     return {
-      of,
+      ...check,
       verdict: 'bad',
       said,
       todo: `allow ${sealedPort}/udp on the interface ${names.tunnel}; natswarm's log says why it could not`,
     };
   }
   const closed = await firewall.closedTo(names);
-  if (closed.length === 0) return { of, verdict: 'ok', said: 'container traffic is allowed' };
+  if (closed.length === 0) return { ...check, verdict: 'ok', said: 'container traffic is allowed' };
   const said = `${closed.join(', ')}: drops container traffic to other networks and the Internet`;
   const todo = `accept it there: iifname "${names.bridges}" accept (iptables: -i ns-+ -j ACCEPT)`;
-  return { of, verdict: 'warning', said, todo };
+  return { ...check, verdict: 'warning', said, todo };
 }
 
 async function encryption(): Promise<Finding> {
-  const of = 'encrypted networks';
+  const check = { id: 'encrypted-networks', of: 'encrypted networks' };
   const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, file: '', run });
-  if (await tunnel.isPossible()) return { of, verdict: 'ok', said: 'WireGuard is available' };
-  if (process.getuid?.() !== 0) return unchecked(of)('permission denied');
+  if (await tunnel.isPossible()) return { ...check, verdict: 'ok', said: 'WireGuard is available' };
+  if (process.getuid?.() !== 0) return unchecked(check.id, check.of)('permission denied');
   const todo =
     'install wireguard-tools, and wireguard-go, which needs /dev/net/tun, if the kernel has no WireGuard';
   return {
-    of,
+    ...check,
     verdict: 'warning',
     said: 'no WireGuard: this node gets no tasks on encrypted networks',
     todo,
@@ -185,25 +185,26 @@ async function encryption(): Promise<Finding> {
 }
 
 async function nameServers(): Promise<Finding> {
-  const of = 'external DNS';
+  const check = { id: 'external-dns', of: 'external DNS' };
   const servers = nameserversIn(await readFile('/etc/resolv.conf', 'utf8').catch(() => ''));
-  if (servers.length > 0) return { of, verdict: 'ok', said: `forwarded to ${servers.join(', ')}` };
+  if (servers.length > 0)
+    return { ...check, verdict: 'ok', said: `forwarded to ${servers.join(', ')}` };
   const said = 'forwarded to localhost: /etc/resolv.conf lists no nameserver IP address';
   const todo =
     'put a line such as "nameserver 192.0.2.53" there, unless this machine is a name server';
-  return { of, verdict: 'warning', said, todo };
+  return { ...check, verdict: 'warning', said, todo };
 }
 
 async function ownAddress(stateDir: string): Promise<Finding> {
-  const of = 'node address';
+  const check = { id: 'node-address', of: 'node address' };
   const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(ifMissing(undefined));
-  if (text === undefined) return { of, verdict: 'ok', said: 'none yet: not in a swarm' };
+  if (text === undefined) return { ...check, verdict: 'ok', said: 'none yet: not in a swarm' };
   const { advertiseHost: host, advertisesOwn } = parseJson(text) as NodeIdentity;
-  if (isLocal(host, networkInterfaces())) return { of, verdict: 'ok', said: host };
+  if (isLocal(host, networkInterfaces())) return { ...check, verdict: 'ok', said: host };
   if (advertisesOwn !== true)
-    return { of, verdict: 'ok', said: `${host}, which is forwarded to this machine` };
+    return { ...check, verdict: 'ok', said: `${host}, which is forwarded to this machine` };
   const said = `${host}, which this machine does not have now: other nodes cannot reach it`;
   const todo =
     'restore the VPN or the interface; if the address has changed permanently, start the daemon with --advertise-addr';
-  return { of, verdict: 'bad', said, todo };
+  return { ...check, verdict: 'bad', said, todo };
 }

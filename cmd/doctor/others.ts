@@ -30,8 +30,18 @@ export async function managerFindings(
   const all = addrs.map(async (addr): Promise<readonly Finding[]> => {
     const host = addr.slice(0, addr.lastIndexOf(':'));
     return [
-      await portFinding(host, addr, 'nodes join and renew their certificates at this port'),
-      await portFinding(host, `${host}:7946`, 'the bus: without it this node receives no work'),
+      await portFinding(
+        'join-port',
+        host,
+        addr,
+        'nodes join and renew their certificates at this port',
+      ),
+      await portFinding(
+        'bus-port',
+        host,
+        `${host}:7946`,
+        'the bus: without it this node receives no work',
+      ),
       ...(withClocks ? [await clock(addr)] : []),
     ];
   });
@@ -39,15 +49,20 @@ export async function managerFindings(
 }
 
 /** Whether a port answers; `purpose` is what it is needed for. */
-export async function portFinding(host: string, addr: string, purpose: string): Promise<Finding> {
-  const of = `${addr}/tcp`;
+export async function portFinding(
+  id: string,
+  host: string,
+  addr: string,
+  purpose: string,
+): Promise<Finding> {
+  const check = { id, of: `${addr}/tcp` };
   const outcome = await knock(host, Number(addr.slice(addr.lastIndexOf(':') + 1)));
-  if (outcome === 'open') return { of, verdict: 'ok', said: 'reachable' };
+  if (outcome === 'open') return { ...check, verdict: 'ok', said: 'reachable' };
   const todo =
     outcome === 'refused'
       ? 'check whether natswarm runs there'
       : 'allow it in the firewalls between the two machines';
-  return { of, verdict: 'bad', said: `${outcome} (${purpose})`, todo };
+  return { ...check, verdict: 'bad', said: `${outcome} (${purpose})`, todo };
 }
 
 /**
@@ -125,9 +140,9 @@ export async function nodeFindings(
   const all = [...nodes.values()].map(async ({ id, addr, mesh }) => {
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr)) return [apart(addr, ownAddr)];
     const checks = [size(addr), images(addr, imagePort)];
-    if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay networks', mesh.address, own));
+    if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
     if (mesh && encrypted.has(id) && encrypted.has(self))
-      checks.push(udpPath(addr, wireguardPort, 'encrypted networks', tunnelAddress(mesh.index)));
+      checks.push(udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index)));
     return Promise.all(checks);
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
@@ -137,17 +152,18 @@ export async function nodeFindings(
 
 /** A node need not give images to others, and earlier versions do not. */
 async function images(addr: string, port: number): Promise<Finding> {
-  const of = `${addr}:${port}/tcp`;
+  const check = { id: 'image-port', of: `${addr}:${port}/tcp` };
   const outcome = await knock(addr, port);
-  if (outcome === 'open') return { of, verdict: 'ok', said: 'answers' };
+  if (outcome === 'open') return { ...check, verdict: 'ok', said: 'answers' };
   if (outcome === 'refused')
-    return { of, verdict: 'unknown', said: 'this node does not serve images to other nodes' };
+    return { ...check, verdict: 'unknown', said: 'this node does not serve images to other nodes' };
   const todo = 'allow it in the firewalls between the two machines';
   const said = 'no response: locally built images cannot be transferred from that node';
-  return { of, verdict: 'warning', said, todo };
+  return { ...check, verdict: 'warning', said, todo };
 }
 
 const apart = (addr: string, own: string): Finding => ({
+  id: 'address-family',
   of: `route to ${addr}`,
   verdict: 'bad',
   said: `this node is at ${own}: networks cannot connect IPv4 and IPv6 nodes`,
@@ -158,15 +174,16 @@ const apart = (addr: string, own: string): Finding => ({
 async function udpPath(
   addr: string,
   port: number,
-  what: string,
+  kind: 'overlay' | 'encrypted',
   inner: string,
   own?: string,
 ): Promise<Finding> {
-  const of = `${addr}:${port}/udp`;
+  const check = { id: `${kind}-port`, of: `${addr}:${port}/udp` };
+  const what = `${kind} networks`;
   if ((await knock(inner, probePort, own)) !== 'no response')
-    return { of, verdict: 'ok', said: `traffic for ${what} passes in both directions` };
+    return { ...check, verdict: 'ok', said: `traffic for ${what} passes in both directions` };
   return {
-    of,
+    ...check,
     verdict: 'bad',
     said: `no response to probes for ${what}`,
     todo: `allow UDP port ${port} in both directions`,
@@ -174,18 +191,18 @@ async function udpPath(
 }
 
 async function size(addr: string): Promise<Finding> {
-  const of = `path MTU to ${addr}`;
+  const check = { id: 'path-mtu', of: `path MTU to ${addr}` };
   if (isIP(addr) === 0 || !(await comesBack(addr, 1)))
     return {
-      of,
+      ...check,
       verdict: 'unknown',
       said: 'the MTU could not be checked: its firewall drops the probes',
     };
   if (await comesBack(addr, fullBytesTo(addr)))
-    return { of, verdict: 'ok', said: '1500-byte packets pass' };
+    return { ...check, verdict: 'ok', said: '1500-byte packets pass' };
   const todo =
     'lower --opt com.docker.network.driver.mtu on the networks: path MTU minus 50 bytes (70 over IPv6, 130 if encrypted)';
-  return { of, verdict: 'warning', said: '1500-byte packets are dropped', todo };
+  return { ...check, verdict: 'warning', said: '1500-byte packets are dropped', todo };
 }
 
 /** Whether the other machine refuses the datagram. */

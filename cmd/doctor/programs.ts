@@ -4,6 +4,7 @@ import { isInconclusive, run } from '../../netplane/run.ts';
 import type { Finding } from './finding.ts';
 
 export const restic: Requirement = {
+  id: 'restic',
   name: 'restic',
   oldest: '0.19.1',
   todo: 'run "natswarm node upgrade --reinstall" or deploy/install, or install restic 0.19.1 or newer as /usr/local/lib/natswarm/bin/restic',
@@ -49,23 +50,25 @@ export function resticFinding(output: string | undefined): Finding {
 
 /** At most a warning: only volume moves need rsync. */
 export function rsyncFinding(output: string | undefined): Finding {
-  const of = 'rsync';
-  if (output !== undefined) return { of, verdict: 'ok', said: versionIn(output) ?? 'installed' };
+  const check = { id: 'program-rsync', of: 'rsync' };
+  if (output !== undefined)
+    return { ...check, verdict: 'ok', said: versionIn(output) ?? 'installed' };
   const said = 'not found; "natswarm volume move" needs it on both nodes';
-  return { of, verdict: 'warning', said, todo: 'install rsync' };
+  return { ...check, verdict: 'warning', said, todo: 'install rsync' };
 }
 
 /** @param said the program's output; undefined if it does not run */
 export function programFinding(
-  { name: of, oldest, todo }: Requirement,
+  { id, name, oldest, todo }: Requirement,
   said: string | undefined,
 ): Finding {
-  if (said === undefined) return { of, verdict: 'bad', said: 'not found', todo };
+  const check = { id: `program-${id}`, of: name };
+  if (said === undefined) return { ...check, verdict: 'bad', said: 'not found', todo };
   const version = versionIn(said);
   if (version === undefined)
-    return { of, verdict: 'unknown', said: 'it does not report its version' };
+    return { ...check, verdict: 'unknown', said: 'it does not report its version' };
   const wanted = `${version}; ${oldest} or newer is needed`;
   return isOlder(version, oldest)
-    ? { of, verdict: 'bad', said: wanted, todo }
-    : { of, verdict: 'ok', said: wanted };
+    ? { ...check, verdict: 'bad', said: wanted, todo }
+    : { ...check, verdict: 'ok', said: wanted };
 }

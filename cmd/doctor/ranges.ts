@@ -25,8 +25,8 @@ function findingOf(name: string, subnet: string, routes: readonly Route[]): read
     return own && range && !device.startsWith('ns') && overlap(own, range);
   });
   if (route === undefined) return [];
-  const of = `addresses of ${name}`;
+  const check = { id: 'subnet-overlap', of: `addresses of ${name}` };
   const said = `${subnet} overlaps a route on ${route.device} (${route.to}): containers on ${name} cannot reach that network`;
   const todo = 'if they need to, give the network another --subnet; everything else is reachable';
-  return [{ of, verdict: 'warning', said, todo }];
+  return [{ ...check, verdict: 'warning', said, todo }];
 }

@@ -10,7 +10,8 @@ const patienceMs = 10_000;
 /** Returns what is wrong in the swarm, as a manager shows it on the live page. */
 export async function swarmFindings(host: DaemonHost): Promise<readonly Finding[]> {
   const { troubles } = await wholeState(host);
-  return troubles.map(({ title, what, why }) => ({
+  return troubles.map(({ kind, title, what, why }) => ({
+    id: kind,
     of: title,
     verdict: 'warning',
     said: what,

@@ -17,10 +17,18 @@ export async function volumeFindings(host: DaemonHost): Promise<readonly Finding
   const verdict = 'warning';
   return [
     ...notices.map(
-      ({ Name, Message, Remedy }): Finding => ({ of: Name, verdict, said: Message, todo: Remedy }),
+      ({ Name, Message, Remedy }): Finding => ({
+        id: 'volume-notice',
+        of: Name,
+        verdict,
+        said: Message,
+        todo: Remedy,
+      }),
     ),
     ...volumes.flatMap(({ ID, Warnings }) =>
-      Warnings.map((said): Finding => ({ of: `volume ${ID}`, verdict, said })),
+      Warnings.map(
+        (said): Finding => ({ id: 'volume-warning', of: `volume ${ID}`, verdict, said }),
+      ),
     ),
   ];
 }

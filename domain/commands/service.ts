@@ -1,6 +1,7 @@
 import { daemonFault, Fault } from '../errors.ts';
 import {
   connectionsLevel,
+  copiesLevel,
   homesLevel,
   jobsLevel,
   movesLevel,
@@ -20,6 +21,7 @@ import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orch
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
+import { checkEngineLabels } from '../spec/engine-labels.ts';
 import { envSecretsOf } from '../spec/env-secrets.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
@@ -71,6 +73,8 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
       homesLevel,
       'labels for volumes, backups, sidecars, restarts and single ports',
     );
+  if (checkEngineLabels(spec))
+    requireFeature(view, copiesLevel, 'labels for security options, host ports and shared volumes');
   if (envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels).size > 0)
     requireFeature(view, proxyLevel, 'secrets as environment variables');
   if (runsPlugin(spec.TaskTemplate))

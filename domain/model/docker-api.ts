@@ -59,6 +59,7 @@ export interface Spec {
   readonly TaskTemplate: {
     readonly ContainerSpec?: {
       readonly Image?: string;
+      readonly Labels?: Labels | null;
       readonly Mounts?: readonly ApiMount[] | null;
       readonly Secrets?: readonly Reference[] | null | undefined;
       readonly Configs?: readonly Reference[] | null | undefined;

@@ -12,6 +12,7 @@ import type {
   DiscreteOrNamedResource,
   EndpointSpec,
   Labels,
+  Mount,
   NodeRole,
   NodeSpec,
   PortConfig,
@@ -370,6 +371,8 @@ export interface Task extends Stored {
   readonly isStranded?: boolean;
   /** For a sidecar: the task whose network namespace it joins. */
   readonly owner?: { readonly id: string; readonly container: string };
+  /** The anonymous volumes of other services that it mounts. */
+  readonly volumesFrom?: readonly Mount[];
   /** The run of the job to which it belongs (`jobRunOf`). */
   readonly run?: number;
   /** Its addresses on the cluster's networks, in the order of its spec, the ingress network last; absent until they are allocated. */

@@ -4,6 +4,7 @@ import type { VolumeCopy } from '../model/volume-home.ts';
 import { isHere } from '../network/table.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
+import { volumeSourcesIn } from '../spec/engine-labels.ts';
 import { keepsAnonymous, volumePeersIn } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -32,6 +33,7 @@ import { donorsOf, isDonor } from '../volumes/takeover.ts';
 import { explainRefusal } from './explain.ts';
 import { type Filter, onNode, readyFilter } from './filter.ts';
 import type { NodeSet } from './node-set.ts';
+import { volumesFrom } from './volumes-from.ts';
 
 /** A deploy creates its services one by one. For so long the first waits for the others, ms. */
 const peersWaitMs = 30_000;
@@ -43,7 +45,7 @@ export interface Affinity {
   /** Explains why the last attempt has failed, if a volume is the reason. */
   readonly explain: (nodes: NodeSet) => string | undefined;
   /** Records the choice, and returns further fields of the task. */
-  readonly take: (nodeId: string) => Pick<Task, 'owner'> & Expectations;
+  readonly take: (nodeId: string) => Pick<Task, 'owner' | 'volumesFrom'> & Expectations;
 }
 
 interface Need extends VolumeClaim {
@@ -51,16 +53,17 @@ interface Need extends VolumeClaim {
   readonly copies: readonly VolumeCopy[];
 }
 
+const followsOtherService = ({ spec }: Task): boolean =>
+  ownerNameOf(spec) !== undefined || volumeSourcesIn(spec.ContainerSpec.Labels).length > 0;
+
 /** Whether the task is placed by its volumes or its owner, and not like any other task of its service. */
 export const hasAffinity = (view: View, task: Task): boolean =>
-  ownerNameOf(task.spec) !== undefined ||
-  localClaimsOf(view, task).length > 0 ||
-  isDonor(view, task);
+  followsOtherService(task) || localClaimsOf(view, task).length > 0 || isDonor(view, task);
 
 /** The same for waiting tasks with the spec of `first`. Only anonymous volumes and sidecars differ between slots. */
 export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
   if (!tracksVolumes(view)) return false;
-  if (ownerNameOf(first.spec) !== undefined) return true;
+  if (followsOtherService(first)) return true;
   if (first.nodeId !== '') return false;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
   const donors = donorsOf(view, first.serviceId);
@@ -83,6 +86,8 @@ export function affinityOf(
 ): Affinity | Wait {
   const owner = ownerFor(view, task);
   if (owner !== undefined && 'err' in owner) return owner;
+  const shared = volumesFrom(view, task);
+  if ('err' in shared) return shared;
   const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
   if ('err' in needs) return needs;
   const donor = donorsOf(view, task.serviceId).get(task.slot);
@@ -97,10 +102,12 @@ export function affinityOf(
     ...(owner
       ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
       : []),
+    ...shared.required,
     ...pinned.map(atHome),
     ...needs.map(avoidLeftovers),
   ];
   const preferred = [
+    ...shared.preferred,
     ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
@@ -126,6 +133,7 @@ export function affinityOf(
       if (!backupPlanOf(task.spec)) for (const need of needs) homes.bind(need, nodeId);
       return {
         ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
+        ...(shared.mounts.length > 0 && { volumesFrom: shared.mounts }),
         ...expectationsOf(view, task, needs, nodeId),
       };
     },

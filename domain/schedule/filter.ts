@@ -1,5 +1,6 @@
 import {
   dependenciesLevel,
+  copiesLevel,
   homesLevel,
   levelOf,
   networksLevel,
@@ -16,6 +17,7 @@ import { isProxyNetwork } from '../proxy/service.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
+import { hasEngineLabels } from '../spec/engine-labels.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { hasEnvSecrets } from '../spec/env-secrets.ts';
 import { clusterNetworks, localDrivers, localNetworks } from '../spec/networks.ts';
@@ -51,6 +53,7 @@ export function filtersOf(
     ...networks(task, view),
     ...dependencies(task.spec),
     ...sidecarsAndBackups(task.spec),
+    ...engineOptions(task.spec),
     ...routesAndVariables(task, view),
     ...constraints(task.spec),
     ...platforms(task.spec),
@@ -196,6 +199,17 @@ const sidecarsAndBackups = (spec: TaskSpec): readonly Filter[] =>
         onNode(
           ({ description }) => levelOf(description) >= homesLevel,
           'natswarm is too old for sidecars and backups on',
+        ),
+      ]
+    : [];
+
+/** Older nodes would ignore these labels, and open a port on all addresses. */
+const engineOptions = (spec: TaskSpec): readonly Filter[] =>
+  hasEngineLabels(spec.ContainerSpec.Labels)
+    ? [
+        onNode(
+          ({ description }) => levelOf(description) >= copiesLevel,
+          'natswarm is too old for security options, bound host ports and shared volumes on',
         ),
       ]
     : [];

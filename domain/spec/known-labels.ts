@@ -6,6 +6,7 @@ import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
 import { clusterLabels } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
+import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
 import { httpLabels } from './http-labels.ts';
@@ -40,6 +41,7 @@ export const knownLabels = {
     groupsLabel,
     envSecretsLabel,
     noNewPrivilegesLabel,
+    ...Object.values(engineLabels),
     ...Object.values(backupLabels),
   ],
   cluster: [...clusterLabels, volumeLabels.policy],

@@ -162,6 +162,25 @@ export const labelDescriptions = {
     value: '`true` or `false`',
     description: 'Sets `NoNewPrivileges`, for which stack files have no field.',
   },
+  'natswarm.security-opt': {
+    value: 'space-separated list, such as `apparmor=strict label=type:svirt_apache_t`',
+    description: "Sets the container's AppArmor profile and SELinux label.",
+  },
+  'natswarm.publish.bind-host-ports': {
+    value: 'list, such as `8080:80/tcp=127.0.0.1`',
+    description:
+      'Binds host-mode ports to IPv4 or IPv6 addresses. Use 0 for a published port that the engine chooses.',
+  },
+  'natswarm.volumes.from': {
+    value: 'up to 64 full service names, each optionally with `:ro`',
+    description:
+      "Mounts the anonymous volumes of these services' first replicas, and runs on their node.",
+  },
+  'natswarm.volumes.shared': {
+    value: '`true`',
+    description:
+      'Lets other services name this one in `natswarm.volumes.from`. Requires `natswarm.volumes.anonymous=keep`.',
+  },
   'natswarm.backup': {
     value: '`stop`, `dump` or `dump-tar`',
     description:

@@ -8,6 +8,7 @@ import { type Template, templateFrom } from '../model/template.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { isHere } from '../network/table.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { volumeSourcesIn } from '../spec/engine-labels.ts';
 import { templateDataOf } from '../spec/template/data.ts';
 import { expandTemplate, isTemplate } from '../spec/template/template.ts';
 import {
@@ -74,9 +75,14 @@ export const localClaimsOf = (view: View, task: Claimant): readonly VolumeClaim[
 
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
-  const anonymous = keepsAnonymous(task.serviceLabels)
-    ? [...view.where('home', 'anonymousOf', `${task.serviceId}.${task.slot}`)]
-    : [];
+  const sources = volumeSourcesIn(task.spec.ContainerSpec?.Labels)
+    .flatMap(({ name }) => view.serviceByName(name) ?? [])
+    .map(firstSlotOf);
+  const anonymous = [task, ...sources]
+    .filter(({ serviceLabels }) => keepsAnonymous(serviceLabels))
+    .flatMap(({ serviceId, slot }) => [
+      ...view.where('home', 'anonymousOf', `${serviceId}.${slot}`),
+    ]);
   if (named.length + anonymous.length === 0) return [];
   const service = view.service(task.serviceId);
   const policy = service === undefined ? 'prefer' : volumePolicyOf(view, service);

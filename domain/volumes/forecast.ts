@@ -4,6 +4,7 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { planService } from '../orchestrate/plan-service.ts';
 import { Scheduler } from '../schedule/schedule.ts';
 import { sidecarLabel } from '../spec/compose-labels.ts';
+import { engineLabels } from '../spec/engine-labels.ts';
 import { startLabel } from '../spec/labels.ts';
 import type { Change } from '../store/changes.ts';
 import { Store } from '../store/store.ts';
@@ -71,7 +72,11 @@ export function forecastPlacement(
 /** Leaves out what a task would wait for first: addresses, other services and its schedule. */
 function startingAtOnce(spec: ServiceSpec): ServiceSpec {
   const { [startLabel]: _, ...labels } = spec.Labels;
-  const { [sidecarLabel]: _owner, ...own } = spec.TaskTemplate.ContainerSpec.Labels ?? {};
+  const {
+    [sidecarLabel]: _owner,
+    [engineLabels.volumesFrom]: _sources,
+    ...own
+  } = spec.TaskTemplate.ContainerSpec.Labels ?? {};
   const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Labels: own };
   const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: [] };
   return {

@@ -33,10 +33,11 @@ import { confirmed, discovered, diverged, forgotten } from './lifecycle.ts';
 /** A cheap test for whether a task can matter to the records. */
 export const mayUseVolumes = (
   view: View,
-  { spec, status, serviceName, serviceLabels }: Task,
+  { spec, status, serviceName, serviceLabels, volumesFrom }: Task,
 ): boolean =>
   localMountsOf(spec).length > 0 ||
   status?.container?.volumes !== undefined ||
+  volumesFrom !== undefined ||
   serviceLabels?.[volumeLabels.peers] !== undefined ||
   sidecarsOf(view, serviceName).length > 0;
 

@@ -25,7 +25,13 @@ test('the troubles of the swarm are warnings, and the stream ends after its firs
     await once(server.listen(path), 'listening');
     const closed = once(server, 'connection').then(([socket]) => once(socket, 'close'));
     expect(await swarmFindings({ url: `unix://${path}`, from: 'the test' })).toEqual([
-      { of: 'web', verdict: 'warning', said: 'has 1/2 replicas running', todo: 'Add a node.' },
+      {
+        id: 'service-short',
+        of: 'web',
+        verdict: 'warning',
+        said: 'has 1/2 replicas running',
+        todo: 'Add a node.',
+      },
     ]);
     await closed;
   } finally {

@@ -16,8 +16,8 @@ test('a daemon of an earlier release has no notices, and its volume warnings are
     const path = join(dir, 'socket');
     await once(server.listen(path), 'listening');
     expect(await volumeFindings({ url: `unix://${path}`, from: 'the test' })).toEqual([
-      { of: 'volume data', verdict: 'warning', said: 'one' },
-      { of: 'volume data', verdict: 'warning', said: 'two' },
+      { id: 'volume-warning', of: 'volume data', verdict: 'warning', said: 'one' },
+      { id: 'volume-warning', of: 'volume data', verdict: 'warning', said: 'two' },
     ]);
   } finally {
     server.close();

@@ -1,0 +1,26 @@
+import type { ComposeService } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+
+/** The values of one option of Docker's bridge driver on a service's networks. Other drivers ignore it. */
+export const bridgeOption = (
+  { networks = {} }: ComposeService,
+  project: ComposeProject,
+  option: string,
+): readonly string[] =>
+  Object.keys(networks).flatMap((name) => {
+    const { driver = 'bridge', driver_opts: options } = project.networks?.[name] ?? {};
+    return (driver === 'bridge' && options?.[`com.docker.network.bridge.${option}`]) || [];
+  });
+
+/** Applies `host_binding_ipv4`: the address of published ports that do not name one. */
+export function withDefaultAddresses(project: ComposeProject): ComposeProject {
+  const entries = Object.entries(project.services ?? {}).map(([name, service]) => {
+    const address = bridgeOption(service, project, 'host_binding_ipv4').find(
+      (one) => one !== '0.0.0.0',
+    );
+    if (address === undefined || service.ports === undefined) return [name, service] as const;
+    const ports = service.ports.map((port) => ({ host_ip: address, ...port }));
+    return [name, { ...service, ports }] as const;
+  });
+  return { ...project, services: Object.fromEntries(entries) };
+}

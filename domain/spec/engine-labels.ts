@@ -1,0 +1,82 @@
+import { limits } from '../limits.ts';
+import type { Labels, PortConfig, ServiceSpec } from '../model/spec.ts';
+import { ipv4Number } from '../network/ipv4.ts';
+import { invalid } from './faults.ts';
+import { labelOf } from './labels.ts';
+import { keepsAnonymous, volumeLabels } from './volume-labels.ts';
+
+/** Container labels for options of Docker Engine that service specs lack. Changing one replaces the tasks. */
+
+export const engineLabels = {
+  securityOptions: 'natswarm.security-opt',
+  hostPorts: 'natswarm.publish.bind-host-ports',
+  volumesFrom: 'natswarm.volumes.from',
+  sharesVolumes: 'natswarm.volumes.shared',
+} as const;
+
+export const hasEngineLabels = (labels: Labels = {}): boolean =>
+  Object.values(engineLabels).some((name) => labelOf(labels, name) !== undefined);
+
+const wordsIn = (labels: Labels, name: string, separator = /[\s,]+/): readonly string[] =>
+  labelOf(labels, name)?.split(separator).filter(Boolean) ?? [];
+
+export const isSecurityOption = (option: string): boolean =>
+  /^(?:apparmor=\S+|label=(?:disable|(?:user|role|type|level|filetype):\S+))$/.test(option);
+
+/** Separated by spaces only, because SELinux levels contain commas. */
+export const securityOptionsIn = (labels: Labels = {}): readonly string[] =>
+  wordsIn(labels, engineLabels.securityOptions, /\s+/);
+
+const bindingForm = /^(\d{1,5}:\d{1,5}\/(?:tcp|udp|sctp))=(.+)$/;
+const isAddress = (text: string): boolean =>
+  ipv4Number(text) !== undefined || /^(?:[\da-f]{0,4}:){2,7}[\da-f.]{0,15}$/i.test(text);
+
+/** The addresses to which a host-mode port is bound; empty for all addresses. */
+export function hostAddressesOf(port: PortConfig, labels: Labels = {}): readonly string[] {
+  const key = `${port.PublishedPort ?? 0}:${port.TargetPort}/${port.Protocol}=`;
+  return wordsIn(labels, engineLabels.hostPorts)
+    .filter((word) => word.startsWith(key))
+    .map((word) => word.slice(key.length));
+}
+
+export interface VolumeSource {
+  /** The full name of a service. */
+  readonly name: string;
+  readonly isReadOnly: boolean;
+}
+
+/** The services whose anonymous volumes these containers mount. For the same path, the last one wins. */
+export const volumeSourcesIn = (labels: Labels = {}): readonly VolumeSource[] =>
+  wordsIn(labels, engineLabels.volumesFrom).map((word) => ({
+    name: word.replace(/:ro$/, ''),
+    isReadOnly: word.endsWith(':ro'),
+  }));
+
+export const sharesVolumes = (labels: Labels = {}): boolean =>
+  labelOf(labels, engineLabels.sharesVolumes) === 'true';
+
+/** Returns whether any of the labels is set. Throws for invalid values. */
+export function checkEngineLabels(spec: ServiceSpec): boolean {
+  const { Labels: labels = {} } = spec.TaskTemplate.ContainerSpec;
+  const option = securityOptionsIn(labels).find((one) => !isSecurityOption(one));
+  if (option !== undefined)
+    throw invalid(
+      `label ${engineLabels.securityOptions}: invalid option "${option}": use apparmor=PROFILE, label=disable or label=type:TYPE`,
+    );
+  for (const word of wordsIn(labels, engineLabels.hostPorts))
+    if (!isAddress(bindingForm.exec(word)?.[2] ?? ''))
+      throw invalid(`label ${engineLabels.hostPorts} must be a list such as 8080:80/tcp=127.0.0.1`);
+  const sources = volumeSourcesIn(labels).map(({ name }) => name.toLowerCase());
+  const isOtherService = (name: string): boolean =>
+    /^[\w-]{1,63}$/.test(name) && name !== spec.Name.toLowerCase();
+  if (sources.length > limits.volumePeersMax || !sources.every(isOtherService))
+    throw invalid(
+      `label ${engineLabels.volumesFrom} must list up to ${limits.volumePeersMax} other services, each as NAME or NAME:ro`,
+    );
+  const isShared = labelOf(labels, engineLabels.sharesVolumes) !== undefined;
+  if (isShared && !(sharesVolumes(labels) && keepsAnonymous(spec.Labels)))
+    throw invalid(
+      `label ${engineLabels.sharesVolumes} must be true, and requires the service label ${volumeLabels.anonymous}=keep`,
+    );
+  return hasEngineLabels(labels);
+}
