@@ -52,7 +52,7 @@ export function addDeployCommand(program: Command): void {
         .default(waitMs, '10m'),
     )
     .option('--rollback-on-failure', 'roll back the whole stack if the deploy fails')
-    .option('--allow-unsafe', 'deploy even if an unsupported field weakens security or loses data')
+    .option('--allow-unsafe', 'deploy even if an unsupported field weakens security')
     .option(...hostFlag)
     .addHelpText(
       'after',

@@ -77,7 +77,7 @@ const places: Readonly<Record<string, Place>> = {
       pull_refresh_after: 'ignored; the image is resolved on every deploy (see --resolve-image)',
       runtime: noSetting,
       security_opt:
-        'ignored except for apparmor, label and no-new-privileges; the Docker Engine defaults apply',
+        'ignored except for no-new-privileges and, once all nodes are upgraded, apparmor and label; the Docker Engine defaults apply',
       storage_opt: noSetting,
       use_api_socket: 'ignored; mount /var/run/docker.sock instead',
       userns_mode: noSetting,

@@ -1,9 +1,12 @@
-import type { Task } from '../model/objects.ts';
+import { compareText } from '../ids.ts';
+import { isGlobal } from '../model/mode.ts';
+import type { Service, Task } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { engineLabels, sharesVolumes, volumeSourcesIn } from '../spec/engine-labels.ts';
 import { anonymousVolumeName } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
-import type { Wait } from '../volumes/homes.ts';
+import { constraintsAllow, type Wait } from '../volumes/homes.ts';
+import { conditionOf } from '../volumes/notices.ts';
 import { type Filter, onNode } from './filter.ts';
 
 /*
@@ -23,6 +26,21 @@ export interface VolumesFrom {
 const hasStarted = ({ runningAt, status }: Task): boolean =>
   runningAt !== undefined || status.state === 'running' || status.state === 'complete';
 
+/** The tasks of a source whose volumes `task` could mount, the best first. */
+function candidates(view: View, task: Task, source: Service): readonly Task[] {
+  const all = [...view.tasksOfService(source.id)].toSorted(
+    (a, b) => a.slot - b.slot || b.meta.createdAt - a.meta.createdAt,
+  );
+  if (task.nodeId !== '') return all.filter(({ nodeId }) => [task.nodeId, ''].includes(nodeId));
+  if (!isGlobal(source)) return all;
+  const isUsable = ({ nodeId }: Task): boolean => {
+    const node = view.node(nodeId);
+    return node !== undefined && conditionOf(node) === undefined && constraintsAllow(task, node);
+  };
+  // a fixed order of nodes, so that a restarted task finds the same data
+  return all.filter(isUsable).toSorted((a, b) => compareText(a.nodeId, b.nodeId));
+}
+
 export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   const sources = volumeSourcesIn(task.spec.ContainerSpec.Labels);
   const isPreassigned = sources.length > 0 && task.nodeId !== '';
@@ -30,12 +48,10 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   const preferred: Filter[] = [];
   const mounts = new Map<string, Mount>();
   for (const { name, isReadOnly } of sources) {
-    const all = [...view.tasksOfService(view.serviceByName(name)?.id ?? '')];
-    const isUnplaced = all.length === 0 || all.some(({ nodeId }) => nodeId === '');
-    const [source] = all
-      .filter(({ nodeId }) => !isPreassigned || nodeId === task.nodeId)
-      .toSorted((a, b) => a.slot - b.slot || b.meta.createdAt - a.meta.createdAt);
-    if (source === undefined && !isUnplaced) continue;
+    const service = view.serviceByName(name);
+    const [source] = service ? candidates(view, task, service) : [];
+    const [anyTask] = view.tasksOfService(service?.id ?? '');
+    if (isPreassigned && source === undefined && anyTask !== undefined) continue;
     if (source === undefined || !hasStarted(source))
       return { err: `waiting for service ${name} to run` };
     if (!sharesVolumes(source.spec.ContainerSpec.Labels))

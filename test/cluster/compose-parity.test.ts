@@ -29,7 +29,20 @@ services:
     healthcheck: { test: "wget -qO- http://self/", interval: 1s }
   once: { <<: *base, command: "sh -c 'echo migrated >>/data/runs'", volumes: ["data:/data"] }
   confined: { <<: *base, group_add: ["4242"], security_opt: ["no-new-privileges:true"] }
-volumes: { data: , more: }
+  lender: { <<: *base, image: "declaring:1", volumes: [/unnamed, "lent:/named"], command: "true" }
+  borrower: { <<: *base, volumes_from: [lender], scale: 1 }
+  indirect: { <<: *base, volumes_from: ["borrower:ro"] }
+  local:
+    <<: *web
+    security_opt: ["apparmor=docker-default", "label:type:container_runtime_t"]
+    ports: [{ mode: host, host_ip: 127.0.0.1, published: "8183", target: 80 }, { mode: host, published: "8184", target: 80 }]
+    deploy: { placement: { constraints: [node.role==manager] } }
+  loopback: { <<: *web, networks: [loopback], ports: ["8185:80"] }
+  open: { <<: *web, networks: [open], ports: ["8186:80"] }
+networks:
+  loopback: { driver_opts: { com.docker.network.bridge.host_binding_ipv4: 127.0.0.1 } }
+  open: { driver: bridge, driver_opts: { com.docker.network.bridge.host_binding_ipv4: 0.0.0.0 } }
+volumes: { data: , more: , lent: }
 `;
 
 let hosts: Hosts;
@@ -78,13 +91,20 @@ async function observe({ nodes, label, up }: System): Promise<object> {
   for (const service of ['writer', 'binds', 'anonymous'])
     await inside(service, `echo ${service} | tee /data/file /declared/file`);
   await inside('third', 'echo third >/more/file');
+  await inside('borrower', 'echo lent | tee /unnamed/file /declared/file /named/file');
   await release(2);
   const namespace = 'readlink /proc/self/ns/net';
-  const ports = [
-    first.net(get('127.0.0.1:8181')),
-    hosts.outside(get(`${first.ip}:8181`)),
-    hosts.outside(get(`${first.ip}:8182`)),
-  ];
+  const published = [8181, 8182, 8183, 8184, 8185, 8186];
+  const answering = async (ask: (port: number) => Promise<CommandResult>): Promise<number[]> => {
+    const results = await Promise.all(published.map(ask));
+    return published.filter((_, i) => results[i]?.code === 0);
+  };
+  const local = await first.engine.mustDocker('ps', '--quiet', `--filter=label=${label}local`);
+  const options = await first.engine.mustDocker(
+    'inspect',
+    '--format={{.HostConfig.SecurityOpt}}',
+    local,
+  );
   return {
     shared: await inside('reader', 'cat /data/file /more/file'),
     config: await inside('config', 'cat /etc/app.conf'),
@@ -93,7 +113,13 @@ async function observe({ nodes, label, up }: System): Promise<object> {
     sharesNetwork: (await inside('client', namespace)) === (await inside('vpn', namespace)),
     hostname: await inside('client', 'wget -qO- http://portal/ | cut -d, -f1'),
     once: await inside('reader', 'cat /data/runs'),
-    ports: (await Promise.all(ports)).map(({ code }) => code === 0),
+    loopbackPorts: await answering((port) => first.net(get(`127.0.0.1:${port}`))),
+    outsidePorts: await answering((port) => hosts.outside(get(`${first.ip}:${port}`))),
+    securityOptions: options.replace('label:', 'label='),
+    volumesFrom: await inside(
+      'indirect',
+      'for dir in /unnamed /declared /named; do cat $dir/file; touch $dir/file 2>/dev/null || echo ro; done',
+    ),
     confined: await inside('confined', 'id -G; grep NoNewPrivs /proc/self/status'),
   };
 }
@@ -130,7 +156,9 @@ test('containers observe the same as under Docker Compose', async () => {
   expect(JSON.stringify(expected)).not.toMatch(/does not run|No such/);
   expect(expected).toMatchObject({
     sharesNetwork: true,
-    ports: [true, false, true],
+    loopbackPorts: [8181, 8182, 8183, 8184, 8185, 8186],
+    outsidePorts: [8182, 8184, 8186],
+    volumesFrom: 'lent\nro\nlent\nro\nlent\nro',
     once: 'migrated\nmigrated',
   });
   expect(
@@ -167,7 +195,7 @@ test('a name that is too long, and a field that is unsafe to ignore, deploy noth
   expect(said(await deploy('x'.repeat(60)))).toContain('choose a shorter stack name');
   await writeFile(
     pathTo(manager.dir, 'app/compose.yaml'),
-    `services: { web: { image: ${SLEEP}, security_opt: ["apparmor:strict"] } }`,
+    `services: { web: { image: ${SLEEP}, runtime: runsc } }`,
   );
   expect(await deploy('unsafe')).toMatchObject({
     code: 1,

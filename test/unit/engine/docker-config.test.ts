@@ -307,3 +307,25 @@ test('where SELinux confines containers, files of natswarm get the label of thei
   ]);
   expect(withParts(body, { files }).HostConfig.Binds).toBeUndefined();
 });
+
+test('labels bind host-mode ports to addresses, and add security options', () => {
+  const port = { Protocol: 'tcp', TargetPort: 80, PublishMode: 'host' } as const;
+  const Ports = [port, { ...port, PublishedPort: 8_080 }, { ...port, PublishedPort: 8_081 }];
+  const Labels = {
+    'natswarm.publish.bind-host-ports': '0:80/tcp=127.0.0.2,8080:80/tcp=127.0.0.1,8080:80/tcp=::1',
+    'natswarm.security-opt': 'apparmor=strict label=level:s0:c1,c2',
+  };
+  expect(
+    bodyOf(taskOf({ Labels }, { endpoint: { Mode: 'vip', Ports } }))['HostConfig'],
+  ).toMatchObject({
+    SecurityOpt: ['apparmor=strict', 'label=level:s0:c1,c2'],
+    PortBindings: {
+      '80/tcp': [
+        { HostIp: '127.0.0.2', HostPort: '' },
+        { HostIp: '127.0.0.1', HostPort: '8080' },
+        { HostIp: '::1', HostPort: '8080' },
+        { HostPort: '8081' },
+      ],
+    },
+  });
+});

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { progressOf } from '../../../../cmd/compose/progress.ts';
+import { exitedServices, progressOf } from '../../../../cmd/compose/progress.ts';
 import type { ApiService, ApiTask } from '../../../../domain/model/docker-api.ts';
 
 const service = (
@@ -80,4 +80,15 @@ test('a job has not failed because its last run but one failed on another node',
   expect(progressOf(job(0, 0), [failed])).toEqual({ state: 'failed', text: 'failed (exit 1)' });
   expect(progressOf(job(1, 0), [failed])).toEqual({ state: 'waiting', text: '0/1 complete' });
   expect(progressOf(job(1, 1), [failed, complete])).toMatchObject({ state: 'done' });
+});
+
+test.each<[string, readonly ApiTask[], boolean]>([
+  ['any', [task(1, 'complete')], false],
+  ['on-failure', [task(1, 'complete')], true],
+  ['on-failure', [task(1, 'failed')], false],
+  ['on-failure', [task(1, 'complete', '1'), task(1, 'preparing', '2')], false],
+  ['none', [task(1, 'failed')], true],
+])('with the restart condition %s, %j has exited for good: %s', (condition, tasks, hasExited) => {
+  const names = exitedServices([service(1, condition)], tasks).map(({ name }) => name);
+  expect(names).toEqual(hasExited ? ['web'] : []);
 });
