@@ -116,10 +116,7 @@ async function observe({ nodes, label, up }: System): Promise<object> {
     loopbackPorts: await answering((port) => first.net(get(`127.0.0.1:${port}`))),
     outsidePorts: await answering((port) => hosts.outside(get(`${first.ip}:${port}`))),
     securityOptions: options.replace('label:', 'label='),
-    volumesFrom: await inside(
-      'indirect',
-      'for dir in /unnamed /declared /named; do cat $dir/file; touch $dir/file 2>/dev/null || echo ro; done',
-    ),
+    volumesFrom: await inside('indirect', 'cat /unnamed/file /declared/file /named/file'),
     confined: await inside('confined', 'id -G; grep NoNewPrivs /proc/self/status'),
   };
 }
@@ -158,7 +155,7 @@ test('containers observe the same as under Docker Compose', async () => {
     sharesNetwork: true,
     loopbackPorts: [8181, 8182, 8183, 8184, 8185, 8186],
     outsidePorts: [8182, 8184, 8186],
-    volumesFrom: 'lent\nro\nlent\nro\nlent\nro',
+    volumesFrom: 'lent\nlent\nlent',
     once: 'migrated\nmigrated',
   });
   expect(
@@ -169,6 +166,22 @@ test('containers observe the same as under Docker Compose', async () => {
     }),
   ).toEqual(expected);
 }, 300_000);
+
+// Some versions of Docker Compose drop the mode, so this is not compared.
+test('volumes_from with :ro mounts all volumes read-only', async () => {
+  const home = await homeHost(hosts, manager, 'app_lent');
+  const format = '--format={{range .Mounts}}{{if .Name}}{{.Destination}}={{.RW}} {{end}}{{end}}';
+  const modes = await home.engine.mustDocker(
+    'inspect',
+    format,
+    await containerOf(home, 'app_indirect'),
+  );
+  expect(modes.trim().split(' ').sort()).toEqual([
+    '/declared=false',
+    '/named=false',
+    '/unnamed=false',
+  ]);
+});
 
 test('a dry run shows where the stateful services run', async () => {
   const { name } = await homeHost(hosts, manager, 'app_data');

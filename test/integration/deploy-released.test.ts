@@ -52,13 +52,15 @@ async function deploy(
   });
 }
 
-const taskCount = async (service: string): Promise<number> =>
-  (await daemon.mustDocker('service', 'ps', '--quiet', service)).split('\n').length;
+const tasksOf = async (service: string): Promise<readonly string[]> =>
+  (await daemon.mustDocker('service', 'ps', '--quiet', service)).split('\n');
 
-const restarts = async (service: string): Promise<void> => {
-  const before = await taskCount(service);
-  await until(async () => (await taskCount(service)) > before, 15_000, `a new task of ${service}`);
-};
+async function restarts(service: string): Promise<void> {
+  const before = await tasksOf(service);
+  const hasNewTask = async (): Promise<boolean> =>
+    (await tasksOf(service)).some((id) => !before.includes(id));
+  await until(hasNewTask, 15_000, `a new task of ${service}`);
+}
 
 async function inside(service: string, script: string): Promise<string> {
   const label = `--filter=label=com.docker.swarm.service.name=${service}`;
@@ -87,7 +89,7 @@ test('a service that 60a07b41 deployed stays stopped, is named, and runs again w
   expect(code).toBe(0);
   expect(stderr).toContain('app_worker exited and will not restart');
   expect(stderr).toContain('app_once exited and will not restart');
-  expect(await taskCount('app_worker')).toBe(1);
+  expect(await tasksOf('app_worker')).toHaveLength(1);
 
   const findings = JSON.parse((await daemon.natswarm({}, 'doctor', '--json')).stdout) as Finding[];
   const exited = findings.filter(({ id }) => id === 'service-exited');
@@ -115,6 +117,7 @@ test('a service that 60a07b41 deployed stays stopped, is named, and runs again w
 
   expect(await deploy('current', 'app', always, '--detach')).toMatchObject({ code: 0 });
   await restarts('app_worker');
+  await restarts('app_worker');
   await daemon.mustDocker('stack', 'rm', 'app');
 });
 
@@ -132,3 +135,23 @@ test.each(['dd4c27b6', '60a07b41'])(
     await daemon.mustDocker('stack', 'rm', stack);
   },
 );
+
+test('with a daemon of 60a07b41, the fields deploy unless a protection would be lost', async () => {
+  await daemon.stop();
+  await engine.stop();
+  engine = await startEngine({ name: 'deploy-older' });
+  await loadImages(engine);
+  const entry = releasedProgram('60a07b41', dir);
+  daemon = await startDaemon(engine, { runDir: join(dir, 'older'), entry });
+  await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
+  const web = { volumes_from: ['db'], security_opt: ['apparmor=docker-default'] };
+  expect(await deploy('current', 'app', { db: { volumes: ['/data'] }, web })).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('until all nodes are upgraded'),
+  });
+  const ports = [{ mode: 'host', host_ip: '127.0.0.1', published: '8080', target: 80 }];
+  expect(await deploy('current', 'bound', { web: { ports } })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('open on all addresses'),
+  });
+});
