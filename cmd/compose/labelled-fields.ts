@@ -7,6 +7,7 @@ import {
   sidecarLabel,
 } from '../../domain/spec/compose-labels.ts';
 import { withEngineLabels } from './engine-fields.ts';
+import type { ComposePort } from './ports.ts';
 import { canEnd } from './progress.ts';
 import { type ComposeService, type ComposeServices, isComposeJob } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -50,10 +51,14 @@ function runsOnce(
 
 /** A sidecar listens in its owner's network namespace, so the owner publishes its ports. */
 function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
-  const all = Object.values(services);
-  const entries = Object.entries(services).map(([name, { ports = [], ...service }]) => {
-    const moved = all.flatMap((other) => (ownerIn(other) === name ? (other.ports ?? []) : []));
-    const own = ownerIn(service) === undefined ? [...ports, ...moved] : [];
+  const portsIn = (name: string): readonly ComposePort[] => [
+    ...(services[name]?.ports ?? []),
+    ...Object.entries(services).flatMap(([other, one]) =>
+      ownerIn(one) === name ? portsIn(other) : [],
+    ),
+  ];
+  const entries = Object.entries(services).map(([name, { ports: _, ...service }]) => {
+    const own = ownerIn(service) === undefined ? portsIn(name) : [];
     return [name, own.length === 0 ? service : { ...service, ports: own }] as const;
   });
   return Object.fromEntries(entries);

@@ -181,9 +181,13 @@ test('AppArmor and SELinux options are applied in both spellings', async () => {
   expect(warnings).toBe('');
 });
 
-test("a sidecar's ports are published by its owner", async () => {
+test("a sidecar's ports are published by the owner of its network", async () => {
   const ports = [{ target: 80 }];
-  const { services } = await deploy({ vpn: {}, web: { network_mode: 'service:vpn', ports } });
+  const { services } = await deploy({
+    vpn: {},
+    agent: { network_mode: 'service:vpn' },
+    web: { network_mode: 'service:agent', ports },
+  });
   expect([services['vpn']?.ports, services['web']?.ports]).toEqual([ports, undefined]);
 });
 

@@ -85,11 +85,13 @@ test("a global service stays on its nodes, and gets the volumes on the source's 
     one.status.state,
     one.volumesFrom?.length,
   ]);
-  expect(mounts.sort()).toEqual([
-    ['n1', 'running', undefined],
-    ['n2', 'running', 1],
-    ['n3', 'running', undefined],
-  ]);
+  expect(new Set(mounts)).toEqual(
+    new Set([
+      ['n1', 'running', undefined],
+      ['n2', 'running', 1],
+      ['n3', 'running', undefined],
+    ]),
+  );
 });
 
 test('a global source is used on a node that the constraints allow', () => {
