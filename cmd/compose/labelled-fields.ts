@@ -57,7 +57,8 @@ function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
       ownerIn(one) === name ? portsIn(other) : [],
     ),
   ];
-  const entries = Object.entries(services).map(([name, { ports: _, ...service }]) => {
+  const entries = Object.entries(services).map(([name, given]) => {
+    const { ports: _, ...service } = given;
     const own = ownerIn(service) === undefined ? portsIn(name) : [];
     return [name, own.length === 0 ? service : { ...service, ports: own }] as const;
   });
