@@ -50,7 +50,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'follow',
   ],
   'Automate over the bus': [
-    'client create deployer ./deployer --allow read service:web',
+    'client create scaler ./scaler --allow read service.scale:web',
     'client renew ./deployer',
     'client check ./deployer',
     'client ls --format json',

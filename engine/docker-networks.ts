@@ -84,6 +84,7 @@ class DockerNetworks implements StandInNetworks {
       },
       ...(ipv6 && { EnableIPv6: true }),
       IPAM: {
+        Driver: 'default',
         Config: [
           { Subnet: subnet, Gateway: gateway },
           ...(ipv6 ? [{ Subnet: ipv6.subnet, Gateway: ipv6.gateway }] : []),

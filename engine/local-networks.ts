@@ -60,7 +60,7 @@ export class DockerLocalNetworks implements LocalNetworks {
       Internal: Internal || own.Internal,
       Attachable,
       EnableIPv6: own.EnableIPv6,
-      IPAM: own.IPAM,
+      IPAM: { ...own.IPAM, Driver: own.IPAM?.Driver || 'default' },
       Options: own.Options,
       Labels: { ...Labels, [standInLabel]: id, [localLabel]: '' },
     };

@@ -212,16 +212,18 @@ export class Worker {
   #note(task: Task, { state, err, container }: TaskStatus): void {
     const event = state === 'running' ? 'task_running' : isTerminal(state) ? 'task_ended' : '';
     if (event === '') return;
+    // the status of a task that runs or has completed carries its warnings in `err`
+    const hasFailed = state !== 'running' && state !== 'complete';
     const fields = {
       task: task.id,
       service: task.serviceId,
       name: taskName(task),
       state,
       ...(container !== undefined && { container: container.id }),
-      ...(err !== undefined && { error: err }),
+      ...(err !== undefined && { [hasFailed ? 'error' : 'warning']: err }),
     };
     if (err === undefined) this.#ports.log(event, fields);
-    else this.#ports.log('task_failed', fields, 'warn');
+    else this.#ports.log(hasFailed ? 'task_failed' : event, fields, 'warn');
   }
 
   /** After a failure of natswarm, a second actor stops the container; if that one fails too, the worker does it. */

@@ -25,7 +25,10 @@ export function addClientCommands(program: Command): void {
   client
     .command('create <NAME> <DIR>')
     .description('create a bus client and write its credentials to DIR')
-    .requiredOption('--allow <PERMISSION...>', rightsThereAre)
+    .requiredOption(
+      '--allow <PERMISSION...>',
+      `${rightsThereAre}. Permission to change any service’s spec is equivalent to root on every node`,
+    )
     .option(...hostFlag)
     .option(...replaceFlag)
     .action((name: string, dir: string, options: CreateOptions) =>

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { rootRightsIn } from '../../domain/clients/rights.ts';
 import {
   createRequest,
   generateKeys,
@@ -45,6 +46,11 @@ export async function create(
     await askDaemon(host, `/natswarm/clients/${grant.ID}`, 'DELETE');
     throw error;
   }
+  const root = rootRightsIn(allow);
+  if (root.length > 0)
+    process.stderr.write(
+      `Warning: with ${root.join(', ')}, ${name} can change a service's spec, which is equivalent to root on every node. For less, allow single operations such as service.scale:NAME.\n`,
+    );
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${dir}`;
 }
 

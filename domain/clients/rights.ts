@@ -13,7 +13,7 @@ import { didYouMean } from '../nearest.ts';
  * - `service.scale` or another operation: this operation on all objects; `service.scale:NAME`: on that service;
  * - `events:KIND`: receive events of this kind of object;
  * - `admin`: everything that the bus has for clients.
- * Clients that may change a service can run any program on the nodes, and read the service's secrets.
+ * Clients that may change the spec of any one service are root on the nodes.
  */
 const wide = ['read', 'services', 'admin'] as const;
 const narrow = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
@@ -67,6 +67,15 @@ export function isRight(word: string): boolean {
   const about = narrow.exec(word)?.[1] ?? '';
   return words.has(word) || ['service', 'stack'].includes(about) || operationNames.has(about);
 }
+
+/** Operations that take a service's spec, or a part of it, from the client. */
+const specWriters = ['service.create', 'service.update', 'service.patch'];
+
+/** The rights with which a client can run any program, with any mount, on every node. */
+export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
+  allow.filter((word) =>
+    ['admin', 'services', 'service', 'stack', ...specWriters].includes(word.split(':')[0] ?? ''),
+  );
 
 export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
   Allow.includes(actors) || Allow.includes('admin');

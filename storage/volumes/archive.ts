@@ -3,6 +3,7 @@ import { constants, createGunzip, gunzipSync } from 'node:zlib';
 import type { ByteStream, JobRun } from '../../actors/agent/ports/storage.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { launch, type Launched, writeTo } from './programs.ts';
+import { attributeRefused, copyingVolume, fillingVolume } from './sandbox.ts';
 
 const tar = ['tar', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--file=-'];
 
@@ -46,7 +47,7 @@ export async function* gunzipped(input: Readable): AsyncGenerator<Uint8Array> {
 }
 
 /** Prints a line for each entry of the archive on its standard input. */
-export const listArchive = (cwd: string, scope: AbortSignal): Launched =>
+export const listArchive = (scope: AbortSignal): Launched =>
   launch(
     [
       ...tar,
@@ -58,11 +59,21 @@ export const listArchive = (cwd: string, scope: AbortSignal): Launched =>
       '--full-time',
       '--quoting-style=literal',
     ],
-    { cwd, scope, sandbox: 'ro' },
+    { scope, sandbox: { capabilities: [], root: {} } },
   );
 
-export const extractInto = (cwd: string, scope: AbortSignal): Launched =>
-  launch([...tar, '--extract', '--ignore-zeros'], { cwd, scope, sandbox: 'rw' });
+export const extractInto = (
+  cwd: string,
+  scope: AbortSignal,
+  hasProtectedAttributes: boolean,
+): Launched =>
+  launch([...tar, '--extract', '--ignore-zeros'], {
+    cwd,
+    scope,
+    sandbox: fillingVolume(hasProtectedAttributes),
+    // tar itself only warns
+    giveUpOn: hasProtectedAttributes ? undefined : attributeRefused,
+  });
 
 /** A directory as a tar stream, which fails if tar does. */
 export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
@@ -70,7 +81,7 @@ export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
   const { stdout, done } = launch([...tar, '--create', '--sparse', '.'], {
     cwd,
     scope: end.signal,
-    sandbox: 'ro',
+    sandbox: copyingVolume,
     tolerated: Number(mayChange),
   });
   async function* incoming(): AsyncGenerator<Uint8Array> {
@@ -97,7 +108,8 @@ export function receiveArchive(
   const cut = new AbortController();
   const fail = (): void => cut.abort(new Error('the archive is incomplete'));
   const timer = setTimeout(fail, silenceMs);
-  const { stdin, done } = extractInto(dir, firstToEnd([scope, cut.signal]));
+  // an upload cannot be repeated if it turns out to have protected attributes
+  const { stdin, done } = extractInto(dir, firstToEnd([scope, cut.signal]), true);
   const trailer = new Trailer();
   let bytes = 0;
   onReady({

@@ -27,15 +27,9 @@ import { copyDump, copyTarDump, launchDump } from './dump.ts';
 import { containersUsing, directoryOf, untilUnused } from './engine-volumes.ts';
 import { dataIdOf, isEmptyDir } from '../../engine/volume-notes.ts';
 import { layoutOf, layoutTag, ownerOf } from './layout.ts';
-import {
-  diskUsage,
-  flushDisk,
-  type Launched,
-  outputOf,
-  withPrograms,
-  withTimeLimit,
-} from './programs.ts';
+import { diskUsage, flushDisk, type Launched, outputOf, withPrograms } from './programs.ts';
 import { placeholder, Repository } from './restic.ts';
+import { touchingVolume } from './sandbox.ts';
 
 const container: ContainerStatus = { id: '', pid: 0, exitCode: 0 };
 /** Limit for the leader to stop the volume's users, ms. */
@@ -112,7 +106,10 @@ export class BackupController implements Controller {
     const { method, maxDowntimeMs } = this.#plan;
     const why = `the backup needs more than the maximum downtime of ${(maxDowntimeMs ?? 0) / 1_000} s`;
     this.#saved = await (method === 'stop'
-      ? withTimeLimit(scope, maxDowntimeMs || undefined, why, (own) => this.#saveFiles(run, own))
+      ? withPrograms(scope, (own) => this.#saveFiles(run, own), {
+          ms: maxDowntimeMs || undefined,
+          why,
+        })
       : withPrograms(scope, (own) => this.#saveDump(run, own)));
     return { container, ports: [] };
   }
@@ -232,5 +229,5 @@ const markChanged = (cwd: string, since: number, scope: AbortSignal): Promise<un
       '{}',
       '+',
     ],
-    { cwd, scope, sandbox: 'rw', tolerated: 1 },
+    { cwd, scope, sandbox: touchingVolume, tolerated: 1 },
   );

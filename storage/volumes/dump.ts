@@ -102,7 +102,7 @@ export async function copyTarDump(
 ): Promise<ArchiveRoot | string> {
   const matcher = new ArchiveMatcher();
   const trailer = new Trailer();
-  const tar = listArchive(dir, scope);
+  const tar = listArchive(scope);
   const copy = async (): Promise<void> => {
     dump.stdin.end();
     for await (const data of gunzipped(dump.stdout)) {

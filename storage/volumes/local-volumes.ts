@@ -34,6 +34,7 @@ import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
+import { withAttributeRetry } from './sandbox.ts';
 import { Spares } from './spares.ts';
 
 const measureWaitMs = 1_000;
@@ -178,7 +179,12 @@ export class LocalVolumes implements VolumeStorage {
         });
       case 'restore': {
         const given = { ...run, job, volume: to.volume, presentDir };
-        return this.#stage(to, scope, (spare) => restoreSnapshot({ ...given, spare }));
+        return this.#stage(to, scope, (spare) =>
+          withAttributeRetry(async (hasProtectedAttributes) => {
+            if (hasProtectedAttributes) await this.#spares.renew(to.spare, to.volume, scope);
+            return restoreSnapshot({ ...given, spare, hasProtectedAttributes });
+          }),
+        );
       }
       case 'activate':
         return this.#activate(to, scope);

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
 import { boundCommand } from '../../lib/bound-command.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
+import { type Sandbox, sandboxed } from './sandbox.ts';
 
 export interface LaunchOptions {
   readonly scope: AbortSignal;
@@ -17,8 +18,7 @@ export interface LaunchOptions {
   readonly tolerated?: number | undefined;
   /** Ends it as failed when its error output matches. */
   readonly giveUpOn?: RegExp | undefined;
-  /** Runs it without a network, in a root that has only the system's programs, and `cwd` at /volume. */
-  readonly sandbox?: 'ro' | 'rw';
+  readonly sandbox?: Sandbox;
 }
 
 export interface Launched {
@@ -30,22 +30,6 @@ export interface Launched {
   readonly done: Promise<void>;
 }
 
-/** Whatever a peer, an archive or a link in the volume makes rsync or tar do, they see no other data of the node. */
-const sandboxScript = String.raw`
-mount -t tmpfs -o size=1m,nodev sandbox /tmp
-mkdir /tmp/volume /tmp/dev /tmp/proc
-mount --no-canonicalize --bind . /tmp/volume
-mount -o "remount,bind,nodev,$0" /tmp/volume
-for dir in /usr /bin /lib /lib64; do
-  if [ -L $dir ]; then cp -P $dir /tmp; elif [ -d $dir ]; then mkdir /tmp$dir; mount --bind -o ro $dir /tmp$dir; fi
-done
-: >/tmp/dev/null
-mount --bind /dev/null /tmp/dev/null
-mount -t proc -o ro,subset=pid proc /tmp/proc
-printf '%s\n' 'log file=/dev/null' 'reverse lookup=no' '[volume]' path=/volume 'use chroot=yes' uid=0 gid=0 >/tmp/rsyncd.conf
-mount -o remount,ro /tmp
-exec unshare --root=/tmp --wd=/volume "$@"`;
-const namespaces = ['unshare', '--mount', '--net', '--pid', '--kill-child'];
 const errorBytesMax = 1_000;
 
 /** Starts a program that ends with the scope, and with this process. */
@@ -54,8 +38,10 @@ export function launch(
   { scope, cwd, env, name = command[0], tolerated = 0, giveUpOn, sandbox }: LaunchOptions,
 ): Launched {
   scope.throwIfAborted();
-  const wrapper = sandbox ? [...namespaces, 'sh', '-ec', sandboxScript, sandbox] : [];
-  const [program, ...args] = boundCommand([...wrapper, ...command], process.pid);
+  const [program, ...args] = boundCommand(
+    sandbox ? sandboxed(command, sandbox) : command,
+    process.pid,
+  );
   const child = spawn(program, args, {
     cwd,
     env: { PATH: process.env['PATH'], ...env },
@@ -70,16 +56,19 @@ export function launch(
   const stdout = child.stdout.pipe(new PassThrough());
   scope.addEventListener('abort', kill);
   let said = '';
+  let hasGivenUp = false;
   child.stderr.on('data', (chunk: Buffer) => {
+    if (hasGivenUp) return;
     said = (said + chunk.toString()).slice(-errorBytesMax - 1);
-    if (giveUpOn?.test(said)) kill();
+    hasGivenUp = giveUpOn?.test(said) ?? false;
+    if (hasGivenUp) kill();
   });
   // the exit code explains a broken pipe
   for (const stream of [child.stdin, channel, stdout]) stream.on('error', () => undefined);
   const done = Promise.all([once(child, 'exit'), once(child.stderr, 'close')]).then(([[code]]) => {
     scope.removeEventListener('abort', kill);
     scope.throwIfAborted();
-    if (code === 0 || code === tolerated) return;
+    if (!hasGivenUp && (code === 0 || code === tolerated)) return;
     // a part of a line could be the end of a URL's password
     const tail = said.length > errorBytesMax ? said.replace(/^\S*/, '…') : said;
     throw new Error(
@@ -105,34 +94,19 @@ export const writeTo = (stream: Writable, data: Uint8Array): Promise<void> =>
     stream.write(data, (error) => (error ? reject(error) : resolve()));
   });
 
-/** Runs work in a scope that ends with it, and so do its programs. */
+/** Runs work in a scope that ends with it, and so do its programs. Fails with `why` after `ms`; `extend` restarts that time. */
 export async function withPrograms<T>(
   scope: AbortSignal,
-  work: (scope: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const end = new AbortController();
-  try {
-    return await work(firstToEnd([scope, end.signal]));
-  } finally {
-    end.abort();
-  }
-}
-
-/** As `withPrograms`, but fails with `why` after `ms`. `extend` starts that time anew. */
-export async function withTimeLimit<T>(
-  scope: AbortSignal,
-  ms: number | undefined,
-  why: string,
   work: (scope: AbortSignal, extend: () => void) => Promise<T>,
+  { ms, why }: { readonly ms?: number | undefined; readonly why?: string } = {},
 ): Promise<T> {
   const end = new AbortController();
-  const expired = new Error(why);
-  const timer =
-    ms === undefined ? undefined : setTimeout(() => end.abort(expired), Math.min(ms, 2 ** 31 - 1));
+  const expire = (): void => end.abort(new Error(why));
+  const timer = ms === undefined ? undefined : setTimeout(expire, Math.min(ms, 2 ** 31 - 1));
   try {
     return await work(firstToEnd([scope, end.signal]), () => timer?.refresh());
   } catch (error) {
-    throw end.signal.aborted ? expired : error;
+    throw end.signal.aborted ? end.signal.reason : error;
   } finally {
     clearTimeout(timer);
     end.abort();

@@ -1,3 +1,5 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
@@ -14,25 +16,44 @@ import {
   type StoredSnapshot,
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
+import { launch, type Launched, type LaunchOptions, withPrograms } from './programs.ts';
 import {
-  launch,
-  type Launched,
-  type LaunchOptions,
-  withPrograms,
-  withTimeLimit,
-} from './programs.ts';
+  type Access,
+  attributeRefused,
+  readingFiles,
+  restoringFiles,
+  type Sandbox,
+  touchingFiles,
+} from './sandbox.ts';
 
 const host = '--host=natswarm';
 /** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
 const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
-/** For a server that does not respond at all, ms. */
-const listTimeoutMs = 120_000;
-const commitTimeoutMs = 600_000;
 const silent = 'the backup repository does not respond';
+/** For a server that does not respond at all. */
+const listLimit = { ms: 120_000, why: silent } as const;
+const commitLimit = { ms: 600_000, why: silent } as const;
 /** restic's exit code for a snapshot without the files that it could not read. */
 const unreadable = 3;
-/** Passes the certificates as a file without writing one. */
-const withRoots = 'exec restic --cacert=/dev/fd/5 "$@" 5<<END\n$ROOTS\nEND';
+/** Passes the certificates as a file without leaving one on the node. A sandbox has no /dev/fd, but its own /tmp. */
+const withRoots = `[ -d /dev/fd ] || { echo "$ROOTS" >/tmp/roots.pem; exec "$0" --cacert=/tmp/roots.pem "$@"; }
+exec "$0" --cacert=/dev/fd/5 "$@" 5<<END\n$ROOTS\nEND`;
+/** For host names, user names and the system's CAs. */
+const systemFiles = [
+  'resolv.conf',
+  'hosts',
+  'nsswitch.conf',
+  'passwd',
+  'group',
+  'ssl/certs',
+  'ssl/cert.pem',
+  'ssl/ca-bundle.pem',
+  'pki/tls/certs',
+  'pki/ca-trust',
+  'ca-certificates',
+].map((name) => `/etc/${name}`);
+/** For commands that touch no volume. A lock is stale if its process cannot be signalled, whoever owns that. */
+const maintaining: Sandbox = { capabilities: [...touchingFiles, 'kill'] };
 
 interface ListedSnapshot {
   readonly id: string;
@@ -68,28 +89,32 @@ export class Repository {
 
   /** Resolves with its snapshots. Rejects with the error of the secret's present reading. */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
-    return withTimeLimit(scope, listTimeoutMs, silent, async (own) => {
-      let failure: unknown;
-      for (const env of this.#readings) {
-        this.#env = env;
-        try {
-          return await this.#snapshots(own, hopeless);
-        } catch (error) {
-          failure ??= error;
+    return withPrograms(
+      scope,
+      async (own) => {
+        let failure: unknown;
+        for (const env of this.#readings) {
+          this.#env = env;
+          try {
+            return await this.#snapshots(own, hopeless);
+          } catch (error) {
+            failure ??= error;
+          }
         }
-      }
-      if (!mayCreate) throw failure;
-      this.#env = this.#readings[0];
-      await this.#run(['init'], own, hopeless).catch((error: unknown) => {
-        throw errorText(error).includes('already') ? failure : error;
-      });
-      return [];
-    });
+        if (!mayCreate) throw failure;
+        this.#env = this.#readings[0];
+        await this.#run(['init'], own, { giveUpOn: hopeless }).catch((error: unknown) => {
+          throw errorText(error).includes('already') ? failure : error;
+        });
+        return [];
+      },
+      listLimit,
+    );
   }
 
   async #snapshots(scope: AbortSignal, giveUpOn?: RegExp): Promise<readonly StoredSnapshot[]> {
     const listed = JSON.parse(
-      await this.#run(['snapshots', '--no-lock', '--json', host], scope, giveUpOn),
+      await this.#run(['snapshots', '--no-lock', '--json', host], scope, { giveUpOn }),
     ) as ListedSnapshot[] | null;
     return (listed ?? []).map(({ id, time, tags = [], summary }) => ({
       id,
@@ -101,7 +126,7 @@ export class Repository {
 
   /** Clears the locks of interrupted runs. */
   async unlock(scope: AbortSignal): Promise<void> {
-    await withTimeLimit(scope, listTimeoutMs, silent, (own) => this.#run(['unlock'], own));
+    await withPrograms(scope, (own) => this.#run(['unlock'], own), listLimit);
   }
 
   /** Resolves with the ID of a snapshot that does not count until `commit`. */
@@ -110,21 +135,30 @@ export class Repository {
     scope: AbortSignal,
   ): Promise<string> {
     const why = `the backup has made no progress for ${(stallMs ?? 0) / 1_000} s`;
-    return withTimeLimit(scope, stallMs, why, async (own, extend) => {
-      const isDir = typeof source === 'string';
-      const what = isDir
-        ? [parent ? `--parent=${parent}` : '--force', '--one-file-system', '.']
-        : ['--stdin', '--stdin-filename=dump'];
-      const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
-        scope: own,
-        ...(isDir && { cwd: source }),
-        ...(mayBeIncomplete && { tolerated: unreadable }),
-      });
-      const written = isDir || source(restic).then(() => restic.stdin.end());
-      const [id] = await Promise.all([snapshotIdOf(restic, extend), restic.done, written]);
-      if (id === '') throw new Error('restic has stored no snapshot');
-      return id;
-    });
+    return withPrograms(
+      scope,
+      async (own, extend) => {
+        const isDir = typeof source === 'string';
+        const what = isDir
+          ? [parent ? `--parent=${parent}` : '--force', '--one-file-system', '.']
+          : ['--stdin', '--stdin-filename=dump'];
+        const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
+          scope: own,
+          sandbox: {
+            capabilities: touchingFiles,
+            copiesAttributes: isDir,
+            ...this.#root('rw', isDir ? 'ro' : undefined),
+          },
+          ...(isDir && { cwd: source }),
+          ...(mayBeIncomplete && { tolerated: unreadable }),
+        });
+        const written = isDir || source(restic).then(() => restic.stdin.end());
+        const [id] = await Promise.all([snapshotIdOf(restic, extend), restic.done, written]);
+        if (id === '') throw new Error('restic has stored no snapshot');
+        return id;
+      },
+      { ms: stallMs, why },
+    );
   }
 
   /**
@@ -140,20 +174,24 @@ export class Repository {
     const run = tagOf({ tags: own }, 'run');
     const counts = (stored: readonly StoredSnapshot[]): boolean =>
       completeSnapshots(stored).some((one) => tagOf(one, 'run') === run);
-    return withTimeLimit(scope, commitTimeoutMs, silent, async (limited) => {
-      // its exit code proves nothing: an append-only server keeps the tagged copy although it refuses to delete the original
-      await this.#run(
-        ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
-        limited,
-      ).catch(() => undefined);
-      const tagged = await this.#snapshots(limited);
-      if (counts(tagged)) return tagged;
-      const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
-      await this.save({ tags, source: placeholder }, limited);
-      const stored = await this.#snapshots(limited);
-      if (!counts(stored)) throw new Error('the repository does not list the snapshot');
-      return stored;
-    });
+    return withPrograms(
+      scope,
+      async (limited) => {
+        // its exit code proves nothing: an append-only server keeps the tagged copy although it refuses to delete the original
+        await this.#run(
+          ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
+          limited,
+        ).catch(() => undefined);
+        const tagged = await this.#snapshots(limited);
+        if (counts(tagged)) return tagged;
+        const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
+        await this.save({ tags, source: placeholder }, limited);
+        const stored = await this.#snapshots(limited);
+        if (!counts(stored)) throw new Error('the repository does not list the snapshot');
+        return stored;
+      },
+      commitLimit,
+    );
   }
 
   async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
@@ -178,28 +216,61 @@ export class Repository {
 
   /** The output that a dump has stored. */
   dump(id: string, scope: AbortSignal): Launched {
-    return this.#launch(['--quiet', 'dump', '--no-lock', id, '/dump'], { scope });
+    return this.#launch(['--quiet', 'dump', '--no-lock', id, '/dump'], {
+      scope,
+      sandbox: { capabilities: readingFiles, ...this.#root('ro') },
+    });
   }
 
-  async restore(id: string, dir: string, scope: AbortSignal): Promise<void> {
+  async restore(
+    id: string,
+    cwd: string,
+    scope: AbortSignal,
+    hasProtectedAttributes: boolean,
+  ): Promise<void> {
     // restic 0.14 lacks the flag
     const hasSparse = (await this.#run(['restore', '--help'], scope)).includes('--sparse');
     await this.#run(
-      ['restore', '--no-lock', ...(hasSparse ? ['--sparse'] : []), id, '--target', dir],
+      ['restore', '--no-lock', ...(hasSparse ? ['--sparse'] : []), id, '--target=.'],
       scope,
+      {
+        cwd,
+        giveUpOn: hasProtectedAttributes ? undefined : attributeRefused,
+        sandbox: {
+          capabilities: restoringFiles(hasProtectedAttributes),
+          ...this.#root('ro', 'rw'),
+        },
+      },
     );
   }
 
-  #run(args: readonly string[], scope: AbortSignal, giveUpOn?: RegExp): Promise<string> {
+  /** What restic sees beside a volume. With SFTP that is everything, because the node's ssh configuration may name any file. */
+  #root(repository: Access, volume?: Access): Pick<Sandbox, 'root'> {
+    const { RESTIC_REPOSITORY: location = '', RESTIC_CACERT } = this.#env;
+    if (location.startsWith('sftp:')) return {};
+    const files = [...systemFiles, resticPath(), ...(RESTIC_CACERT ? [RESTIC_CACERT] : [])];
+    const paths = files.map((file): [Access, string] => ['ro', file]);
+    if (location.startsWith('/')) paths.push([repository, location]);
+    return { root: { ...(volume && { volume }), paths, isOnline: true } };
+  }
+
+  #run(
+    args: readonly string[],
+    scope: AbortSignal,
+    options: Partial<LaunchOptions> = {},
+  ): Promise<string> {
     return withPrograms(scope, async (own) => {
-      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], { scope: own, giveUpOn });
+      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], {
+        ...options,
+        scope: own,
+      });
       stdin.end();
       return (await Promise.all([text(stdout), done]))[0];
     });
   }
 
   #launch(args: readonly string[], options: LaunchOptions): Launched {
-    const program = this.#roots ? ['sh', '-c', withRoots, 'restic'] : ['restic'];
+    const program = [...(this.#roots ? ['sh', '-c', withRoots] : []), resticPath()];
     const env = {
       ...this.#env,
       ROOTS: this.#roots,
@@ -207,6 +278,7 @@ export class Repository {
     };
     const restic = launch([...program, '--no-cache', ...args], {
       cwd: '/',
+      sandbox: maintaining,
       ...options,
       env,
       name: 'restic',
@@ -217,6 +289,15 @@ export class Repository {
     done.catch(() => undefined);
     return { ...restic, done };
   }
+}
+
+/** Without links, which may lead out of a sandbox. */
+function resticPath(): string {
+  const found = (process.env['PATH'] ?? '')
+    .split(':')
+    .map((dir) => join(dir, 'restic'))
+    .find(existsSync);
+  return found === undefined ? 'restic' : realpathSync(found);
 }
 
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */

@@ -25,13 +25,14 @@ export interface Restore extends JobRun {
   readonly volume: string;
   readonly presentDir: string | undefined;
   readonly spare: EngineVolume;
+  readonly hasProtectedAttributes: boolean;
 }
 
 const atRoot: Layout = { from: '', into: '', top: '', owners: [] };
 
 /** Fills an empty spare with a snapshot. */
 export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
-  const { job, volume, spare, scope } = restore;
+  const { job, volume, spare, scope, hasProtectedAttributes } = restore;
   const repository = new Repository(job.settings, job.source);
   const snapshots = completeSnapshots(await repository.open(scope));
   const snapshot = chooseSnapshot(snapshots, job.source, job.snapshot, job.dataId);
@@ -44,7 +45,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   let result: JobResult = {};
   if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
   else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
-  else await repository.restore(snapshot.id, spare.Mountpoint, scope);
+  else await repository.restore(snapshot.id, spare.Mountpoint, scope, hasProtectedAttributes);
   await setOwner(spare.Mountpoint, tagOf(snapshot, 'root'));
   // the file of a dump is not the data that it was made of
   if (method !== 'dump' && isDataId(snapshot.history))
@@ -64,13 +65,13 @@ function emptinessIn(snapshots: readonly Snapshot[]): JobResult {
 async function restoreArchive(
   repository: Repository,
   snapshot: Snapshot,
-  { spare, presentDir, scope, onProgress }: Restore,
+  { spare, presentDir, scope, onProgress, hasProtectedAttributes }: Restore,
 ): Promise<JobResult> {
   const extracted = besideData(spare, 'extracted');
   await mkdir(extracted);
   await withPrograms(scope, async (own) => {
     const restic = repository.dump(snapshot.id, own);
-    const tar = extractInto(extracted, own);
+    const tar = extractInto(extracted, own, hasProtectedAttributes);
     let bytes = 0;
     // 60a07b41 stored archives as they came
     for await (const data of gunzipped(restic.stdout)) {

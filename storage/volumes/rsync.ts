@@ -14,6 +14,16 @@ import { pause, systemClock } from '../../lib/clock.ts';
 import type { MemberOf } from '../images/member.ts';
 import { flushDisk, launch, type LaunchOptions, withPrograms } from './programs.ts';
 import { Relay } from './relay.ts';
+import {
+  attributeRefused,
+  copyingVolume,
+  fillingVolume,
+  readingFiles,
+  readingVolume,
+  touchingVolume,
+  volumePath,
+  withAttributeRetry,
+} from './sandbox.ts';
 
 /*
  * rsync between nodes, on the image port. `GET /volumes/NAME/rsync` upgrades to rsync's daemon protocol. `GET /volumes/NAME/changes`
@@ -50,6 +60,9 @@ const rsyncClient = [
   '--blocking-io',
   "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'",
 ];
+const rsyncServer = String.raw`
+printf '%s\n' 'log file=/dev/null' 'reverse lookup=no' '[volume]' path=${volumePath} 'use chroot=no' 'munge symlinks=no' uid=0 gid=0 >/tmp/rsyncd.conf
+exec rsync --server --daemon --config=/tmp/rsyncd.conf . <&3 >&3`;
 
 interface Offered extends VolumeOffer {
   readonly dir: string;
@@ -103,7 +116,7 @@ export class VolumeSender {
     }
     offer.connections += 1;
     await withPrograms(offer.end.signal, async (scope) => {
-      const options = { cwd: offer.dir, scope, sandbox: 'ro' } as const;
+      const options = { cwd: offer.dir, scope, sandbox: readingVolume };
       const sent =
         res instanceof Socket ? sendFiles(res, options) : sendChanges(res, offer, options);
       await Promise.race([sent, once(res, 'close')]);
@@ -114,8 +127,9 @@ export class VolumeSender {
 
 async function sendFiles(socket: Socket, options: LaunchOptions): Promise<void> {
   const { channel, done } = launch(
-    ['sh', '-c', 'exec rsync --server --daemon --config=/rsyncd.conf . <&3 >&3'],
-    options,
+    ['sh', '-c', rsyncServer],
+    // rsync's daemon insists on setting its groups
+    { ...options, sandbox: { ...copyingVolume, capabilities: [...readingFiles, 'setgid'] } },
   );
   const relay = new Relay(() => rsync, socket);
   const rsync: Socket = reread(channel, relay).on('error', () => undefined);
@@ -179,7 +193,11 @@ export interface Pull extends JobRun {
 export const pullVolume = (ports: PeerPorts, pull: Pull): Promise<string | undefined> =>
   withPrograms(pull.scope, async (scope) => {
     const dataId = pull.isFinal ? await outdateChanged(ports, { ...pull, scope }) : '';
-    await receiveFiles(ports, { ...pull, scope });
+    await withAttributeRetry((hasProtectedAttributes) =>
+      withPrograms(scope, (own) =>
+        receiveFiles(ports, { ...pull, scope: own }, hasProtectedAttributes),
+      ),
+    );
     await flushDisk(pull.dir, scope);
     return isDataId(dataId) ? dataId : undefined;
   });
@@ -202,25 +220,30 @@ async function outdateChanged(
   const touch = launch(['xargs', '-0r', 'touch', '-ch', '--date=@1.000000001', '--'], {
     cwd: dir,
     scope,
-    sandbox: 'rw',
+    sandbox: touchingVolume,
     tolerated: 123,
   });
   await Promise.all([pipeline(names, touch.stdin), touch.done]);
   return String(names.headers[dataIdHeader] ?? '');
 }
 
-async function receiveFiles(ports: PeerPorts, pull: Pull): Promise<void> {
+async function receiveFiles(
+  ports: PeerPorts,
+  pull: Pull,
+  hasProtectedAttributes: boolean,
+): Promise<void> {
   const { volume, dir, peer, isFinal, isSuspect, scope, onProgress } = pull;
   const command = [
     ...rsyncClient,
     ...(isSuspect ? ['--checksum'] : []),
     'source::volume/',
-    '/volume/',
+    `${volumePath}/`,
   ];
   const { channel, stdout, done } = launch(command, {
     cwd: dir,
     scope,
-    sandbox: 'rw',
+    sandbox: fillingVolume(hasProtectedAttributes),
+    giveUpOn: attributeRefused,
     tolerated: isFinal ? 0 : vanished,
   });
   stdout.resume();

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { rename, stat } from 'node:fs/promises';
+import { mkdir, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { JobResult } from '../../actors/agent/ports/storage.ts';
 import type { Labels } from '../../domain/model/spec.ts';
@@ -24,6 +24,7 @@ import {
   isEmptyDir,
 } from '../../engine/volume-notes.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
+import { restoringFiles } from './sandbox.ts';
 
 /** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
 const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
@@ -170,8 +171,15 @@ export class Spares {
   /** For a target on a file system of its own. */
   async #mirror(from: string, to: string): Promise<void> {
     const scope = this.#forever;
-    await outputOf(['rsync', '-aHAXSIx', '--numeric-ids', '--delete', `${from}/`, `${to}/`], {
+    await mkdir(to, { recursive: true });
+    await outputOf(['rsync', '-aHAXSIx', '--numeric-ids', '--delete', './', `${to}/`], {
+      cwd: from,
       scope,
+      sandbox: {
+        capabilities: restoringFiles(false),
+        copiesAttributes: true,
+        root: { volume: 'ro', paths: [['rw', to]] },
+      },
     });
     await flushDisk(to, scope);
   }

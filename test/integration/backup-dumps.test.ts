@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { BackupNode } from '../support/backup-node.ts';
 import { run, until } from '../support/engine.ts';
+import { richFiles, richListing } from '../support/volume-copies.ts';
 
 let node: BackupNode;
 beforeAll(async () => {
@@ -161,4 +162,11 @@ test('a new history leaves the old one alone, and the replaced files can be adop
     /"natswarm volume (adopt .*?)"/.exec(await node.volume('ls', 'reborn')) ?? [];
   await node.volume(...advice.split(' '));
   expect(await node.shell('reborn', 'cat table')).toBe('third');
+});
+
+test('a backup keeps the attributes that only privileged containers can set', async () => {
+  await node.serve('protected', richFiles(true));
+  const before = await node.shell('protected', richListing);
+  await node.volume('backup', 'protected', '--secret=restic', '--stop');
+  expect(await node.restored('protected', richListing)).toBe(before);
 });

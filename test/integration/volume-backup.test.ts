@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { BackupNode } from '../support/backup-node.ts';
 import { until } from '../support/engine.ts';
+import { confinementOf, richFiles, richListing } from '../support/volume-copies.ts';
 
 let node: BackupNode;
 beforeAll(async () => {
@@ -47,4 +48,27 @@ test('the restore brings the files back, and keeps those that it replaces', asyn
   expect(await node.snapshots('db')).toMatchObject([{ Current: true }]);
   await node.volume('prune', 'db', '--force');
   expect(await node.engine.mustDocker('volume', 'ls', '--quiet')).toBe('db');
+});
+
+test('restic runs with few capabilities, sees only the volume and its repository, and keeps all metadata', async () => {
+  await node.serve('rich', richFiles(false));
+  const before = await node.shell('rich', richListing);
+  const confined = async (command: RegExp, work: Promise<unknown>): Promise<unknown> => {
+    const { mounts, ...rest } = await confinementOf(command, work, node.daemon.pid);
+    return { ...rest, mounts: mounts.filter((line) => !/^\/etc\/.* ro$|\/restic ro$/.test(line)) };
+  };
+  const seen = { mayGainPrivileges: false, hasNetwork: true };
+  const backup = node.volume('backup', 'rich', '--secret=restic', '--stop');
+  expect(await confined(/^\S*restic --no-cache backup/, backup)).toEqual({
+    ...seen,
+    capabilities: 'dac_override fowner',
+    mounts: ['/natswarm-volume ro', `${node.repositories}/rich rw`],
+  });
+  const restore = node.restored('rich', ':');
+  expect(await confined(/^\S*restic .* restore --no-lock/, restore)).toEqual({
+    ...seen,
+    capabilities: 'chown dac_override fowner fsetid mknod setfcap',
+    mounts: ['/natswarm-volume rw', `${node.repositories}/rich ro`],
+  });
+  expect(await node.shell('rich', richListing)).toBe(before);
 });

@@ -9,7 +9,6 @@ import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
 import { listenForImages } from '../../storage/images/image-listener.ts';
 import { LocalVolumes } from '../../storage/volumes/local-volumes.ts';
-import { outputOf } from '../../storage/volumes/programs.ts';
 import {
   copyVolume,
   prepareMove,
@@ -18,6 +17,7 @@ import {
   transferInto,
   volumeStorageContract,
 } from '../contract/volume-storage.ts';
+import { confinementOf, richFiles, richListing } from '../support/volume-copies.ts';
 import { shellIn } from '../support/volumes.ts';
 import { identity } from '../unit/storage/images/members.ts';
 import { type Engine, startEngine, until } from '../support/engine.ts';
@@ -62,20 +62,14 @@ async function startNode(id: string): Promise<RealNode> {
 
 beforeAll(async () => {
   [source, target] = await Promise.all([startNode('source'), startNode('target')]);
-  await source.shell(
-    'rich',
-    `mkdir dir; echo a >dir/a; ln dir/a hard; ln -s /etc/shadow link; mkfifo pipe; truncate -s 64M sparse; echo b >'-$(x) ü'
-    chown -h 999:70 . link dir/a; chmod 4750 dir/a; chmod 700 .; python3 -c 'import os; os.setxattr("hard", "user.k", b"v")'`,
-  );
+  await source.shell('rich', richFiles(false));
+  await source.shell('protected', richFiles(true));
 });
 afterAll(async () => {
   for (const end of ends) await end();
 });
 
 volumeStorageContract(() => [source, target]);
-
-const listing = `find . ! -type d -printf '%p %y %U:%G %m %n %s %l %T@\\n' | sort; stat -c '%u %a' .; du -m sparse | tr 1 0
-  python3 -c 'import os; print(os.getxattr("hard", "user.k"))'`;
 
 async function importInto(volume: string, archive: AsyncIterable<Uint8Array>): Promise<void> {
   const { run } = transferInto(target, volume);
@@ -160,14 +154,60 @@ test('for a leader of 60a07b41, which names no spare, a move is staged all the s
   );
 });
 
-test('a move and an archive keep owners, modes, links, xattrs and holes', async () => {
-  await (await staged('rich')).run({ do: 'activate' });
-  await importInto(
-    'imported',
-    (await source.storage.open({ volume: 'rich', use: 'export' })).incoming,
-  );
-  for (const name of ['rich', 'imported'])
-    expect(await target.shell(name, listing)).toBe(await source.shell('rich', listing));
+test.each(['rich', 'protected'])(
+  'a move, an exchange across disks and an archive keep all metadata of %s files',
+  async (name) => {
+    const dir = await target.shell(name, 'mount -t tmpfs disk "$PWD"; pwd');
+    try {
+      await (await staged(name)).run({ do: 'activate' });
+      const { incoming } = await source.storage.open({ volume: name, use: 'export' });
+      await importInto(`imported-${name}`, incoming);
+      for (const copy of [name, `imported-${name}`])
+        expect(await target.shell(copy, richListing)).toBe(await source.shell(name, richListing));
+    } finally {
+      await shellIn('/', `umount ${dir}`);
+    }
+  },
+);
+
+test('rsync and tar run with few capabilities, and see only their volume', async () => {
+  const [from, to] = [
+    await source.shell('large', 'head -c 200M /dev/zero >file; pwd'),
+    await target.shell('large', 'mount -t tmpfs disk "$PWD"; pwd'),
+  ];
+  const writing = 'chown dac_override fowner fsetid mknod setfcap';
+  const seen = { mayGainPrivileges: false, hasNetwork: false };
+  try {
+    const moving = staged('large');
+    const [sender, receiver, move] = await Promise.all([
+      confinementOf(/^rsync --server --daemon/, moving),
+      confinementOf(/^rsync .*source::/, moving),
+      moving,
+    ]);
+    expect(sender).toEqual({
+      ...seen,
+      capabilities: 'dac_override setgid',
+      mounts: ['/natswarm-volume ro'],
+    });
+    expect(receiver).toEqual({ ...seen, capabilities: writing, mounts: ['/natswarm-volume rw'] });
+    expect(await confinementOf(new RegExp(`^rsync .*${to}`), move.run({ do: 'activate' }))).toEqual(
+      {
+        ...seen,
+        capabilities: writing,
+        mounts: ['/natswarm-volume ro', `${to} rw`],
+      },
+    );
+    const archive = await source.storage.open({ volume: 'large', use: 'export' });
+    ends.unshift(() => archive.close());
+    expect(await confinementOf(/^tar .*--create/)).toEqual({
+      ...seen,
+      capabilities: 'dac_override',
+      mounts: ['/natswarm-volume ro'],
+    });
+    archive.close();
+  } finally {
+    await shellIn(from, `rm file; umount ${to}`);
+  }
 });
 
 test('a hostile archive writes nothing outside of the volume', async () => {
@@ -185,16 +225,6 @@ test('a hostile archive writes nothing outside of the volume', async () => {
     false,
     'kept',
   ]);
-});
-
-test('programs in the sandbox see no data of the node, and cannot change a source', async () => {
-  const options = {
-    cwd: await source.shell('rich', 'pwd'),
-    scope: new AbortController().signal,
-    sandbox: 'ro',
-  } as const;
-  await expect(outputOf(['cat', 'link'], options)).rejects.toThrow('No such file');
-  await expect(outputOf(['touch', 'new'], options)).rejects.toThrow('Read-only');
 });
 
 test('a target refuses a source with another identity, and a volume that does not fit', async () => {
