@@ -102,6 +102,12 @@ test('a published port spares a host’s listener, and opens no other port of it
   await docker('service rm other');
 });
 
+test('the engine’s bridge for an overlay network names its IPAM driver', async () => {
+  expect(
+    await two.engine.mustDocker('network', 'inspect', '--format={{.IPAM.Driver}}', 'back'),
+  ).toBe('default');
+});
+
 test('an encrypted network sends its traffic through WireGuard only', async () => {
   await docker('network create --driver=overlay --opt=encrypted private');
   await create('safe', 3, `--mode=global --network=private ${WEB_1}`);

@@ -89,6 +89,16 @@ test('a client has the rights that it was given by name, and is shown with them'
   for (const name of ['web', 'web2']) await admin.service(name).remove();
 });
 
+test('client create warns that changing one service is root on the nodes', async () => {
+  const create = (name: string, right: string): Promise<CommandResult> =>
+    natswarm('client', 'create', name, join(dir, name), '--allow', 'read', right);
+  expect(await create('wide', 'service:web')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/with service:web, .* root on every node/),
+  });
+  expect(await create('narrow', 'service.scale:web')).toMatchObject({ code: 0, stderr: '' });
+});
+
 test('a list comes in parts, and with the fields that are wanted', async () => {
   const names = ['a', 'b', 'c', 'd', 'e'];
   for (const name of names)

@@ -223,7 +223,12 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
   await writeFile(join(project, 'readme.mjs'), programs('README.md', 'js').join(''));
   for (const page of ['README.md', 'sdk/README.md', 'docs/bus.md'])
     for (const block of blocksWith(page, 'natswarm client create'))
-      expect(await inside(block, project)).toMatchObject({ code: 0, stderr: '' });
+      expect(await inside(block, project)).toMatchObject({
+        code: 0,
+        stderr: /--allow services/.test(block)
+          ? expect.stringMatching(/^Warning: .* root on every node.*\n$/)
+          : '',
+      });
   // in the order of the page; the last one reaches the actor that the one before it runs
   const printed = ['', 'tasks', '', '', 'pacer is running', '{ pace: 2 }'];
   expect(names).toHaveLength(printed.length);

@@ -21,7 +21,8 @@ export async function letIn(
   const identity = join(dir, name);
   const asked = ['client', 'create', name, identity, '--host', `unix://${socket}`, '--allow'];
   const { code, stderr } = await run([process.execPath, builtEntry, ...asked, ...rights]);
-  if (code !== 0 || stderr !== '') throw new Error(`client ${name}: ${stderr}`);
+  const unexpected = stderr.replace(/^Warning: .* root on every node.*\n/, '');
+  if (code !== 0 || unexpected !== '') throw new Error(`client ${name}: ${stderr}`);
   return identity;
 }
 

@@ -53,6 +53,14 @@ describe('assignments', () => {
     expect(tasks).toEqual(['task_running', 'task_running', 'task_failed', 'task_ended']);
   });
 
+  test('a task that runs with a warning is not logged as failed', async () => {
+    const h = await runningAgent([]);
+    h.engine.warning = 'env not set';
+    h.leader.send({ put: [buildTask('t1')] });
+    await h.go(20);
+    expect(h.events.filter((event) => event.startsWith('task_'))).toEqual(['task_running']);
+  });
+
   test('a running one that is removed stops first', async () => {
     const h = await runningAgent([buildTask('t1')]);
     h.leader.send({ remove: ['t1', 'unknown'] });

@@ -39,6 +39,8 @@ export class FakeEngine implements Executor {
   readonly cut: Call[] = [];
   /** Takes questions after its health and does not answer them. */
   hangs = false;
+  /** Reported with each start. */
+  warning: string | undefined;
   #away = false;
   readonly #changed = new Set<() => void>();
 
@@ -164,7 +166,7 @@ export class FakeEngine implements Executor {
       throw new EngineError(`cannot start ${id}`, false);
     if (container.state === 'created') this.calls.push(`run ${id}`);
     container.state = 'running';
-    return run(id);
+    return { ...run(id), ...(this.warning !== undefined && { warning: this.warning }) };
   }
 
   async #wait(id: string, scope: AbortSignal): Promise<ContainerExit> {

@@ -5,6 +5,7 @@ import {
   rightMeant,
   type Question,
   requireRight,
+  rootRightsIn,
 } from '../../../../domain/clients/rights.ts';
 import type { Client } from '../../../../domain/model/client.ts';
 import { fault, faultOf } from '../spec/helpers.ts';
@@ -118,4 +119,14 @@ test('who has a right hears of what it is for', () => {
 test('a word that is no right is told with the one that was probably meant', () => {
   expect(rightMeant('events:tsk')).toBe('; did you mean events:task?');
   expect(rightMeant('everything-that-there-is')).toBe('');
+});
+
+test('every right that can write a service spec counts as root, with or without a name', () => {
+  const root =
+    'admin services service:web stack:shop service.create service.update:web service.patch:web'.split(
+      ' ',
+    );
+  const others =
+    'read logs actors events:service service.scale service.scale:web service.load:web'.split(' ');
+  expect(rootRightsIn([...others, ...root])).toEqual(root);
 });
