@@ -6,7 +6,48 @@ import { breaksOf, type Facts, recordOf, releases } from '../support/interface/f
 import { observe } from '../support/interface/observe.ts';
 
 /** The deliberate differences, each with its reason. They match `RELEASE SUBJECT: lost FACT`, `… gained FACT` or `… removed`. */
-const deliberate: readonly (readonly [RegExp, string])[] = [];
+const deliberate: readonly (readonly [RegExp, string])[] = [
+  [
+    /^(8ddd89b|1506cad) command .*: lost --host default /,
+    'the socket is the last choice, after DOCKER_HOST and the Docker context',
+  ],
+  [
+    /^(1506cad|dd4c27b6) json natswarm doctor --json: lost of=/,
+    'renamed in 60a07b41; `id` is stable',
+  ],
+  [
+    /^dd4c27b6 compose \S+ \S+: gained deploy.labels.natswarm.restart=unless-done$/,
+    'a new service without restart or replicas runs once, as in 60a07b41',
+  ],
+  [
+    /^60a07b41 compose .* \(scaled\): lost deploy.labels.natswarm.restart=unless-done$/,
+    'a new service with replicas restarts, as in dd4c27b6',
+  ],
+  [
+    /^dd4c27b6 compose .*: gained deploy.(labels.natswarm.volumes|placement.constraints\[\]=node.id==NODE)/,
+    'since 60a07b41, a new service stays with its data',
+  ],
+  [
+    /^dd4c27b6 compose .*: gained labels.natswarm.(groups|no-new-privileges|security-opt|volumes.(from|shared))=/,
+    'group_add, security_opt and volumes_from were ignored, and are applied',
+  ],
+  [
+    /^dd4c27b6 compose (storage|volumes-from) web: gained volumes\[\]=read_only:true/,
+    'the mounts of volumes_from',
+  ],
+  [
+    /^dd4c27b6 compose (media|vpn) downloads: (gained .*sidecar-of|lost .*start-after)=/,
+    'network_mode: service:NAME makes a sidecar, which also starts after that service',
+  ],
+  [
+    /^dd4c27b6 compose (development app|home pihole|kafka kafka): gained (ports\[\]|.*bind-ports)=/,
+    'a bound port beside unbound ones was left out, and is published',
+  ],
+  [
+    /^dd4c27b6 compose loopback admin: (gained .*bind-host-ports|lost .*publish.bind)=.*127.0.0.1$/,
+    'the earlier label did not restrict a port in host mode',
+  ],
+];
 
 let today: Facts;
 const breaksIn = (release: string): readonly string[] =>

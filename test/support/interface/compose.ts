@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { basename, join } from 'node:path';
 import { run } from '../engine.ts';
 import { fixtures } from '../released-program.ts';
-import { type Facts, leavesOf, unique } from './facts.ts';
+import { type Facts, leavesOf, preload, unique } from './facts.ts';
 
 export interface Target {
   readonly entry: string;
@@ -23,49 +23,64 @@ case "$*" in
 esac
 `;
 
-export async function composeFacts(target: Target): Promise<Facts> {
-  writeFileSync(join(target.dir, 'docker'), dockerScript, { mode: 0o755 });
-  const waiting = readdirSync(join(fixtures, 'compose')).filter((name) => !name.includes('.'));
-  const facts: Facts[] = [];
-  const work = async (): Promise<void> => {
-    for (let name = waiting.pop(); name; name = waiting.pop())
-      facts.push(await deploy(target, name));
-  };
-  await Promise.all([work(), work(), work()]);
-  return Object.assign({}, ...facts) as Facts;
+export async function composeFacts({ entry, socket, nodeId, dir }: Target): Promise<Facts> {
+  writeFileSync(join(dir, 'docker'), dockerScript, { mode: 0o755 });
+  const names = readdirSync(join(fixtures, 'compose')).filter((name) => !name.includes('.'));
+  const runs = names.map((name) => prepare(name, dir));
+  const program = [process.execPath, '--import', preload, entry];
+  await run(
+    [
+      'env',
+      `PATH=${dir}:/usr/bin:/bin`,
+      ...program,
+      'deploy',
+      '--dry-run',
+      `--host=unix://${socket}`,
+    ],
+    { env: { RUNS: JSON.stringify(runs) } },
+  );
+  return Object.assign({}, ...runs.map((one) => outcomeOf(one, nodeId))) as Facts;
 }
 
-async function deploy({ entry, socket, nodeId, dir }: Target, name: string): Promise<Facts> {
-  const [source, scratch] = [join(fixtures, 'compose', name), join(dir, `compose-${name}`)];
+interface Run {
+  readonly name: string;
+  readonly cwd: string;
+  readonly tmpDir: string;
+}
+
+function prepare(name: string, dir: string): Run {
+  const [cwd, tmpDir] = [join(fixtures, 'compose', name), join(dir, `compose-${name}`)];
   const { project, values } = JSON.parse(
-    readFileSync(join(source, 'project.json'), 'utf8').replaceAll(`/srv/${name}`, source),
+    readFileSync(join(cwd, 'project.json'), 'utf8').replaceAll(`/srv/${name}`, cwd),
   ) as { readonly project: object; readonly values: object };
-  mkdirSync(scratch);
-  writeFileSync(join(scratch, 'project.json'), JSON.stringify({ ...project, 'x-values': values }));
-  const { stderr } = await run([
-    ...['env', `--chdir=${source}`, `PATH=${dir}:/usr/bin:/bin`, `TMPDIR=${scratch}`],
-    ...[process.execPath, entry, 'deploy', '--dry-run', `--host=unix://${socket}`],
-  ]);
-  const file = join(scratch, 'deployed/stack.json');
-  if (!existsSync(file))
-    return { [`compose ${name}`]: [`refused: ${stderr.trim().split('natswarm: ').at(-1)}`] };
+  mkdirSync(tmpDir);
+  writeFileSync(join(tmpDir, 'project.json'), JSON.stringify({ ...project, 'x-values': values }));
+  return { name, cwd, tmpDir };
+}
+
+function outcomeOf({ name, cwd, tmpDir }: Run, nodeId: string): Facts {
+  const file = join(tmpDir, 'deployed/stack.json');
+  if (!existsSync(file)) {
+    const reason = readFileSync(join(tmpDir, 'stderr'), 'utf8').split('natswarm: ').at(-1);
+    return { [`compose ${name}`]: [`refused: ${reason}`] };
+  }
   const { services, ...shared } = JSON.parse(
-    readFileSync(file, 'utf8').replaceAll(source, '.').replaceAll(nodeId, 'NODE'),
+    readFileSync(file, 'utf8').replaceAll(cwd, '.').replaceAll(nodeId, 'NODE'),
     // the order of a command's words matters, and inline contents are in temporary files
     (key, value: unknown) => {
       if (['command', 'entrypoint', 'test'].includes(key) && Array.isArray(value))
         return JSON.stringify(value);
-      if (typeof value !== 'string' || !value.startsWith(scratch)) return value;
-      return readFileSync(join(scratch, 'deployed', basename(value)), 'utf8');
+      if (typeof value !== 'string' || !value.startsWith(tmpDir)) return value;
+      return readFileSync(join(tmpDir, 'deployed', basename(value)), 'utf8');
     },
   ) as { readonly services: Readonly<Record<string, object>> };
-  return Object.fromEntries([
-    [`compose ${name}`, settingsOf(shared)],
-    ...Object.entries(services).map(([service, spec]) => [
-      `compose ${name} ${service}`,
-      settingsOf(spec),
-    ]),
-  ]) as Facts;
+  const ofServices = Object.entries(services).map(([service, spec]) => {
+    const settings = settingsOf(spec);
+    // it decides whether a service without `restart` restarts
+    const isScaled = settings.some((one) => /^deploy\.(replicas=|mode=global)/.test(one));
+    return [`compose ${name} ${service}${isScaled ? ' (scaled)' : ''}`, settings] as const;
+  });
+  return { [`compose ${name}`]: settingsOf(shared), ...Object.fromEntries(ofServices) };
 }
 
 /** A mount or a port is one setting, so that its parts stay together. */

@@ -5,9 +5,8 @@ import { dirname, join } from 'node:path';
 import { builtEntry, type Daemon } from '../daemon.ts';
 import { type CommandResult, loadImages, run, SLEEP, until } from '../engine.ts';
 import { type OneManager, withManager } from '../one-manager.ts';
-import { fixtures } from '../released-program.ts';
 import { composeFacts } from './compose.ts';
-import { type Facts, leavesOf, unique } from './facts.ts';
+import { type Facts, leavesOf, preload, unique } from './facts.ts';
 
 type Natswarm = (line: string) => Promise<CommandResult>;
 
@@ -18,7 +17,6 @@ const jsonCommands = [
   'client ls --format json',
   'doctor --json',
   'image ls --json',
-  'swarm label --format json',
   'tree --json',
   'volume ls --format json',
 ];
@@ -76,11 +74,13 @@ async function createObjects({ daemon, engine }: OneManager, canPin: boolean): P
   const isRunning = async (): Promise<boolean> =>
     (await daemon.api('GET', '/tasks')).text.includes('"State":"running"');
   await until(isRunning, 10_000, 'the task');
+  const isMeasured = async (): Promise<boolean> =>
+    (await daemon.api('GET', '/natswarm/volumes/data')).text.includes('"Size":');
+  if (canPin) await until(isMeasured, 10_000, 'the volume’s size');
 }
 
 async function commandFacts(entry: string, dir: string): Promise<Facts> {
   const env = { COMMANDS_FILE: join(dir, 'commands.json') };
-  const preload = join(fixtures, '../support/interface/commands.mjs');
   await run([process.execPath, '--import', preload, entry, '--help'], { env });
   return JSON.parse(readFileSync(env.COMMANDS_FILE, 'utf8')) as Facts;
 }
