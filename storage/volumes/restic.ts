@@ -228,16 +228,19 @@ export class Repository {
     scope: AbortSignal,
     hasProtectedAttributes: boolean,
   ): Promise<void> {
+    const help = await this.#run(['restore', '--help'], scope);
     // restic 0.14 lacks the flag
-    const hasSparse = (await this.#run(['restore', '--help'], scope)).includes('--sparse');
+    const hasSparse = help.includes('--sparse');
+    // versions before 0.18, which lack this flag, may skip a refused attribute silently
+    const needsAdmin = hasProtectedAttributes || !help.includes('--include-xattr');
     await this.#run(
       ['restore', '--no-lock', ...(hasSparse ? ['--sparse'] : []), id, '--target=.'],
       scope,
       {
         cwd,
-        giveUpOn: hasProtectedAttributes ? undefined : attributeRefused,
+        giveUpOn: needsAdmin ? undefined : attributeRefused,
         sandbox: {
-          capabilities: restoringFiles(hasProtectedAttributes),
+          capabilities: restoringFiles(needsAdmin),
           ...this.#root('ro', 'rw'),
         },
       },
