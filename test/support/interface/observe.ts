@@ -21,16 +21,16 @@ const jsonCommands = [
   'volume ls --format json',
 ];
 const jsonPaths = [
-  ...[
-    '/swarm',
-    '/nodes',
-    '/services?status=true',
-    '/tasks',
-    '/secrets',
-    '/configs',
-    '/networks/back',
-  ],
-  ...['log', 'clients', 'volumes/data'].map((name) => `/natswarm/${name}`),
+  '/swarm',
+  '/nodes',
+  '/services?status=true',
+  '/tasks',
+  '/secrets',
+  '/configs',
+  '/networks/back',
+  '/natswarm/log',
+  '/natswarm/clients',
+  '/natswarm/volumes/data',
 ];
 
 /** @param routes the `METHOD /path` to ask for */
