@@ -176,5 +176,5 @@ test('from Python', async () => {
   for (const slot of [2, 3]) expect(done.stdout).toContain(`snake.${slot} running\n`);
   const refused = await run(['python3', program, identity, 'scaled', '3']);
   expect(refused.code).toBe(1);
-  expect(refused.stderr).toContain('Permission');
+  expect(refused.stderr).toContain('client python may not do this');
 });
