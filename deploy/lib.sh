@@ -18,12 +18,15 @@ NODE_LTS=24
 NATS_RELEASES=${NATS_RELEASES:-https://github.com/nats-io/nats-server/releases/download}
 RESTIC_RELEASES=${RESTIC_RELEASES:-https://github.com/restic/restic/releases/download}
 NODE_RELEASES=${NODE_RELEASES:-https://nodejs.org/dist}
+APT_WAIT_SECONDS=${APT_WAIT_SECONDS:-600}
 SUITE_FILES=(/etc/apt/sources.list.d/natswarm.sources /etc/apt/preferences.d/natswarm)
 
 # root's PATH is without these after a plain su
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
 say() { printf '%s\n' "$*"; }
+# `natswarm node add` shows only these lines of a successful installation.
+step() { say "==> $*"; }
 heading() { printf '\n== %s\n' "$*"; }
 die() {
   printf 'natswarm: %s\n' "$*" >&2
@@ -113,6 +116,30 @@ missing_packages() {
   have wg || printf '%s\n' wireguard-tools
 }
 
+# Prints those of the packages that are installed, one a line.
+installed() { dpkg-query --show --showformat '${db:Status-Status} ${Package}\n' "$@" 2>/dev/null | sed -n 's/^installed //p' || true; }
+
+# Prints why apt cannot install the engine, with the remedy. The installer removes no package, because that could stop containers.
+engine_obstacle() {
+  local found conflicts=()
+  found=$(docker_engine_version || true)
+  if ! have_engine; then
+    if [ -n "$found" ] && [ -z "$(installed docker.io)" ]; then
+      say "Docker Engine $found is too old. Upgrade it to $DOCKER_MIN or later from the source that it was installed from"
+      return
+    fi
+    conflicts+=(containerd.io)
+    # The suite's engine needs tini-static, which breaks this tini. An upgraded containerd would not be restarted, so it is replaced too.
+    if is_debian && [ -n "$(installed tini)" ] && dpkg --compare-versions "$(dpkg-query --show --showformat '${Version}' tini)" lt 0.19.0-5; then
+      conflicts+=(tini ${found:+docker.io containerd})
+    fi
+  fi
+  have_docker_cli || conflicts+=(docker-ce-cli podman-docker)
+  [ ${#conflicts[@]} = 0 ] || mapfile -t conflicts < <(installed "${conflicts[@]}")
+  [ ${#conflicts[@]} = 0 ] ||
+    say "Docker $DOCKER_MIN is required${found:+ (found: $found)}, but conflicts with installed packages. Run \"apt-get remove ${conflicts[*]}\" on the server, which stops its containers but keeps their images and volumes, and try again"
+}
+
 # A busybox without shared libraries: all that is in the test images, and our HTTP client.
 static_busybox() {
   local candidate
@@ -165,7 +192,7 @@ add_suite() {
   local archive uri key
   is_debian && archive=$(apt_archive) && [ -n "$archive" ] || return
   uri=${archive%%|*} key=${archive#*|}
-  say "adding Debian suite $SUITE from this machine's own mirror, pinned so that only these are installed from it: $SUITE_PACKAGES"
+  step "adding Debian suite $SUITE from this machine's own mirror, pinned so that only these are installed from it: $SUITE_PACKAGES"
   {
     say "# Written by natswarm. Pinned in /etc/apt/preferences.d/natswarm."
     say "Types: deb"
@@ -186,8 +213,22 @@ add_suite() {
   apt_get update
 }
 
-# Waits for another apt instead of failing, asks nothing, shows what it does.
-apt_get() { DEBIAN_FRONTEND=noninteractive apt-get -q -y -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 "$@" </dev/null; }
+# Never prompts, and waits for other apt processes. DPkg::Lock::Timeout does not cover the locks of the package lists and of the cache.
+apt_get() {
+  local errors code deadline=''
+  errors=$(mktemp)
+  while :; do
+    code=0
+    LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get -q -y -o Dpkg::Use-Pty=0 "$@" </dev/null 2>"$errors" || code=$?
+    [ "$code" != 0 ] && grep -q '^E: Could not get lock' "$errors" || break
+    [ -n "$deadline" ] || step "waiting up to $APT_WAIT_SECONDS s for another apt process" >&2
+    [ "$SECONDS" -lt "${deadline:=$((SECONDS + APT_WAIT_SECONDS))}" ] || break
+    sleep 2
+  done
+  cat "$errors" >&2
+  rm -f "$errors"
+  return "$code"
+}
 
 # Installing docker.io must not start an engine: whoever installs decides (quickstart starts
 # one, tests start their own). policy-rc.d is Debian's way to say so; an existing one is kept.
@@ -265,7 +306,7 @@ install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-s
 # Only backups need restic, and they also work with the distribution's. So a failure here does not block an installation or an upgrade.
 install_restic() {
   [ "$(id -u)" = 0 ] && have apt-get || return
-  say "to put into $NATSWARM_BIN: restic"
+  step "installing restic into $NATSWARM_BIN"
   apt_get update || true # the upstream release does not need it
   install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2" ||
     have restic || apt_get install --no-install-recommends --no-remove restic
@@ -293,7 +334,7 @@ lts_node() {
 install_node() {
   PATH=$NATSWARM_BIN:$PATH
   ! at_least "$(version_of node --version)" "$NODE_MIN" || return 0
-  say 'installing Node.js'
+  step 'installing Node.js'
   apt_get update
   # an older one is left to the programs that use it
   if ! have node && at_least "$(apt_candidate nodejs)" "$NODE_MIN"; then
@@ -311,7 +352,7 @@ install_node() {
 
 # Brings the machine to: Docker Engine, docker CLI, nats-server, restic and the small tools.
 install_servers() {
-  local packages=() binaries=()
+  local packages=() binaries=() obstacle
   # earlier versions added the suite on Ubuntu, which broke apt there
   if ! is_debian && grep -qs '^# Written by natswarm' "${SUITE_FILES[0]}"; then rm -f "${SUITE_FILES[@]}"; fi
   mapfile -t packages < <(missing_packages)
@@ -320,6 +361,8 @@ install_servers() {
   if [ $((${#packages[@]} + ${#binaries[@]})) -gt 0 ]; then
     need_root
     have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools, rsync, restic >= $RESTIC_MIN and a static busybox yourself, then run this again"
+    obstacle=$(engine_obstacle)
+    [ -z "$obstacle" ] || die "$obstacle"
     install_packages || die 'the installation failed, and was undone'
   fi
   hash -r
@@ -336,8 +379,8 @@ install_servers() {
 
 # Installs install_servers' lists, or nothing: on failure it removes the packages and files that it has added.
 install_packages() (
-  [ ${#packages[@]} = 0 ] || say "to install with apt: ${packages[*]}"
-  [ ${#binaries[@]} = 0 ] || say "to put into $NATSWARM_BIN: ${binaries[*]}"
+  [ ${#packages[@]} = 0 ] || step "installing with apt: ${packages[*]}"
+  [ ${#binaries[@]} = 0 ] || step "installing into $NATSWARM_BIN: ${binaries[*]}"
   new_files=() new_packages=()
   for file in "${SUITE_FILES[@]}" "$NATSWARM_BIN"/{nats-server,busybox}; do [ -e "$file" ] || new_files+=("$file"); done
   trap 'exit 1' INT TERM HUP

@@ -5,6 +5,7 @@ import { errorText } from '../../domain/errors.ts';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
+import { withFailover } from './failover.ts';
 import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
 import { withTunnel } from './tunnel.ts';
 
@@ -123,6 +124,12 @@ export function askHost(
       throw new Error('the connection to the daemon was lost during its response');
     });
     return { status: answer.statusCode ?? 0, body };
+  }).catch((error: unknown) => {
+    if (host.tunnel === undefined || ['GET', 'HEAD'].includes(asked.method)) throw error;
+    throw new Error(
+      `${errorText(error)}\nThe request may have been applied. Check its result before you repeat it.`,
+      { cause: error },
+    );
   });
 }
 
@@ -138,7 +145,7 @@ const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
 
 /** Finds the daemon. Docker's context counts if natswarm is behind it; rejects if a variable leads to an engine without natswarm. */
 export async function findHost(flag: string | undefined): Promise<DaemonHost> {
-  const host = await withTunnel(hostFrom(flag));
+  const host = await withTunnel(await withFailover(hostFrom(flag)));
   if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
   const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { pipeline, type Readable } from 'node:stream';
+import { pipeline, type Readable, Transform } from 'node:stream';
 import { entryIn } from '../../domain/maps.ts';
 import {
   destinationOf,
@@ -58,6 +58,30 @@ const masterOptions = [
 /** Its input closes when this process exits, even by SIGKILL. */
 const cleanup = 'read -r _; ssh -F /dev/null -S "$1/control" -O exit master; rm -rf "$1"';
 
+/** Printed before each remote command. What precedes it comes from the login shell's startup files. */
+const marker = 'natswarm-output-follows';
+
+/** Drops everything up to the end of the marker's line. */
+export function afterMarker(): Transform {
+  const line = `${marker}\n`;
+  let skipped: Buffer | undefined = Buffer.alloc(0);
+  return new Transform({
+    transform(chunk: Buffer, _, done): void {
+      if (skipped === undefined) return done(null, chunk);
+      const data = Buffer.concat([skipped.subarray(-line.length), chunk]);
+      const at = data.indexOf(line);
+      skipped = at < 0 ? data : undefined;
+      done(null, at < 0 ? undefined : data.subarray(at + line.length));
+    },
+  });
+}
+
+export interface LoginOptions {
+  /** Fails instead of prompting for a password, a passphrase or a host key. */
+  readonly isBatch?: boolean;
+  readonly signal?: AbortSignal;
+}
+
 const connections = new Map<string, Promise<SshConnection>>();
 
 /** A multiplexed OpenSSH connection that lasts as long as this process. */
@@ -66,30 +90,55 @@ export class SshConnection {
   readonly #dir = mkdtempSync('/tmp/natswarm-ssh-');
   readonly #control = ['-S', join(this.#dir, 'control')];
   #sockets = 0;
+  #loginOutput = '';
 
-  /** Logs in once per destination. */
-  static to(address: SshAddress): Promise<SshConnection> {
-    return entryIn(connections, destinationOf(address), () => new SshConnection().#logIn(address));
+  /** Logs in once per destination. A failed login may be tried again. */
+  static to(address: SshAddress, options: LoginOptions = {}): Promise<SshConnection> {
+    const destination = destinationOf(address);
+    return entryIn(connections, destination, () =>
+      new SshConnection().#logIn(address, options).catch((error: unknown) => {
+        connections.delete(destination);
+        throw error;
+      }),
+    );
   }
 
-  async #logIn(address: SshAddress): Promise<this> {
+  async #logIn(address: SshAddress, { isBatch = false, signal }: LoginOptions): Promise<this> {
     const guard = spawn('/bin/sh', ['-c', cleanup, 'sh', this.#dir], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
     });
     guard.unref();
     (guard.stdin as Socket).unref();
-    const args = [...this.#control, ...masterOptions, ...sshArguments(address), 'true'];
-    const { code, stdout, stderr } = await outcomeOf(spawn('ssh', args));
+    const options = [...this.#control, ...masterOptions, ...(isBatch ? ['-oBatchMode=yes'] : [])];
+    const args = [...options, ...sshArguments(address), `echo ${marker}`];
+    // BatchMode does not apply to a jump host, but a detached process has no terminal to prompt on
+    const child = spawn('ssh', args, { detached: isBatch, signal });
+    const { code, stdout, stderr } = await outcomeOf(child);
+    this.#loginOutput = stdout;
     if (code === 0) return this;
     throw new Error(
       `cannot connect to ${destinationOf(address)}: ${loginFailure(address, stdout + stderr)}`,
     );
   }
 
-  /** Starts a remote command. */
+  /** Whether the login shell prints text of its own, which the docker CLI mistakes for a response. */
+  get hasGreeting(): boolean {
+    return this.#loginOutput.indexOf(marker) > 0;
+  }
+
+  /** Starts a remote command. Its output excludes the login shell's. */
   start(argv: readonly string[]): Child {
-    return this.#client('master', shellCommand(argv));
+    const command = shellCommand(argv);
+    // sshd runs a forced command
+    if (!this.#loginOutput.includes(marker)) return this.#client('master', command);
+    const child = this.#client('master', `echo ${marker}; exec ${command}`);
+    return Object.assign(child, { stdout: pipeline(child.stdout, afterMarker(), () => undefined) });
+  }
+
+  /** Like `start`, through sudo without a password. */
+  sudo(argv: readonly string[]): Child {
+    return this.start(['sudo', '-n', '--', ...argv]);
   }
 
   /** Returns a local socket that sshd forwards to a remote one, if its settings allow that. */

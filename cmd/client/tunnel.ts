@@ -21,14 +21,20 @@ async function open({ url, from }: DaemonHost, usualSocket: string): Promise<str
   const forwarded = await ssh.forward(socket);
   if (!(await isRefused(forwarded))) return forwarded;
   // sshd does not report why
-  const causes = {
-    '-S': `${socket} does not exist there; start natswarm, or install it with "natswarm node add ${destinationOf(address)}"`,
-    '-w': `permission denied on ${socket}; log in as root, or add the user to the docker group there`,
-  };
-  for (const [test, cause] of Object.entries(causes))
-    if ((await outcomeOf(ssh.start(['test', test, socket]))).code === 1)
-      throw new Error(`cannot reach the daemon at ${url} (${from}): ${cause}`);
-  return ssh.relay(socket);
+  const fails = async (test: string): Promise<boolean> =>
+    (await outcomeOf(ssh.start(['test', test, socket]))).code === 1;
+  const failure = (cause: string): Error =>
+    new Error(`cannot reach the daemon at ${url} (${from}): ${cause}`);
+  if (await fails('-S'))
+    throw failure(
+      `${socket} does not exist there; start natswarm, or install it with "natswarm node add ${destinationOf(address)}"`,
+    );
+  if (!(await fails('-w'))) return ssh.relay(socket);
+  if ((await outcomeOf(ssh.sudo(['true']))).code === 0)
+    return ssh.relay(socket, (argv) => ssh.sudo(argv));
+  throw failure(
+    `permission denied on ${socket}; log in as root, or add the user to the docker group there`,
+  );
 }
 
 const isRefused = (socketPath: string): Promise<boolean> =>

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { askDaemon } from '../client/ask-daemon.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag, hostFrom } from '../client/host.ts';
+import { isSsh } from '../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 
 export function addFollowCommand(program: Command): void {
@@ -10,7 +11,9 @@ export function addFollowCommand(program: Command): void {
     .option(...hostFlag)
     .action(({ host }: { readonly host?: string }) =>
       reporting(async () => {
-        await askDaemon(host, '/natswarm/log/follow', 'POST');
+        // an explicit host prevents failover, which would discard the state of another manager
+        const { url } = hostFrom(host);
+        await askDaemon(isSsh(url) ? url : host, '/natswarm/log/follow', 'POST');
         return 'This manager’s state was set aside. It will resynchronize from the other managers.';
       }),
     );

@@ -1,16 +1,16 @@
 import type { Command } from 'commander';
-import { hostFlag, hostFrom } from '../client/host.ts';
+import { type DaemonHost, hostFlag, hostFrom } from '../client/host.ts';
 import { isSsh } from '../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
 import { examineRemote } from './remote.ts';
 
-function urlOf({ host }: DoctorOptions): string {
+function hostOf({ host }: DoctorOptions): DaemonHost | undefined {
   try {
-    return hostFrom(host).url;
+    return hostFrom(host);
   } catch {
     // reported as a finding
-    return '';
+    return undefined;
   }
 }
 
@@ -24,8 +24,8 @@ export function addDoctorCommand(program: Command): void {
     .option('--json', 'print the findings as JSON')
     .action((options: DoctorOptions) =>
       reporting(async () => {
-        const url = urlOf(options);
-        if (isSsh(url)) return examineRemote(url, options);
+        const host = hostOf(options);
+        if (host !== undefined && isSsh(host.url)) return examineRemote(host, options);
         return (await import('./examine.ts')).examine(options);
       }),
     );

@@ -1,4 +1,5 @@
-import { defaultSocket } from '../client/host.ts';
+import { withFailover } from '../client/failover.ts';
+import { type DaemonHost, defaultSocket } from '../client/host.ts';
 import { outcomeOf, SshConnection } from '../client/ssh.ts';
 import { sshAddress } from '../client/ssh-address.ts';
 import type { DoctorOptions } from './examine.ts';
@@ -8,9 +9,11 @@ const asRootIfPossible =
 
 /** Runs `natswarm doctor` on an `ssh://` host: most checks examine the machine that they run on. */
 export async function examineRemote(
-  url: string,
+  host: DaemonHost,
   { stateDir, runDir, json }: DoctorOptions,
 ): Promise<string> {
+  // a server whose daemon is down is the one to examine
+  const { url } = await withFailover(host, { needsDaemon: false });
   const address = sshAddress(url);
   const ssh = await SshConnection.to(address);
   const doctor = ['natswarm', 'doctor', '--host', address.socket ?? defaultSocket];

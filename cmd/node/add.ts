@@ -6,6 +6,8 @@ import { type Ask, asker, progress } from '../migrate/ask.ts';
 import { userMessage } from '../reporting.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
+import { checkHealth } from './health.ts';
+import { addressObstacle, hostnameObstacle, namesakes } from './identity.ts';
 import {
   destinationLabel,
   isReachable,
@@ -14,6 +16,7 @@ import {
   runsVersion,
   serverAddress,
 } from './members.ts';
+import { destinationsOf, record, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -22,6 +25,7 @@ export interface AddOptions {
   readonly init?: boolean;
   readonly manager?: boolean;
   readonly advertiseAddr?: string;
+  readonly verbose?: boolean;
 }
 
 const ListenAddr = '0.0.0.0:2377';
@@ -47,29 +51,40 @@ export async function addNodes(
   const founder = init ? servers[0] : undefined;
   const { manager, members } = await (founder ? swarmOf(founder) : currentSwarm(options.host));
   for (const server of servers) {
-    const obstacle = joinObstacle(server, members, options);
+    const obstacle =
+      joinObstacle(server, members, options) ??
+      hostnameObstacle(server, servers, members) ??
+      addressObstacle(server.facts, members, advertiseAddr);
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
+    for (const { ID } of namesakes(server.facts, members))
+      server.say(
+        `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${ID}"`,
+      );
   }
 
   for (const server of servers)
     try {
       // only `node upgrade` restarts members, because it checks the quorum
       if (server.facts.nodeId === undefined && !(await server.runsThisVersion().catch(() => false)))
-        await server.install();
+        await server.install(options.verbose);
       const { NodeID, LocalNodeState } = await server.swarm();
       if (NodeID === '' && LocalNodeState !== 'pending')
         await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
       const node = await register(server, manager);
+      // a server could claim the ID of a recorded node, so only the one that the user chose for the context may share it
+      if (server === founder || destinationsOf(node).length === 0)
+        await record(server, node, manager);
       server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
       if (!runsVersion(node, version))
         server.say(`it runs another version; "natswarm node upgrade" installs ${version}`);
       if (server === founder) await server.grantAccess().then(useContext);
-      await server.doctor();
+      await checkHealth(server, manager);
     } catch (error) {
       throw server.failure(error, 'Fix the cause and run the command again to continue.');
     }
   const nodes = await membersAt(manager);
   const managers = nodes.filter(({ Spec }) => Spec.Role === 'manager').length;
+  warnOfUnrecordedManagers(nodes);
   if (managers === 2) progress('Warning: two managers tolerate no failure. Add a third one.');
   return `The swarm has ${counted(managers, 'manager')} and ${counted(nodes.length - managers, 'worker')}.`;
 }
@@ -149,7 +164,7 @@ async function join(server: Server, manager: Ask, options: AddOptions): Promise<
     });
 }
 
-/** Waits for the node, and records its destination. An existing one is kept, because a server could claim another node's ID. */
+/** Waits for the node, and labels it with its destination. An existing one is kept, because a server could claim another node's ID. */
 async function register(server: Server, manager: Ask): Promise<Member> {
   for (let tries = 1; ; tries++) {
     const node = await untilReady(server, manager);

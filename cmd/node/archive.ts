@@ -7,6 +7,13 @@ const installer = ['install', 'lib.sh', 'systemd/natswarm.service', 'systemd/nat
 
 const near = (path: string): URL => new URL(path, import.meta.url);
 
+/** Installations have no dist/, unlike clones and the npm package. */
+const deployDir = (): string =>
+  existsSync(near('../deploy/install')) ? '../deploy' : '../../deploy';
+
+/** The installer's shell functions. */
+export const installerLibrary = (): string => readFileSync(near(`${deployDir()}/lib.sh`), 'utf8');
+
 /** The running program and its installer as a tar.gz. It contains no native code, so it suits every server. */
 export function programArchive(): Promise<Buffer> {
   const tar = pack();
@@ -17,8 +24,7 @@ export function programArchive(): Promise<Buffer> {
   const parts = readdirSync(near('.')).filter((name) => /^(?:cli|part-.*)\.js$/.test(name));
   add('.', 'dist/cmd', parts);
   add('../page', 'dist/page');
-  // installations have no dist/, unlike clones and the npm package
-  add(existsSync(near('../deploy/install')) ? '../deploy' : '../../deploy', 'deploy', installer);
+  add(deployDir(), 'deploy', installer);
   tar.finalize();
   return buffer(tar.pipe(createGzip()));
 }

@@ -4,6 +4,8 @@ import { reporting } from '../reporting.ts';
 import type { AddOptions } from './add.ts';
 import type { UpgradeOptions } from './upgrade.ts';
 
+const verboseFlag = ['--verbose', "print the installer's full output"] as const;
+
 export function addNodeCommands(program: Command): void {
   const node = program
     .command('node')
@@ -21,6 +23,7 @@ export function addNodeCommands(program: Command): void {
     )
     .option('--manager', 'join as managers instead of workers')
     .option('--advertise-addr <ADDR|IFACE>', 'address or interface for traffic between nodes')
+    .option(...verboseFlag)
     .option(...hostFlag)
     .action((destinations: string[], options: AddOptions) =>
       reporting(async () => (await import('./add.ts')).addNodes(destinations, options)),
@@ -30,6 +33,12 @@ export function addNodeCommands(program: Command): void {
     .argument('[NODE...]', 'node ID or hostname (default: all nodes)')
     .description('upgrade nodes to this version of natswarm, one at a time')
     .option('--reinstall', 'include nodes that already run this version')
+    .option(
+      '--trust <DESTINATION>',
+      'record this SSH destination and send it passwords without confirmation; repeatable',
+      (destination: string, earlier: readonly string[] = []) => [...earlier, destination],
+    )
+    .option(...verboseFlag)
     .option(...hostFlag)
     .action((nodes: string[], options: UpgradeOptions) =>
       reporting(async () => (await import('./upgrade.ts')).upgradeNodes(nodes, options)),

@@ -1,15 +1,26 @@
 import { isOlder } from '../../domain/requirements.ts';
 
-/** Prints a server's facts, and changes nothing. */
+/** Prints a server's facts, and changes nothing: a request to a stopped engine would start it, so its settings are read instead. */
 export const factsScript = `
+engine_flag() { systemctl show docker --property ExecStart | sed -n "s/.* --$1[= ]\\([^ ]*\\).*/\\1/p"; }
+config=$(engine_flag config-file)
+root=$(pidof -q dockerd && timeout 10 docker --host unix:///run/docker.sock info --format '{{.DockerRootDir}}')
+[ -n "$root" ] || root=$(engine_flag data-root)
+[ -n "$root" ] || root=$(tr -d '\\n' <"\${config:-/etc/docker/daemon.json}" | sed -n 's/.*"data-root"\\s*:\\s*"\\([^"]*\\)".*/\\1/p')
+[ ! -e "\${root:-/var/lib/docker}/swarm/docker-state.json" ] || echo dockerSwarm=active
+echo "hostname=$(uname -n)"
+echo "addresses=$(ip -oneline address | awk '{ sub("/.*", "", $4); printf "%s=%s ", $2, $4 }')"
 [ ! -r /etc/os-release ] || . /etc/os-release
 echo "os=\${ID:-$(uname -s)}"
 echo "release=$VERSION_ID"
 echo "cpu=$(uname -m)"
 [ ! -d /run/systemd/system ] || echo init=systemd
 [ ! -e /usr/lib/natswarm ] || echo "package=$(/usr/bin/natswarm --version)"
-[ ! -e /var/lib/docker/swarm/docker-state.json ] || echo dockerSwarm=active
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
+
+/** Reads the installer's functions from its input. An unsupported system may lack bash. */
+export const engineScript =
+  '! command -v bash >/dev/null || echo "engineObstacle=$({ cat; echo engine_obstacle; } | bash --norc)"';
 
 /** Runs without sudo, which hides these. */
 export const loginScript =
@@ -23,6 +34,13 @@ export interface Facts {
   /** The version of natswarm's Debian package. */
   readonly package?: string;
   readonly dockerSwarm?: string;
+  /** Why the installer cannot provide a recent Docker Engine; empty if it can. */
+  readonly engineObstacle?: string;
+  readonly hostname?: string;
+  /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
+  readonly addresses?: string;
+  /** The address that its running daemon advertises. */
+  readonly nodeAddr?: string;
   /** Set for a member of a swarm, even while its daemon is stopped. */
   readonly nodeId?: string;
   /** The server's end of the SSH connection. */
@@ -56,5 +74,5 @@ export function installObstacle(facts: Facts, version: string): string | undefin
     return `natswarm ${facts.package} is installed as a Debian package. Install the package of ${version} with apt-get, or run "apt-get remove natswarm" there, which keeps the node's state`;
   if (facts.dockerSwarm !== undefined)
     return 'its Docker Engine is in a Docker Swarm. Use "natswarm migrate", or run "docker swarm leave" there';
-  return undefined;
+  return (facts.package === undefined && facts.engineObstacle) || undefined;
 }

@@ -1,13 +1,15 @@
 import { createInterface } from 'node:readline';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { version } from '../../daemon/version.ts';
+import { parseJson } from '../../lib/parse-json.ts';
 import { defaultSocket } from '../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../client/ssh.ts';
 import { destinationOf, printable, type SshAddress } from '../client/ssh-address.ts';
+import type { Finding } from '../doctor/finding.ts';
 import { type Ask, asker, progress } from '../migrate/ask.ts';
 import { userMessage } from '../reporting.ts';
-import { programArchive } from './archive.ts';
-import { type Facts, factsIn, factsScript, loginScript } from './facts.ts';
+import { installerLibrary, programArchive } from './archive.ts';
+import { engineScript, type Facts, factsIn, factsScript, loginScript } from './facts.ts';
 import { type Start, throughSudo } from './sudo.ts';
 
 const installLog = '/var/log/natswarm-install.log';
@@ -45,21 +47,35 @@ export class Server {
     this.#start = start;
   }
 
-  /** Changes nothing on the server. */
-  static async connect(address: SshAddress): Promise<Server> {
+  /**
+   * Changes nothing on the server.
+   * @param isBatch fails instead of prompting for an SSH or sudo password
+   */
+  static async connect(address: SshAddress, isBatch = false): Promise<Server> {
     const name = destinationOf(address);
     progress(`${name}: checking the server`);
-    const ssh = await SshConnection.to(address);
-    const read = async (start: Start, script: string): Promise<Facts> =>
-      factsIn(outputOf(await outcomeOf(start(['sh', '-c', script])), `the check of ${name}`));
+    const ssh = await SshConnection.to(address, { isBatch });
+    if (ssh.hasGreeting)
+      progress(
+        `${name}: warning: the login shell prints text, so the docker CLI cannot connect to this server. Remove that output from ~/.bashrc or the shell's other startup files`,
+      );
+    const read = async (start: Start, script: string, input?: Buffer): Promise<Facts> =>
+      factsIn(
+        outputOf(await outcomeOf(start(['sh', '-c', script]), input), `the check of ${name}`),
+      );
     const asUser: Start = (argv) => ssh.start(argv);
     const login = await read(asUser, loginScript);
-    const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name);
+    const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name, isBatch);
     const tunnel = await ssh.relay(defaultSocket, asRoot);
     const ask = asker({ url: defaultSocket, from: name, tunnel });
     const info = await ask<ApiInfo>('GET', '/info').catch(() => undefined);
-    const nodeId = info?.Swarm.NodeID;
-    const facts = { ...login, ...(await read(asRoot, factsScript)), ...(nodeId && { nodeId }) };
+    const { NodeID: nodeId, NodeAddr: nodeAddr = '' } = info?.Swarm ?? {};
+    const facts = {
+      ...login,
+      ...(await read(asRoot, factsScript)),
+      ...(await read(asRoot, engineScript, Buffer.from(installerLibrary()))),
+      ...(nodeId && { nodeId, nodeAddr }),
+    };
     return new Server(name, facts, ask, asRoot);
   }
 
@@ -86,14 +102,20 @@ export class Server {
     return Labels?.includes(`natswarm.version=${version}`) === true;
   }
 
-  /** Installs this version, and restarts the daemon. */
-  async install(): Promise<void> {
+  /** Installs this version, and restarts the daemon. Prints the installer's steps; its whole output if it fails or `isVerbose`. */
+  async install(isVerbose = false): Promise<void> {
     if (this.facts.package === undefined) {
       this.say(`installing natswarm ${version}`);
       const archive = await programArchive();
       const child = this.#start(['bash', '--norc', '-c', installScript]);
-      createInterface(child.stdout).on('line', (line) => this.say(`  ${line}`));
-      outputOf(await outcomeOf(child, archive), `the installation (log: ${installLog})`);
+      createInterface(child.stdout).on('line', (line) => {
+        if (isVerbose) this.say(`  ${line}`);
+        else if (/^(?:==>|warning:) /.test(line)) this.say(line.replace(/^==> /, ''));
+      });
+      const outcome = await outcomeOf(child, archive);
+      if (outcome.code !== 0 && !isVerbose)
+        for (const line of outcome.stdout.trimEnd().split('\n')) this.say(`  ${line}`);
+      outputOf(outcome, `the installation (log: ${installLog})`);
     } else {
       this.say('starting the installed Debian package');
       outputOf(await outcomeOf(this.#start(['sh', '-c', startPackageScript])), 'the start');
@@ -112,12 +134,17 @@ export class Server {
     outputOf(await outcomeOf(this.#start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
   }
 
-  /** Prints the warnings and problems, and rejects if there is a problem. */
-  async doctor(): Promise<void> {
+  /** The findings of `natswarm doctor`. */
+  async doctor(): Promise<readonly Finding[]> {
     this.say('running natswarm doctor');
-    const outcome = await outcomeOf(this.#start(['natswarm', 'doctor', '--host', defaultSocket]));
-    for (const line of outcome.stdout.split('\n'))
-      if (line !== '' && !line.startsWith('ok ')) this.say(`  ${line}`);
-    outputOf(outcome, 'natswarm doctor');
+    const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];
+    const outcome = await outcomeOf(this.#start(doctor));
+    if (outcome.stderr.includes("unknown option '--json'"))
+      return [{ of: 'doctor', verdict: 'unknown', said: 'skipped until this node is upgraded' }];
+    // it exits with 1 if it finds a problem
+    const output = outcome.stdout.startsWith('[')
+      ? outcome.stdout
+      : outputOf(outcome, 'natswarm doctor');
+    return parseJson(output) as readonly Finding[];
   }
 }

@@ -3,11 +3,15 @@ import { type Child, outcomeOf, type SshConnection } from '../client/ssh.ts';
 
 export type Start = (argv: readonly string[]) => Child;
 
-/** Returns a function that starts remote commands through sudo. Prompts for the password if sudo needs one. */
-export async function throughSudo(ssh: SshConnection, destination: string): Promise<Start> {
-  let start: Start = (argv) => ssh.start(['sudo', '-n', '--', ...argv]);
+/** Returns a function that starts remote commands through sudo. Prompts for the password if sudo needs one, unless `isBatch`. */
+export async function throughSudo(
+  ssh: SshConnection,
+  destination: string,
+  isBatch: boolean,
+): Promise<Start> {
+  let start: Start = (argv) => ssh.sudo(argv);
   let tried = await outcomeOf(start(['true']));
-  if (tried.code === 1 && process.stdin.isTTY) {
+  if (tried.code === 1 && process.stdin.isTTY && !isBatch) {
     const password = await readPassword(`[sudo] password for ${destination}: `);
     start = (argv) => {
       // -k: with cached credentials, sudo would leave the password in the command's input

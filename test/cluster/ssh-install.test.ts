@@ -21,21 +21,27 @@ const on = (n: number, script: string): Promise<string> =>
 const output = async (script: string): Promise<string> =>
   (await hosts.laptop.run(...BASH, `${script} 2>&1`)).stdout;
 
-/** Runs a command in a terminal, and answers its password prompt. */
-async function withPassword(command: string, password: string): Promise<string> {
+/** Runs a command in a terminal, and answers its prompts. */
+async function withPassword(
+  command: string,
+  password: string,
+  confirmation = 'n',
+): Promise<string> {
   const [program, ...args] = [...hosts.laptop.entering, 'script', '-qc', command, '/dev/null'];
   const child = spawn(program, args, { env: { PATH: process.env['PATH'] } });
   let shown = '';
   child.stdout.on('data', (chunk: Buffer) => {
     shown += String(chunk);
     if (/password for \S+: $/.test(shown)) child.stdin.write(`${password}\r`);
+    if (String(chunk).includes('[y/N]')) child.stdin.write(`${confirmation}\r`);
   });
   await once(child, 'close');
   return shown;
 }
 
+const password = `it's "$ecret"`;
+
 test('a server without Node.js gets the release, through sudo with a password', async () => {
-  const password = `it's "$ecret"`;
   await hosts.host(1).exec(['chpasswd'], { input: `ops:${password}\n` });
   await on(
     1,
@@ -55,6 +61,34 @@ test('a server without Node.js gets the release, through sudo with a password', 
   const shown = await withPassword(add, password);
   expect(shown).toContain('The swarm has 1 manager');
   expect(shown + (await on(1, 'journalctl'))).not.toContain('$ecret');
+});
+
+test('node upgrade asks for the sudo password only for a recorded or confirmed destination', async () => {
+  const upgrade = 'natswarm node upgrade --reinstall';
+  const forget = (): Promise<string> =>
+    hosts.laptop.must(...BASH, 'rm ~/.config/natswarm/servers.json');
+  expect(await withPassword(upgrade, password)).toContain('Upgraded 1 node');
+  await forget();
+  const declined = await withPassword(upgrade, password);
+  expect(declined).toContain('--trust ops@s1');
+  expect(declined).not.toContain('[sudo]');
+  expect(await withPassword(`${upgrade} --trust ops@s2`, password)).not.toContain('[sudo]');
+  expect(await withPassword(upgrade, password, 'y')).toContain('Upgraded 1 node');
+  expect(await withPassword(upgrade, 'wrong')).toContain('[sudo]');
+  await forget();
+  expect(await withPassword(`${upgrade} --trust ops@s1`, password)).toContain('Upgraded 1 node');
+
+  const label = (destination: string): Promise<string> =>
+    output(`docker node update --label-add ssh.destination=${destination} s1`);
+  await on(2, "echo 'ops ALL=(ALL) ALL' >/etc/sudoers.d/ops");
+  await label('ops@s2');
+  const redirected = await withPassword(upgrade, password);
+  expect(redirected).toContain('has recorded ops@s1');
+  expect(redirected).not.toContain('[sudo]');
+  // a destination that needs no password needs no confirmation, and is not recorded
+  await label('root@s1');
+  expect(await withPassword(upgrade, password)).toContain('Upgraded 1 node');
+  expect(await output('cat ~/.config/natswarm/servers.json')).not.toContain('root@s1');
 });
 
 test('a server with the Debian package uses it, and is not taken from another swarm', async () => {

@@ -62,20 +62,58 @@ test('one unusable server stops node add before anything is changed', async () =
   expect(await must('docker context ls --quiet')).toBe('default');
 });
 
+test('a duplicate hostname, an unknown interface and a Docker Swarm are reported before anything is changed', async () => {
+  const add = 'natswarm node add --init root@s1 root@s2';
+  await on(2, 'hostname s1');
+  expect(await run(add)).toMatchObject(failure(/hostname s1 is also that of root@s2/));
+  await on(2, 'hostname s2');
+  expect(await run(`${add} --advertise-addr eth9`)).toMatchObject(failure(/eth9 is neither/));
+  await on(
+    2,
+    `systemctl stop docker.socket docker; cp -a /etc/docker{,.old}
+    printf '{\\n"data-root" :\\n"/var/lib/docker/other root"}' >/etc/docker/daemon.json
+    install -D /dev/null '/var/lib/docker/other root/swarm/docker-state.json'`,
+  );
+  expect(await run(add)).toMatchObject(failure(/is in a Docker Swarm/));
+  await on(
+    2,
+    '! pidof dockerd && rm -r /etc/docker && mv /etc/docker{.old,} && systemctl start docker',
+  );
+  await on(
+    2,
+    `printf '#!/bin/sh\\necho 26.1.5' | install /dev/stdin /usr/local/sbin/dockerd
+    sed -i.old '/^Package: docker.io$/,/^$/d' /var/lib/dpkg/status`,
+  );
+  expect(await run(add)).toMatchObject(failure(/26.1.5 is too old.*\nNo server was changed/));
+  await on(2, 'rm /usr/local/sbin/dockerd; mv /var/lib/dpkg/status{.old,}');
+  await onAll('test ! -e /var/log/natswarm-install.log');
+});
+
 test('--init works through sudo and with several addresses, and docker uses its context', async () => {
   await on(1, 'ip address add 192.0.2.7/24 dev eth0');
   const before = await logins();
-  expect(await must('natswarm node add ops@s1 --init')).toContain('1 manager');
+  const { stdout, stderr } = await run('natswarm node add ops@s1 --init');
+  expect(stdout).toContain('1 manager');
+  expect(stderr).not.toContain('waiting for natswarm');
+  expect(stderr.split('\n').length).toBeLessThan(20);
   expect(await logins()).toBe(before + 1);
   expect(await must('docker info --format {{.Swarm.NodeAddr}}')).toBe(hosts.host(1).ip);
+  expect(await must('stat -c %a ~/.config/natswarm/servers.json')).toBe('600');
+  const again = 'natswarm node add ops@s1 --init --advertise-addr';
+  expect(await run(`${again} 192.0.2.7`)).toMatchObject(failure(/already advertises 10\./));
+  await must(`${again} ${hosts.host(1).ip}`);
 });
 
 test('node add continues after an interruption, restarts no member, and logs no token', async () => {
   const add = 'natswarm node add root@s2 ops@s3 --manager';
+  await on(2, 'echo "echo Welcome; printf uid=7" >/root/.bashrc');
   const isInstalling = async (): Promise<boolean> =>
     (await hosts.host(2).run('test', '-e', '/var/log/natswarm-install.log')).code === 0;
   await whileRunning(add, () => until(isInstalling, 20_000, 'the installer'));
-  expect(await must(add)).toContain('3 managers');
+  expect(await run(`${add} --verbose`)).toMatchObject({
+    stdout: expect.stringContaining('3 managers'),
+    stderr: expect.stringMatching(/root@s2: warning: .*\.bashrc[^]*waiting for natswarm/),
+  });
   const before = await onAll(daemons);
   expect(await must('natswarm node add ops@s1 root@s2 --init')).toContain('3 managers');
   expect(await onAll(daemons)).toEqual(before);
@@ -159,7 +197,7 @@ test('node upgrade stops at the first failure', async () => {
   const before = await onAll(daemons);
   await on(3, 'mount --bind -o ro /usr/local/lib/natswarm{,}');
   expect(await run('natswarm node upgrade')).toMatchObject(
-    failure(/Read-only.*\nStopped after upgrading 0 of 3/),
+    failure(/Docker Engine \d[^]*Read-only.*\nStopped after upgrading 0 of 3/),
   );
   expect(await onAll(daemons)).toEqual(before);
   await on(3, 'umount /usr/local/lib/natswarm');
@@ -179,4 +217,62 @@ test('node upgrade unlocks managers, while writes succeed and containers keep ru
   expect(result).toMatchObject({ code: 0, stdout: expect.stringContaining('Upgraded 2 nodes') });
   expect((await must('docker node ls')).match(/Ready.*natswarm-9\.0\.0/g)).toHaveLength(3);
   expect(await onAll('docker ps --quiet')).toEqual(containers);
+});
+
+test('a manager whose daemon hangs is replaced by another, except by follow and --host', async () => {
+  await must('docker swarm update --autolock=false');
+  await on(1, 'systemctl kill --kill-who=main --signal=STOP natswarm');
+  const [label, ...pinned] = await Promise.all(
+    ['swarm label hung=1', 'follow', 'tree -H ssh://ops@s1'].map((args) => run(`natswarm ${args}`)),
+  );
+  await on(1, 'systemctl kill --kill-who=main --signal=CONT natswarm');
+  expect(label).toMatchObject({ code: 0, stderr: expect.stringContaining('Using the manager') });
+  expect(pinned).toMatchObject([failure(/ops@s1/), failure(/ops@s1/)]);
+});
+
+test('a write whose connection is lost is not repeated on another manager', async () => {
+  await untilPrints('docker node ls | grep -cE "Ready.*(Reachable|Leader)"', '3');
+  // without forwarding, each request runs the server's docker CLI; this one drops writes
+  await on(1, 'echo DisableForwarding yes >>/etc/ssh/sshd_config; systemctl restart ssh');
+  await hosts
+    .host(1)
+    .write(
+      '/usr/local/bin/docker',
+      '#!/bin/bash\nread -r line\n[[ $line = POST* ]] || exec /usr/bin/docker "$@" < <(echo "$line"; cat)\n',
+      '755',
+    );
+  expect(await run('natswarm swarm label lost=1')).toMatchObject(failure(/may have been applied/));
+  await on(1, 'rm /usr/local/bin/docker');
+  expect(await must('natswarm swarm label')).not.toContain('lost');
+});
+
+test('after a power failure of the context’s manager, commands and node add use the others', async () => {
+  const accepted =
+    'journalctl --sync; journalctl -o short-unix -t sshd -t sshd-session | grep Accepted | tail -n 1';
+  await on(1, 'iptables -I INPUT -j DROP; iptables -I OUTPUT -j DROP');
+  await hosts.host(1).stop();
+  const start = Date.now() / 1_000;
+  const { code, stderr } = await run('natswarm swarm label after=1');
+  expect({ code, stderr }).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/ops@s1.*\n.*point docker/),
+  });
+  expect(Number.parseFloat(await on(2, accepted))).toBeGreaterThan(start);
+  expect(Number.parseFloat(await on(2, accepted))).toBeLessThan(start + 5);
+  expect((await run('natswarm doctor')).stdout).toContain('node address');
+
+  // ops is not in the docker group of s3
+  await on(2, 'systemctl stop ssh');
+  expect((await run('natswarm tree')).stderr).toContain('Using the manager ops@s3');
+  await on(2, 'systemctl start ssh');
+
+  const [, remedy = ''] = /"(natswarm node add .*)"/.exec(stderr) ?? [];
+  await on(2, 'rm /root/.bashrc');
+  const switched = await run(remedy);
+  expect(switched).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/warning: .* down .*: s1/),
+  });
+  expect(switched.stderr).not.toContain('firewall');
+  expect(await must('docker node ls')).toContain('Unreachable');
 });

@@ -138,7 +138,7 @@ afterAll(() => {
 
 async function install(
   system: string,
-  { packages = 'current', releases = 'releases', files = {} } = {},
+  { packages = 'current', releases = 'releases', files = {}, before = ':' } = {},
 ) {
   const [id, codename, arch] = system.split(' ');
   const root = join(dir, 'root');
@@ -168,7 +168,7 @@ async function install(
       ],
       { env: { NATS_RELEASES: `${url}/${releases}`, RESTIC_RELEASES: `${url}/${releases}` } },
     );
-  const result = await inside('. /root/lib.sh; install_servers');
+  const result = await inside(`. /root/lib.sh; ${before}; install_servers`);
   expect(await inside('apt-get update')).toMatchObject({ code: 0 });
   return {
     ...result,
@@ -204,6 +204,60 @@ test('a Debian that lacks only WireGuard gets no suite', async () => {
   expect(await install('debian bookworm amd64', { files })).toMatchObject({
     code: 0,
     added: ['usr/bin/wg'],
+  });
+});
+
+/** Holds one of apt's locks, and releases it when the installer has started to wait. */
+const holding = (lock: string): string => `
+  perl -MFcntl -e 'open(my $f, ">", "${lock}") or die; my $l = pack("ssx4qqix4", F_WRLCK, 0, 0, 0, 0);
+    fcntl($f, F_SETLK, $l) or die; open(my $h, ">", "/held"); select(undef, undef, undef, 0.1) until -e "/release"' >/dev/null &
+  until [ -e /held ]; do sleep 0.1; done
+  trap 'touch /release; wait' EXIT`;
+const releasing = 'step() { say "$*"; [[ $* != waiting* ]] || touch /release; }';
+
+test.each(['lib/apt/lists/lock', 'cache/apt/archives/lock', 'lib/dpkg/lock-frontend'])(
+  'the installer waits while another process holds /var/%s',
+  async (lock) => {
+    const before = `${holding(`/var/${lock}`)}; ${releasing}`;
+    expect(await install('ubuntu noble amd64', { before })).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('for another apt process'),
+      added: [nats, restic, 'usr/bin/wg'],
+    });
+  },
+);
+
+test('the wait for another apt process is limited', async () => {
+  const before = `${holding('/var/lib/apt/lists/lock')}; APT_WAIT_SECONDS=1`;
+  expect(await install('ubuntu noble amd64', { before })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Could not get lock'),
+    added: [],
+  });
+});
+
+test.each([
+  [
+    'debian trixie',
+    { 'docker.io': '26.1.5', containerd: '1.7.24', tini: '0.19.0-3' },
+    '"apt-get remove containerd docker.io tini"',
+  ],
+  ['debian bookworm', { tini: '0.19.0-1' }, '"apt-get remove tini"'],
+  ['ubuntu noble', { 'docker-ce': '27.5.1' }, 'Docker Engine 27.5.1 is too old'],
+  ['ubuntu noble', { 'podman-docker': '4.9.3' }, '"apt-get remove podman-docker"'],
+])('%s with %j is refused with the remedy before apt runs', async (system, packages, remedy) => {
+  const status = Object.entries(packages).map(
+    ([name, version]) =>
+      `Package: ${name}\nStatus: install ok installed\nVersion: ${version}\nArchitecture: all\nMaintainer: test\nDescription: test\n\n`,
+  );
+  const engine = Object.entries(packages).find(([name]) => name.startsWith('docker'))?.[1];
+  const files = { status: status.join(''), ...(engine && { 'usr/bin/dockerd': printing(engine) }) };
+  const before = 'cat /status >>/var/lib/dpkg/status';
+  expect(await install(`${system} amd64`, { files, before })).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining(remedy),
+    added: [],
   });
 });
 

@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { dockerHint } from '../../../../cmd/docker-compat.ts';
+import type { Finding } from '../../../../cmd/doctor/finding.ts';
 import { factsIn, installObstacle } from '../../../../cmd/node/facts.ts';
+import { relevantFindings } from '../../../../cmd/node/health.ts';
+import { addressObstacle, hostnameObstacle, namesakes } from '../../../../cmd/node/identity.ts';
 import {
   destinationLabel,
   type Member,
@@ -95,9 +98,90 @@ test.each([
   ['init=', 'systemd'],
   ['package=1.1.0', 'Debian package'],
   ['dockerSwarm=active', 'natswarm migrate'],
+  ['engineObstacle=', 'none'],
+  ['engineObstacle=remove tini', 'remove tini'],
 ])('obstacle of a server with %j: %s', (lines, obstacle) => {
   const facts = factsIn(`os=debian\nrelease=12\ncpu=x86_64\ninit=systemd\n${lines}\n`);
   expect(installObstacle(facts, version) ?? 'none').toContain(obstacle);
+});
+
+const at = (member: Member, Addr: string, State = 'ready'): Member => ({
+  ...member,
+  Status: { State, Addr },
+  ...(member.ManagerStatus && {
+    ManagerStatus: {
+      ...member.ManagerStatus,
+      Addr: `${Addr.includes(':') ? `[${Addr}]` : Addr}:2377`,
+    },
+  }),
+});
+
+test('a hostname must differ from those of running nodes and of the other new servers', () => {
+  const server = (name: string, hostname: string, member = {}) => ({
+    name,
+    facts: { hostname, ...member },
+  });
+  const members = [node('l', { Hostname: 'db' }), at(node('w', { Hostname: 'old' }), '', 'down')];
+  const obstacle = (
+    first: ReturnType<typeof server>,
+    ...others: (typeof first)[]
+  ): string | undefined => hostnameObstacle(first, [first, ...others], members);
+  expect(obstacle(server('a', 'DB'))).toContain('node l');
+  expect(obstacle(server('a', 'web'), server('root@b', 'web'))).toContain('root@b');
+  expect(obstacle(server('a', 'web'), server('b', 'web2'))).toBeUndefined();
+  expect(obstacle(server('a', 'db', { nodeId: 'l' }))).toBeUndefined();
+  expect(obstacle(server('a', 'old'))).toBeUndefined();
+  expect(namesakes({ hostname: 'old' }, members)).toMatchObject([{ ID: 'w' }]);
+});
+
+test.each([
+  ['l', '', 'none'],
+  ['l', '10.0.0.1', 'none'],
+  ['l', '10.0.0.1:2377', 'none'],
+  ['l', 'eth0', 'none'],
+  ['l', 'eth0:2377', 'none'],
+  ['f', 'FD00:0::2', 'none'],
+  ['f', '[fd00::2]:2377', 'none'],
+  ['w', '10.0.0.3', 'none'],
+  ['l', '10.0.0.9', 'already advertises 10.0.0.1:2377'],
+  ['l', '10.0.0.1:2400', 'already advertises'],
+  ['l', 'eth1', 'already advertises'],
+  ['w', 'eth1', 'already advertises 10.0.0.3'],
+  ['new', '203.0.113.1', 'none'],
+  ['new', 'eth1', 'none'],
+  ['new', 'eth', 'neither an IP address nor an interface'],
+  ['new', '10.0.0.300', 'neither an IP address nor an interface'],
+])('obstacle of node %s with --advertise-addr "%s": %s', (nodeId, given, obstacle) => {
+  const members = [at(node('l'), '10.0.0.1'), at(node('f'), 'fd00::2'), at(node('w'), '10.0.0.3')];
+  const facts = { nodeId, addresses: 'eth0=10.0.0.1 eth0=fe80::1 eth1=192.168.0.1 ' };
+  expect(addressObstacle(facts, members, given) ?? 'none').toContain(obstacle);
+});
+
+test('failed probes count against a new node only if their target is up', () => {
+  const others = [
+    '10.0.0.1:2377/tcp',
+    '10.0.0.1:4789/udp',
+    'route to fd00::3',
+    'daemon',
+    'nftables',
+  ];
+  const probes = [
+    '10.0.0.11:7946/tcp',
+    '[fd00::3]:2377/tcp',
+    'fd00::3:4789/udp',
+    'path MTU to fd00::3',
+  ];
+  const findings = [...others, ...probes].map((of): Finding => ({ of, verdict: 'bad', said: '' }));
+  const relevant = (...members: Member[]): string[] =>
+    relevantFindings(findings, [at(node('l'), '10.0.0.1'), ...members]).map(({ of }) => of);
+  expect(relevant(at(node('u'), '10.0.0.11'), at(node('w'), 'fd00::3', 'down'))).toEqual(others);
+  expect(relevant(at(node('f'), '10.0.0.11'), at(node('w'), 'fd00::3'))).toHaveLength(
+    findings.length,
+  );
+  expect(relevant(at(node('u'), '10.0.0.11'), at(node('w'), 'fd00::3'))).toEqual([
+    ...others,
+    ...probes.slice(1),
+  ]);
 });
 
 test('the other node commands belong to docker', () => {

@@ -1,0 +1,56 @@
+import { splitHostPort } from '../../daemon/node/addresses.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
+import type { Finding } from '../doctor/finding.ts';
+import { type Ask, waitFor } from '../migrate/ask.ts';
+import { isHealthy, type Member, nameOfMember } from './members.ts';
+import type { Server } from './server.ts';
+
+/** How long the swarm may need to notice that a node has failed. */
+const detectionS = 15;
+
+/** The address that a check of a connection has probed. */
+const peerOf = ({ of }: Finding): string | undefined =>
+  /^(?:path MTU to )?\[?([\da-f.:]+?)\]?(?::\d+(?:\/tcp|\/udp))?$/.exec(of)?.[1];
+
+const addressesOf = ({ Status, ManagerStatus }: Member): readonly (string | undefined)[] => [
+  Status.Addr,
+  splitHostPort(ManagerStatus?.Addr ?? '')?.host,
+];
+
+/** The findings to report, without the failed probes of nodes that are down. */
+export function relevantFindings(
+  findings: readonly Finding[],
+  members: readonly Member[],
+): readonly Finding[] {
+  // a node's data path address is not in the API, so any address but a healthy node's may be that of a failed one
+  const healthy = new Set(members.filter(isHealthy).flatMap(addressesOf));
+  const isExpected = (peer: string | undefined): boolean =>
+    peer !== undefined && !healthy.has(peer) && !members.every(isHealthy);
+  return findings.filter((finding) => finding.verdict !== 'ok' && !isExpected(peerOf(finding)));
+}
+
+const isBad = ({ verdict }: Finding): boolean => verdict === 'bad';
+
+/** Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem. */
+export async function checkHealth(server: Server, manager: Ask): Promise<void> {
+  const findings = await server.doctor();
+  const list = (): Promise<readonly Member[]> => manager('GET', '/nodes');
+  const onceExplained = async (): Promise<readonly Member[] | undefined> => {
+    const members = await list();
+    const failedProbes = relevantFindings(findings, members).filter(isBad).filter(peerOf);
+    return failedProbes.length === 0 ? members : undefined;
+  };
+  const members = await waitFor('the status of unreachable nodes', onceExplained, detectionS).catch(
+    list,
+  );
+  const relevant = relevantFindings(findings, members);
+  for (const { verdict, of, said, todo } of relevant)
+    server.say(
+      `${verdict === 'bad' ? 'problem' : verdict}: ${of}: ${said}${todo ? ` → ${todo}` : ''}`,
+    );
+  const down = members.filter((node) => !isHealthy(node)).map(nameOfMember);
+  if (down.length > 0)
+    server.say(`warning: connections to nodes that are down were not verified: ${down.join(', ')}`);
+  const problems = relevant.filter(isBad).length;
+  if (problems > 0) throw new Error(`natswarm doctor found ${counted(problems, 'problem')}`);
+}

@@ -1,0 +1,59 @@
+import { isIP } from 'node:net';
+import { splitHostPort } from '../../daemon/node/addresses.ts';
+import { addressText } from '../../domain/schedule/address.ts';
+import type { Facts } from './facts.ts';
+import type { Member } from './members.ts';
+
+interface Candidate {
+  readonly name: string;
+  readonly facts: Facts;
+}
+
+/** Placement constraints ignore case. */
+const hasHostname = ({ hostname }: Facts, other = ''): boolean =>
+  hostname?.toLowerCase() === other.toLowerCase();
+
+/** The nodes that have the hostname of a server that is about to join. */
+export const namesakes = (facts: Facts, members: readonly Member[]): readonly Member[] =>
+  facts.nodeId === undefined
+    ? members.filter(({ Description }) => hasHostname(facts, Description.Hostname))
+    : [];
+
+/** A node that is down is no obstacle: the server may be its replacement. */
+export function hostnameObstacle(
+  server: Candidate,
+  servers: readonly Candidate[],
+  members: readonly Member[],
+): string | undefined {
+  const { facts } = server;
+  if (facts.nodeId !== undefined) return undefined;
+  const node = namesakes(facts, members).find(({ Status }) => Status.State !== 'down');
+  const other = servers.find((one) => one !== server && hasHostname(facts, one.facts.hostname));
+  const owner = node === undefined ? other?.name : `node ${node.ID}`;
+  if (owner === undefined) return undefined;
+  return `its hostname ${facts.hostname} is also that of ${owner}, so node names would be ambiguous. Run "hostnamectl set-hostname NAME" there, and restart Docker Engine if it is running`;
+}
+
+/** Why `--advertise-addr` cannot take effect on a server. */
+export function addressObstacle(
+  { nodeId, nodeAddr, addresses = '' }: Facts,
+  members: readonly Member[],
+  given: string,
+): string | undefined {
+  if (given === '') return undefined;
+  const { host, port } = (isIP(given) === 0 && splitHostPort(given)) || { host: given, port: '' };
+  const ofInterface = addresses
+    .split(' ')
+    .filter((pair) => pair.startsWith(`${host}=`))
+    .map((pair) => pair.slice(host.length + 1));
+  const wanted = isIP(addressText(host)) === 0 ? ofInterface : [addressText(host)];
+  if (wanted.length === 0 && addresses !== '')
+    return `--advertise-addr ${given} is neither an IP address nor an interface with an address on this server`;
+  const member = members.find(({ ID }) => ID === nodeId);
+  if (member === undefined) return undefined;
+  const manager = splitHostPort(member.ManagerStatus?.Addr ?? '');
+  const current = manager?.host || nodeAddr || member.Status.Addr || '';
+  const isSamePort = port === '' || manager === undefined || port === manager.port;
+  if (wanted.includes(addressText(current)) && isSamePort) return undefined;
+  return `it already advertises ${member.ManagerStatus?.Addr || current}, and --advertise-addr ${given} cannot change that. Omit the option, or have the node leave the swarm first`;
+}
