@@ -139,8 +139,6 @@ export class Server {
     this.say('running natswarm doctor');
     const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];
     const outcome = await outcomeOf(this.#start(doctor));
-    if (outcome.stderr.includes("unknown option '--json'"))
-      return [{ of: 'doctor', verdict: 'unknown', said: 'skipped until this node is upgraded' }];
     // it exits with 1 if it finds a problem
     const output = outcome.stdout.startsWith('[')
       ? outcome.stdout
