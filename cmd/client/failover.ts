@@ -18,7 +18,7 @@ import { destinationOf, isSsh, sshAddress } from './ssh-address.ts';
 import { withTunnel } from './tunnel.ts';
 
 /** How long the context's manager is the only one tried. */
-const headStartMs = 2_500;
+const headStartMs = 2_000;
 /** A manager's report waits for a leader. The context's manager is used without one, so that it can be diagnosed. */
 const timeoutMs = { ping: 8_000, report: 20_000, ownReport: 1_000 } as const;
 
@@ -89,15 +89,21 @@ async function select(host: DaemonHost, needsDaemon: boolean): Promise<DaemonHos
   const server = await firstSuccess(systemClock, preferred, fallbacks).catch(
     ({ errors }: AggregateError) => {
       const [first, ...rest] = errors.map(errorText);
-      throw new Error([first, ...rest.map((text) => `Failover failed: ${text}`)].join('\n'));
+      const lines = [first, ...rest.map((text) => `Failover failed: ${text}`)];
+      if (rest.length > 0)
+        lines.push(`To use a manager that needs a password, ${switching('USER@HOST')}.`);
+      throw new Error(lines.join('\n'));
     },
   );
   if (server === own) return host;
   process.stderr.write(
-    `Warning: ${failure}.\nUsing the manager ${server.destination}. To point docker at it, switch the Docker context with "natswarm node add ${server.destination} --init".\n`,
+    `Warning: ${failure}\nUsing the manager ${server.destination}. To point docker at it, ${switching(server.destination)}.\n`,
   );
   return hostOf(server);
 }
+
+const switching = (destination: string): string =>
+  `switch the Docker context with "natswarm node add ${destination} --init"`;
 
 const hostOf = ({ destination }: KnownServer): DaemonHost => ({
   url: `ssh://${destination}${defaultSocket}`,

@@ -36,7 +36,10 @@ export function addNodeCommands(program: Command): void {
     .option(
       '--trust <DESTINATION>',
       'record this SSH destination and send it passwords without confirmation; repeatable',
-      (destination: string, earlier: readonly string[] = []) => [...earlier, destination],
+      (destination: string, earlier: readonly string[] | undefined) => [
+        ...(earlier ?? []),
+        destination,
+      ],
     )
     .option(...verboseFlag)
     .option(...hostFlag)

@@ -10,7 +10,7 @@ const test = canRunSystemd ? always : always.skip;
 let hosts: SshHosts;
 
 beforeAll(async () => {
-  hosts = await startSshHosts(3);
+  hosts = await startSshHosts(4);
   await hosts.loadImage();
 });
 afterAll(() => hosts?.down());
@@ -234,45 +234,40 @@ test('a write whose connection is lost is not repeated on another manager', asyn
   await untilPrints('docker node ls | grep -cE "Ready.*(Reachable|Leader)"', '3');
   // without forwarding, each request runs the server's docker CLI; this one drops writes
   await on(1, 'echo DisableForwarding yes >>/etc/ssh/sshd_config; systemctl restart ssh');
-  await hosts
-    .host(1)
-    .write(
-      '/usr/local/bin/docker',
-      '#!/bin/bash\nread -r line\n[[ $line = POST* ]] || exec /usr/bin/docker "$@" < <(echo "$line"; cat)\n',
-      '755',
-    );
+  const docker = await on(1, 'd=$(command -v docker); mv $d{,.real}; echo $d');
+  const script = '[[ $line = POST* ]] || exec $0.real "$@" < <(echo "$line"; cat)';
+  await hosts.host(1).write(docker, `#!/bin/bash\nread -r line\n${script}\n`, '755');
   expect(await run('natswarm swarm label lost=1')).toMatchObject(failure(/may have been applied/));
-  await on(1, 'rm /usr/local/bin/docker');
+  await on(1, `mv ${docker}{.real,}`);
   expect(await must('natswarm swarm label')).not.toContain('lost');
 });
 
-test('after a power failure of the context’s manager, commands and node add use the others', async () => {
-  const accepted =
-    'journalctl --sync; journalctl -o short-unix -t sshd -t sshd-session | grep Accepted | tail -n 1';
-  await on(1, 'iptables -I INPUT -j DROP; iptables -I OUTPUT -j DROP');
+test('after a power failure of the context’s manager, commands use another one', async () => {
   await hosts.host(1).stop();
-  const start = Date.now() / 1_000;
-  const { code, stderr } = await run('natswarm swarm label after=1');
-  expect({ code, stderr }).toMatchObject({
+  const start = performance.now();
+  expect(await run('natswarm swarm label after=1')).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/ops@s1.*\n.*point docker/),
   });
-  expect(Number.parseFloat(await on(2, accepted))).toBeGreaterThan(start);
-  expect(Number.parseFloat(await on(2, accepted))).toBeLessThan(start + 5);
+  // less than the timeout of a login; failover.test.ts asserts the exact deadline
+  expect(performance.now() - start).toBeLessThan(25_000);
   expect((await run('natswarm doctor')).stdout).toContain('node address');
-
   // ops is not in the docker group of s3
   await on(2, 'systemctl stop ssh');
   expect((await run('natswarm tree')).stderr).toContain('Using the manager ops@s3');
   await on(2, 'systemctl start ssh');
+});
 
-  const [, remedy = ''] = /"(natswarm node add .*)"/.exec(stderr) ?? [];
+test('node add succeeds with a warning while a manager is down, and switches the context', async () => {
   await on(2, 'rm /root/.bashrc');
-  const switched = await run(remedy);
-  expect(switched).toMatchObject({
-    code: 0,
-    stderr: expect.stringMatching(/warning: .* down .*: s1/),
-  });
-  expect(switched.stderr).not.toContain('firewall');
-  expect(await must('docker node ls')).toContain('Unreachable');
+  const warned = { code: 0, stderr: expect.stringMatching(/warning: .* down .*: s1/) };
+  const added = await run('natswarm node add root@s4');
+  expect(added).toMatchObject(warned);
+  expect(added.stderr).not.toContain('firewall');
+  const [, remedy = ''] = /"(natswarm node add .* --init)"/.exec(added.stderr) ?? [];
+  expect(await run(remedy)).toMatchObject(warned);
+  await must('docker node promote s4');
+  const managers =
+    'natswarm tree >/dev/null; grep -c isManager.*true ~/.config/natswarm/servers.json';
+  await untilPrints(managers, '4');
 });

@@ -40,9 +40,9 @@ async function race(...attempts: string[]) {
 }
 
 test.each([
-  [['ok 2000', 'ok 1'], { result: 0, atMs: 2_000, started: 1 }],
+  [['ok 1900', 'ok 1'], { result: 0, atMs: 1_900, started: 1 }],
   [['fail 10', 'ok 500'], { result: 1, atMs: 510, started: 2 }],
-  [['fail 30000', 'fail 30000', 'ok 500'], { result: 2, atMs: 3_000, started: 3 }],
+  [['fail 30000', 'fail 30000', 'ok 500'], { result: 2, atMs: 2_500, started: 3 }],
   [['ok 20000', 'fail 500'], { result: 0, atMs: 20_000, started: 2 }],
   [
     ['fail 9000', 'fail 1'],
