@@ -17,7 +17,7 @@ const addressesOf = ({ Status, ManagerStatus }: Member): readonly (string | unde
   splitHostPort(ManagerStatus?.Addr ?? '')?.host,
 ];
 
-/** The findings to report, without the failed probes of nodes that are down. */
+/** The warnings and problems, without the failed probes of nodes that are down. */
 export function relevantFindings(
   findings: readonly Finding[],
   members: readonly Member[],
@@ -26,7 +26,9 @@ export function relevantFindings(
   const healthy = new Set(members.filter(isHealthy).flatMap(addressesOf));
   const isExpected = (peer: string | undefined): boolean =>
     peer !== undefined && !healthy.has(peer) && !members.every(isHealthy);
-  return findings.filter((finding) => finding.verdict !== 'ok' && !isExpected(peerOf(finding)));
+  return findings.filter(
+    (finding) => ['warning', 'bad'].includes(finding.verdict) && !isExpected(peerOf(finding)),
+  );
 }
 
 const isBad = ({ verdict }: Finding): boolean => verdict === 'bad';
