@@ -39,6 +39,8 @@ export interface Facts {
   readonly hostname?: string;
   /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
   readonly addresses?: string;
+  /** `LocalNodeState` of its running daemon. */
+  readonly swarmState?: string;
   /** The address that its running daemon advertises. */
   readonly nodeAddr?: string;
   /** Set for a member of a swarm, even while its daemon is stopped. */

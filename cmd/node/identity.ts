@@ -13,11 +13,13 @@ interface Candidate {
 const hasHostname = ({ hostname }: Facts, other = ''): boolean =>
   hostname?.toLowerCase() === other.toLowerCase();
 
+/** A pending join may complete at any moment, and its node would then be taken for a namesake. */
+const isNew = ({ nodeId, swarmState }: Facts): boolean =>
+  nodeId === undefined && swarmState !== 'pending';
+
 /** The nodes that have the hostname of a server that is about to join. */
 export const namesakes = (facts: Facts, members: readonly Member[]): readonly Member[] =>
-  facts.nodeId === undefined
-    ? members.filter(({ Description }) => hasHostname(facts, Description.Hostname))
-    : [];
+  isNew(facts) ? members.filter(({ Description }) => hasHostname(facts, Description.Hostname)) : [];
 
 /** A node that is down is no obstacle: the server may be its replacement. */
 export function hostnameObstacle(
@@ -26,7 +28,7 @@ export function hostnameObstacle(
   members: readonly Member[],
 ): string | undefined {
   const { facts } = server;
-  if (facts.nodeId !== undefined) return undefined;
+  if (!isNew(facts)) return undefined;
   const node = namesakes(facts, members).find(({ Status }) => Status.State !== 'down');
   const other = servers.find((one) => one !== server && hasHostname(facts, one.facts.hostname));
   const owner = node === undefined ? other?.name : `node ${node.ID}`;

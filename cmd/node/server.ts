@@ -74,6 +74,7 @@ export class Server {
       ...login,
       ...(await read(asRoot, factsScript)),
       ...(await read(asRoot, engineScript, Buffer.from(installerLibrary()))),
+      ...(info && { swarmState: info.Swarm.LocalNodeState }),
       ...(nodeId && { nodeId, nodeAddr }),
     };
     return new Server(name, facts, ask, asRoot);

@@ -130,6 +130,7 @@ test('a hostname must differ from those of running nodes and of the other new se
   expect(obstacle(server('a', 'web'), server('root@b', 'web'))).toContain('root@b');
   expect(obstacle(server('a', 'web'), server('b', 'web2'))).toBeUndefined();
   expect(obstacle(server('a', 'db', { nodeId: 'l' }))).toBeUndefined();
+  expect(obstacle(server('a', 'db', { swarmState: 'pending' }))).toBeUndefined();
   expect(obstacle(server('a', 'old'))).toBeUndefined();
   expect(namesakes({ hostname: 'old' }, members)).toMatchObject([{ ID: 'w' }]);
 });
