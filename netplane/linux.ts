@@ -143,14 +143,16 @@ export const linuxMachine = (
   hairpin: hairpinIn('/sys/class/net'),
   shrink,
   loosen: (bridge) => writeFile(filterOf(bridge), loose),
-  filterBridges: async () => {
-    const isThere = await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables').then(
-      () => true,
-      () => false,
-    );
-    if (!isThere) await run(['modprobe', 'br_netfilter']);
-  },
+  filterBridges,
 });
+
+async function filterBridges(): Promise<void> {
+  const isThere = await readFile('/proc/sys/net/bridge/bridge-nf-call-iptables').then(
+    () => true,
+    () => false,
+  );
+  if (!isThere) await run(['modprobe', 'br_netfilter']);
+}
 
 async function routing(): Promise<Routing> {
   // forced, because a table without routes is an error

@@ -6,7 +6,7 @@ const patienceMs = 1_000;
 
 /**
  * Probes the port of image distribution, which firewalls between nodes must let pass. A connection carries no data.
- * @param ownPort this node's setting, which the others are assumed to share; 0 for any port
+ * @param ownPort this node's setting, which the others are assumed to share; 0 if it is disabled
  */
 export const hostProber =
   (ownPort: number): ProbeHost =>

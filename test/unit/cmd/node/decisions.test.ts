@@ -172,7 +172,9 @@ test('failed probes count against a new node only if their target is up', () => 
     'fd00::3:4789/udp',
     'path MTU to fd00::3',
   ];
-  const findings = [...others, ...probes].map((of): Finding => ({ of, verdict: 'bad', said: '' }));
+  const findings = [...others, ...probes].map(
+    (of): Finding => ({ id: '', of, verdict: 'bad', said: '' }),
+  );
   const relevant = (...members: Member[]): string[] =>
     relevantFindings(findings, [at(node('l'), '10.0.0.1'), ...members]).map(({ of }) => of);
   expect(relevant(at(node('u'), '10.0.0.11'), at(node('w'), 'fd00::3', 'down'))).toEqual(others);
