@@ -1,7 +1,7 @@
 // In Node.js 20, each result of `{ ...old, added }` gets a hidden class that no other object shares. It takes three to eight times as
 // long to make and 500 bytes more, and all code that reads it misses its inline caches. `{ ...null, ...old, added }` means the same,
 // and does not take that path in V8. The build rewrites the one to the other, so that sources and packages stay as they are.
-// Node.js 24 does not need it (docs/performance.md).
+// Node.js 24 does not need it.
 import { readFile } from 'node:fs/promises';
 import { parse } from 'acorn';
 import { simple } from 'acorn-walk';
