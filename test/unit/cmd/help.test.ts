@@ -53,12 +53,14 @@ function section(command: Command): readonly string[] {
       'Argument',
       help.visibleArguments(command).map((one) => row(`\`${one.name()}\``, one.description)),
     ),
-    table(
-      'Option',
-      command.options
-        .filter(({ hidden }) => !hidden)
-        .map((one) => row(`\`${one.flags}\``, help.optionDescription(one))),
-    ),
+    command.name() === 'daemon'
+      ? 'For its options, see [Daemon settings](settings.md).'
+      : table(
+          'Option',
+          command.options
+            .filter(({ hidden }) => !hidden)
+            .map((one) => row(`\`${one.flags}\``, help.optionDescription(one))),
+        ),
     notesOf(command),
   ];
 }
