@@ -2,6 +2,8 @@
 
 import type { PastEvent, PageService } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
+import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../../domain/model/proxy.ts';
 import { randomFrom } from './random.ts';
 import {
   addCell,
@@ -108,6 +110,43 @@ export function small(): Draft {
     via: 'user anna',
   });
   changed(swarm, 'shop_web', 2, images('web', '2.3.1', '2.4.0'));
+  return swarm;
+}
+
+/** The README's screenshot: a small swarm without problems. */
+export function healthy(): Draft {
+  const size = { cpus: 4, memory: 16 * 1024 ** 3, manager: 'reachable' } as const;
+  const nodes = [1, 2, 3].map((n, i) => nodeRow(`server-${n}`, i, size));
+  const services = [
+    serviceRow(['shop', 'api', 4, '5.11'], 0, { changedAt: before(17 * 60) }),
+    serviceRow(['shop', 'db', 1, '17.2'], 1, { changedAt: noon - 31 * DAY }),
+    serviceRow(['shop', 'web', 6, '2.4.0'], 2, { changedAt: before(40) }),
+    serviceRow(['shop', 'worker', 3, '5.11'], 3, { changedAt: before(17 * 60) }),
+    serviceRow(['tools', 'grafana', 1, '12.1'], 4),
+  ];
+  const swarm = draft('server-1', nodes, services, 7);
+  changed(swarm, 'shop_api', 17 * 60, images('api', '5.10', '5.11'));
+  changed(swarm, 'shop_web', 40, images('web', '2.3.1', '2.4.0'));
+  const site = (ID: string, Service: string, Port: number): ApiDomain => ({
+    ID,
+    Routes: [{ Path: '/', Service, Port }],
+    ExpiresAt: new Date(noon + 64 * DAY).toISOString(),
+  });
+  const volume = (ID: string, user: string, Size: number): LocalVolume => {
+    const [, , , node = 0] = swarm.cells.find(([, of]) => of === numberOf(swarm, user)) ?? [];
+    const { id: NodeID = '', name: Hostname = '' } = nodes[node] ?? {};
+    const copy = { NodeID, Hostname, State: 'live', Available: true, Size, Users: [user] } as const;
+    const LastBackupAt = new Date(before(11 * 60)).toISOString();
+    return { ID, Orphaned: false, Warnings: [], LastBackupAt, Copies: [copy] };
+  };
+  swarm.domains = [
+    site('shop.example.org', 'shop_web', 80),
+    site('grafana.example.org', 'tools_grafana', 3000),
+  ];
+  swarm.volumes = [
+    volume('shop_data', 'shop_db', 3.2e9),
+    volume('tools_grafana', 'tools_grafana', 4.8e7),
+  ];
   return swarm;
 }
 
@@ -432,5 +471,5 @@ export function hostile(): Draft {
   return swarm;
 }
 
-export const scenes = { small, medium, fine, large, empty, hostile };
+export const scenes = { small, healthy, medium, fine, large, empty, hostile };
 export type SceneName = keyof typeof scenes;

@@ -124,8 +124,8 @@ async function reply(
   if (noun === 'services') return answer(res, details.serviceDetails(swarm, id));
   if (noun === 'nodes') return answer(res, details.nodeDetails(swarm, id));
   if (noun === 'networks') return answer(res, details.networkDetails(swarm, id));
-  if (noun === 'domains') return answer(res, details.domains);
-  if (noun === 'volumes') return answer(res, details.volumes);
+  if (noun === 'domains') return answer(res, swarm.domains ?? details.domains);
+  if (noun === 'volumes') return answer(res, swarm.volumes ?? details.volumes);
   if (noun === 'files') return answer(res, details.filesOf(swarm));
   if (noun === 'events') return answer(res, eventsOf(swarm, query));
   return answer(res, undefined);

@@ -11,6 +11,8 @@ import type {
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import { randomFrom } from './random.ts';
+import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../../domain/model/proxy.ts';
 
 /** The time of all scenes. */
 export const noon = Date.UTC(2026, 2, 12, 14, 32, 7);
@@ -21,6 +23,9 @@ const GB = 1024 ** 3;
 
 /** A swarm that can still be changed. */
 export interface Draft {
+  /** Without them, those of `details.ts` are shown. */
+  domains?: readonly ApiDomain[];
+  volumes?: readonly LocalVolume[];
   nodes: PageNode[];
   services: PageService[];
   networks: { id: string; name: string }[];
