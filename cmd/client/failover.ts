@@ -19,7 +19,7 @@ import { withTunnel } from './tunnel.ts';
 
 /** How long the context's manager is the only one tried. */
 const headStartMs = 2_000;
-/** A manager's report waits for a leader. The context's manager is used without one, so that it can be diagnosed. */
+/** A manager's report waits for a leader, which matters only if there is another manager to choose. */
 const timeoutMs = { ping: 8_000, report: 20_000, ownReport: 1_000 } as const;
 
 type Attempt<T> = (signal: AbortSignal) => Promise<T>;
@@ -51,7 +51,7 @@ export async function firstSuccess<T>(
 const selected = new Map<string, Promise<DaemonHost>>();
 
 /**
- * Replaces the unreachable manager of a Docker context with another recorded one. A command selects its manager once, before its
+ * Replaces the unreachable, isolated or demoted manager of a Docker context with another recorded one. A command selects its manager once, before its
  * first request, so no request is ever repeated. A host from a flag or a variable is never replaced.
  */
 export async function withFailover(
@@ -70,15 +70,18 @@ async function select(host: DaemonHost, needsDaemon: boolean): Promise<DaemonHos
   if (own === undefined || (address.socket ?? defaultSocket) !== defaultSocket) return host;
   const others = otherManagers(all, own);
   let failure = `${own.destination} (${host.from}) is not responding`;
+  let isUp = false;
   const preferred: Attempt<KnownServer> = async (signal) => {
     try {
       await SshConnection.to(address, { signal });
       if (!needsDaemon) return own;
       const tunnel = await withTunnel(host);
-      await Promise.all([
-        read(tunnel, '/_ping', signal, timeoutMs.ping),
-        reportOf(own, tunnel, signal, timeoutMs.ownReport).catch(() => undefined),
-      ]);
+      const limitMs = others.length > 0 ? timeoutMs.report : timeoutMs.ownReport;
+      const report = reportOf(own, tunnel, signal, limitMs).catch(() => undefined);
+      await read(tunnel, '/_ping', signal, timeoutMs.ping);
+      isUp = true;
+      failure = `${own.destination} (${host.from}) is not a manager with a leader`;
+      if ((await report)?.Cluster === undefined) throw new Error(failure);
       return own;
     } catch (error) {
       if (!signal.aborted) failure = errorText(error);
@@ -88,6 +91,8 @@ async function select(host: DaemonHost, needsDaemon: boolean): Promise<DaemonHos
   const fallbacks = others.map((server) => (signal: AbortSignal) => standIn(server, signal));
   const server = await firstSuccess(systemClock, preferred, fallbacks).catch(
     ({ errors }: AggregateError) => {
+      // without a better one it is used, so that it can be diagnosed
+      if (isUp) return own;
       const [first, ...rest] = errors.map(errorText);
       const lines = [first, ...rest.map((text) => `Failover failed: ${text}`)];
       if (rest.length > 0)
@@ -114,8 +119,8 @@ const hostOf = ({ destination }: KnownServer): DaemonHost => ({
 async function standIn(server: KnownServer, signal: AbortSignal): Promise<KnownServer> {
   await SshConnection.to(sshAddress(server.destination), { isBatch: true, signal });
   const report = await reportOf(server, await withTunnel(hostOf(server)), signal, timeoutMs.report);
-  if (report?.NodeID === server.nodeId && report.ControlAvailable) return server;
-  throw new Error(`${server.destination} is not an active manager of this swarm`);
+  if (report?.NodeID === server.nodeId && report.Cluster !== undefined) return server;
+  throw new Error(`${server.destination} is not a manager of this swarm with a leader`);
 }
 
 /** Resolves with the JSON of the response, if it has any. */

@@ -95,6 +95,8 @@ export const otherManagers = (
 export interface SwarmReport {
   readonly NodeID: string;
   readonly ControlAvailable: boolean;
+  /** Present on a manager that has a leader. */
+  readonly Cluster?: object;
   readonly RemoteManagers: readonly { readonly NodeID: string }[] | null;
 }
 

@@ -16,7 +16,7 @@ import {
   runsVersion,
   serverAddress,
 } from './members.ts';
-import { destinationsOf, record, warnOfUnrecordedManagers } from './record.ts';
+import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -71,9 +71,7 @@ export async function addNodes(
       if (NodeID === '' && LocalNodeState !== 'pending')
         await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
       const node = await register(server, manager);
-      // a server could claim the ID of a recorded node, so only the one that the user chose for the context may share it
-      if (server === founder || destinationsOf(node).length === 0)
-        await record(server, node, manager);
+      await recordAdded(server, node, manager);
       server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
       if (!runsVersion(node, version))
         server.say(`it runs another version; "natswarm node upgrade" installs ${version}`);
@@ -94,10 +92,13 @@ interface Target {
   readonly members: readonly Member[];
 }
 
-async function currentSwarm(host: string | undefined): Promise<Target> {
+async function currentSwarm(flag: string | undefined): Promise<Target> {
   try {
-    const manager = asker(await findHost(host));
-    return { manager, members: await membersAt(manager) };
+    const host = await findHost(flag);
+    const manager = asker(host);
+    const members = await membersAt(manager);
+    await recordHost(host, members, manager);
+    return { manager, members };
   } catch (error) {
     throw new Error(
       `${userMessage(error)}\nSelect a manager with --host or --context, or create a swarm with --init.`,

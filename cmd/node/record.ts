@@ -1,4 +1,7 @@
+import type { ApiInfo } from '../../api/view/info.ts';
+import type { DaemonHost } from '../client/host.ts';
 import { knownServers } from '../client/known-servers.ts';
+import { destinationOf, isSsh, sshAddress } from '../client/ssh-address.ts';
 import { type Ask, progress } from '../migrate/ask.ts';
 import { type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
@@ -10,11 +13,43 @@ export const destinationsOf = ({ ID }: Member): readonly string[] =>
     .filter(({ nodeId }) => nodeId === ID)
     .map(({ destination }) => destination);
 
+interface Swarm {
+  readonly ID: string;
+  readonly JoinTokens: { readonly Manager: string };
+}
+
 /** Records a destination that the user has named or confirmed. */
-export async function record({ name }: Server, node: Member, manager: Ask): Promise<void> {
-  const { ID: swarmId } = await manager<{ readonly ID: string }>('GET', '/swarm');
+export async function record(destination: string, node: Member, manager: Ask): Promise<void> {
+  const { ID: swarmId } = await manager<Swarm>('GET', '/swarm');
   const isManager = node.Spec.Role === 'manager';
-  knownServers().add({ destination: name, swarmId, nodeId: node.ID, isManager });
+  knownServers().add({ destination, swarmId, nodeId: node.ID, isManager });
+}
+
+/** A server can claim any node's ID. A manager proves its role with the join token; a worker gets only its first destination. */
+export async function recordAdded(server: Server, node: Member, manager: Ask): Promise<void> {
+  const tokenAt = async (ask: Ask): Promise<string> =>
+    (await ask<Swarm>('GET', '/swarm')).JoinTokens.Manager;
+  const isCredible =
+    node.Spec.Role === 'manager'
+      ? (await tokenAt(manager)) === (await tokenAt(server.ask).catch(() => undefined))
+      : destinationsOf(node).length === 0;
+  if (isCredible) await record(server.name, node, manager);
+  else if (!destinationsOf(node).includes(server.name))
+    server.say(
+      `warning: not recorded, because it cannot prove that it is node ${nameOfMember(node)}`,
+    );
+}
+
+/** Records the manager that the command uses. Only a recorded context fails over. */
+export async function recordHost(
+  { url }: DaemonHost,
+  members: readonly Member[],
+  manager: Ask,
+): Promise<void> {
+  if (!isSsh(url)) return;
+  const { Swarm: own } = await manager<ApiInfo>('GET', '/info');
+  const node = members.find(({ ID }) => ID === own.NodeID);
+  if (node !== undefined) await record(destinationOf(sshAddress(url)), node, manager);
 }
 
 export function warnOfUnrecordedManagers(nodes: readonly Member[]): void {

@@ -230,6 +230,27 @@ test('a manager whose daemon hangs is replaced by another, except by follow and 
   expect(pinned).toMatchObject([failure(/ops@s1/), failure(/ops@s1/)]);
 });
 
+test('node add records the context and a manager’s second destination; an isolated manager is replaced', async () => {
+  await untilPrints('docker node ls | grep -cE "Ready.*(Reachable|Leader)"', '3');
+  const file = '~/.config/natswarm/servers.json';
+  await must(`rm ${file}; natswarm node add root@s2 ops@s3 root@s1`);
+  const recorded = await must(`grep -o '[a-z]*@s[0-9]' ${file} | sort`);
+  expect(recorded.split('\n')).toEqual(['ops@s1', 'ops@s3', 'root@s1', 'root@s2']);
+  const rules = (verb: string): string =>
+    [2, 3]
+      .flatMap((n) => [`INPUT -s ${hosts.host(n).ip}`, `OUTPUT -d ${hosts.host(n).ip}`])
+      .map((rule) => `iptables ${verb} ${rule} -j DROP`)
+      .join('; ');
+  await on(1, rules('-I'));
+  await untilPrints(
+    'ssh root@s2 docker -H unix:///run/natswarm.sock node ls | grep -c Unreachable',
+    '1',
+  );
+  const label = await run('natswarm swarm label isolated=1');
+  await on(1, rules('-D'));
+  expect(label).toMatchObject({ code: 0, stderr: expect.stringContaining('Using the manager') });
+});
+
 test('a write whose connection is lost is not repeated on another manager', async () => {
   await untilPrints('docker node ls | grep -cE "Ready.*(Reachable|Leader)"', '3');
   // without forwarding, each request runs the server's docker CLI; this one drops writes
@@ -269,5 +290,5 @@ test('node add succeeds with a warning while a manager is down, and switches the
   await must('docker node promote s4');
   const managers =
     'natswarm tree >/dev/null; grep -c isManager.*true ~/.config/natswarm/servers.json';
-  await untilPrints(managers, '4');
+  await untilPrints(managers, '5');
 });
