@@ -363,7 +363,7 @@ install_servers() {
     have apt-get || die "this is neither Debian nor Ubuntu: install Docker Engine >= $DOCKER_MIN with its CLI, nats-server >= $NATS_MIN, iptables, iproute2, nftables, conntrack, wireguard-tools, rsync, restic >= $RESTIC_MIN and a static busybox yourself, then run this again"
     obstacle=$(engine_obstacle)
     [ -z "$obstacle" ] || die "$obstacle"
-    install_packages || die 'the installation failed, and was undone'
+    install_packages || die 'apt could not install the packages (see its output above); the installation was undone'
   fi
   hash -r
   have_engine || die "no Docker Engine >= $DOCKER_MIN after the installation; found: $(docker_engine_version)"

@@ -49,7 +49,7 @@ export async function create(
   const root = rootRightsIn(allow);
   if (root.length > 0)
     process.stderr.write(
-      `Warning: with ${root.join(', ')}, ${name} can change a service's spec, which is equivalent to root on every node. For less, allow single operations such as service.scale:NAME.\n`,
+      `Warning: with ${root.join(', ')}, ${name} can run its own programs or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
     );
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${dir}`;
 }

@@ -68,13 +68,20 @@ export function isRight(word: string): boolean {
   return words.has(word) || ['service', 'stack'].includes(about) || operationNames.has(about);
 }
 
-/** Operations that take a service's spec, or a part of it, from the client. */
-const specWriters = ['service.create', 'service.update', 'service.patch'];
+/** Operations that take a service's spec, or its image or a command, from the client, and the one that promotes a node. */
+const powerful = [
+  'service.create',
+  'service.update',
+  'service.patch',
+  'volume.backup',
+  'proxy.enable',
+  'node.update',
+];
 
-/** The rights with which a client can run any program, with any mount, on every node. */
+/** The rights with which a client can run its own programs, or make a node a manager. */
 export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
   allow.filter((word) =>
-    ['admin', 'services', 'service', 'stack', ...specWriters].includes(word.split(':')[0] ?? ''),
+    ['admin', 'services', 'service', 'stack', ...powerful].includes(word.split(':')[0] ?? ''),
   );
 
 export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>

@@ -123,7 +123,7 @@ test('a word that is no right is told with the one that was probably meant', () 
 
 test('every right that can write a service spec counts as root, with or without a name', () => {
   const root =
-    'admin services service:web stack:shop service.create service.update:web service.patch:web'.split(
+    'admin services service:web stack:shop service.create service.update:web service.patch:web volume.backup proxy.enable node.update'.split(
       ' ',
     );
   const others =
