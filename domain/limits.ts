@@ -182,6 +182,8 @@ export const limits = {
   /** HTTP addresses that nodes request for services: characters of one, requests of one node at the same time, time and answer of each. */
   probeUrlLengthMax: 1_024,
   probesMax: 32,
+  /** Tasks of one stopped node that are probed. Each probe starts a process. */
+  stoppedTaskProbesMax: 4,
   /** Of a program that listens on a port. */
   programNameMax: 32,
   probeErrorLengthMax: 200,

@@ -13,13 +13,15 @@ export const mayRunOn = ({ status, engineAwaySince, stoppedAt, heldUntil }: Node
 export const isSuspended = ({ spec, heldUntil, restUntil }: Node): boolean =>
   spec.Availability === 'pause' || heldUntil !== undefined || restUntil !== undefined;
 
-/** Only the daemon has stopped, so the node's containers still serve: the grace period lasts, and its host is not known to be lost. */
-export const servesWhileStopped = (node: Node): boolean =>
-  node.stoppedAt !== undefined &&
-  node.engineAwaySince === undefined &&
-  (node.hostLostAt ?? -Infinity) < node.stoppedAt &&
-  !isGivenUp(node);
+/** Only the daemon has stopped, and its grace period lasts. */
+export const isInStopGrace = (node: Node): boolean =>
+  node.stoppedAt !== undefined && node.engineAwaySince === undefined && !isGivenUp(node);
+
+/** The host or the containers of a stopped daemon do not answer. */
+export const isUnanswering = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
+  unansweredAt >= stoppedAt;
 
 /** Whether clients may be sent to the node's tasks. */
 export const takesClients = (node: Node | undefined): boolean =>
-  node !== undefined && (node.status.state !== 'down' || servesWhileStopped(node));
+  node !== undefined &&
+  (node.status.state !== 'down' || (isInStopGrace(node) && !isUnanswering(node)));

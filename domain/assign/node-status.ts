@@ -6,7 +6,7 @@ import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { keptKeys } from './issued-keys.ts';
-import { isGivenUp, servesWhileStopped } from './node-state.ts';
+import { isGivenUp } from './node-state.ts';
 import { heldUntil, restMs, withOutage } from './outages.ts';
 
 /** Handles a node's hello: it is ready, with this description. Returns no change if nothing is new. */
@@ -65,7 +65,7 @@ export function backFields(node: Node, now: number) {
   const status: Node['status'] = { ...node.status, state: 'ready', message };
   const restUntil = rest > 0 ? now + rest : undefined;
   const over = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
-  return { status, restUntil, ...over, stoppedAt: undefined, hostLostAt: undefined };
+  return { status, restUntil, ...over, stoppedAt: undefined, unansweredAt: undefined };
 }
 
 /**
@@ -151,13 +151,6 @@ const message = 'natswarm was stopped on this node; its containers keep running'
 /** Records that the node's daemon stops on purpose, usually for a restart. Nothing else changes yet. */
 export const nodeStops = (view: View, nodeId: string, now: number): readonly Change[] =>
   view.node(nodeId) === undefined ? [] : [patchNode(nodeId, { stoppedAt: now })];
-
-/** Records that the host of a stopped daemon no longer answers. The node keeps its tasks, but they get no clients. */
-export function hostLost(view: View, { id, stoppedAt }: Node, now: number): readonly Change[] {
-  const node = view.node(id);
-  const isSameStop = node !== undefined && node.stoppedAt === stoppedAt && servesWhileStopped(node);
-  return isSameStop ? [patchNode(id, { hostLostAt: now })] : [];
-}
 
 /** Until when a silent node keeps its tasks because its daemon was stopped; undefined if it was not. */
 export function stoppedUntil(

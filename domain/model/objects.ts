@@ -193,8 +193,8 @@ export interface Node extends Stored {
   readonly engineAwaySince?: number;
   /** When its daemon announced that it stops, ms; absent once it is back. */
   readonly stoppedAt?: number;
-  /** When the host of its stopped daemon no longer answered, ms. Earlier versions may leave one of a former stop. */
-  readonly hostLostAt?: number;
+  /** Since when the host or the containers of its stopped daemon do not answer, ms. Earlier versions may leave that of a former stop. */
+  readonly unansweredAt?: number;
   /** Until when a node that is down keeps its tasks, ms. */
   readonly heldUntil?: number;
   /** Until when a ready node gets no new tasks (flap cooldown), ms. */

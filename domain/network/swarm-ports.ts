@@ -13,6 +13,9 @@ export const wireguardPort = 7_946;
 /** UDP port of encrypted networks within the tunnel: packets to it from elsewhere are dropped. */
 export const sealedPort = 4_790;
 
+/** RFC 863, "discard". Its refusal shows that a node or a container is reachable. Nodes refuse it ahead of other firewalls. */
+export const probePort = 9;
+
 /** Purposes of the ports that every node needs, by `tcp/7948`. */
 const portsOfNodes = (view: View): ReadonlyMap<string, string> =>
   new Map([

@@ -1,4 +1,5 @@
 /** Rules for the networks that unrelated services share. */
+import { probePort } from '../../domain/network/swarm-ports.ts';
 import { addressType, oneOf, protocols } from './syntax.ts';
 
 /** On proxy networks, one end of each connection is a proxy. The original address covers virtual IPs, and exempts published ports. */
@@ -12,8 +13,8 @@ export const proxyIsolation = `
   }`;
 
 /**
- * All tasks with published ports share the ingress network. They accept connections there only at the targets of these ports, and at
- * those that the engine has translated.
+ * All tasks with published ports share the ingress network. They accept connections there only at the targets of these ports, at
+ * those that the engine has translated, and at the port of probes.
  */
 export const ingressIsolation = (
   family: 'ip' | 'ip6',
@@ -24,6 +25,7 @@ export const ingressIsolation = (
     type filter hook forward priority filter - 10; policy accept;
     ct state established,related accept
     ct status dnat accept
+    tcp dport ${probePort} accept
     ${family} daddr . meta l4proto . th dport @targets accept
     ${bridges ? `oifname ${oneOf(bridges)} meta l4proto { ${protocols.join(', ')} } drop` : ''}
   }`;

@@ -1,7 +1,7 @@
 import { countedMark } from '../connections/connections.ts';
 import { heldRules, isHeldChain } from '../connections/held.ts';
 import type { EntryChanges } from '../tables/ledger.ts';
-import { sealedPort } from '../../domain/network/swarm-ports.ts';
+import { probePort, sealedPort } from '../../domain/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import { markBits } from '../tables/traces.ts';
 import { tunnelSubnet } from '../links/wireguard.ts';
@@ -246,9 +246,6 @@ const strangers = ({ family, port }: Underlay): string => `table ${family} natsw
     udp dport ${port} meta priority set 0
   }
 }`;
-
-/** RFC 863, "discard". Nodes refuse it ahead of other firewalls, which shows `natswarm doctor` that packets pass both ways. */
-export const probePort = 9;
 
 /** Finds the tasks of a published port. Ports in `closed` are left to programs of this machine. */
 const published = (family: 'ip' | 'ip6'): string => `

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { askSteadily } from '../support/clients.ts';
 import { until, WEB_1 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { inside, untilPage } from '../support/network-hosts.ts';
+import { fetchFrom, inside, untilPage } from '../support/network-hosts.ts';
 import { page } from '../support/page.ts';
-import { join, untilManagers } from '../support/swarm-hosts.ts';
+import { containerOf, join, untilManagers } from '../support/swarm-hosts.ts';
 
 let hosts: Hosts;
 let manager: Host;
@@ -68,13 +68,15 @@ test('the hostname of a task resolves on another node, also after the task is re
   expect([await found('db-2'), await found('db-3')]).toEqual([1, 0]);
 });
 
-test('no request fails while a worker’s daemon is stopped for 8 s', async () => {
+test('no request fails while a worker’s daemon is stopped for 12 s', async () => {
+  const spread = `service create --quiet --no-resolve-image --mode global -p 8082:80 --name both ${WEB_1}`;
+  await manager.mustDocker(...spread.split(' '));
   const stop = askSteadily(
-    [manager, worker].map(({ ip }) => `http://${ip}:8080/`),
+    [manager, worker].flatMap(({ ip }) => [`http://${ip}:8080/`, `http://${ip}:8082/`]),
     20,
   );
   await worker.stopDaemon();
-  await Promise.all([untilStatus(worker, 'down'), sleep(8_000)]);
+  await Promise.all([untilStatus(worker, 'down'), sleep(12_000)]);
   expect(await found('tasks.db')).toBe(2);
   await worker.startDaemon();
   await untilStatus(worker, 'ready');
@@ -91,6 +93,32 @@ test('a task’s DNS query waits for its daemon to restart', async () => {
   await worker.startDaemon();
   expect(await answer).toMatch(/Name:\s+client/);
   await untilStatus(worker, 'ready');
+});
+
+test('tasks get clients again after a short network outage during the stop grace', async () => {
+  await worker.stopDaemon();
+  await hosts.cut(worker);
+  await until(async () => (await found('tasks.db')) === 0, 5_000, 'the tasks to leave DNS');
+  await hosts.heal();
+  await untilPage(hosts, manager, 8080, /natswarm-web/);
+  await worker.startDaemon();
+  await untilStatus(worker, 'ready');
+});
+
+test('a container that ends during the stop grace gets no more clients', async () => {
+  const spread = `service create --quiet --no-resolve-image --mode global -p 8081:80 --name all ${WEB_1}`;
+  await manager.mustDocker(...spread.split(' '));
+  await worker.stopDaemon();
+  await untilStatus(worker, 'down');
+  await untilPage(hosts, manager, 8080, /natswarm-web/);
+  await worker.engine.mustDocker('kill', await containerOf(worker, 'all'));
+  await until(async () => (await found('tasks.db')) === 0, 8_000, 'the node to leave DNS');
+  const heldTasks = 'service ps db --filter desired-state=running --format {{.Node}}';
+  expect(await manager.mustDocker(...heldTasks.split(' '))).toContain(worker.name);
+  for (let i = 0; i < 10; i++) expect(await fetchFrom(hosts, manager, 8081)).toContain('web');
+  await worker.startDaemon();
+  await untilStatus(worker, 'ready');
+  await manager.mustDocker('service', 'rm', 'all');
 });
 
 test('a host that loses power during the stop grace gets no more clients, and keeps its tasks', async () => {

@@ -1,45 +1,67 @@
-import { servesWhileStopped } from '../../../../domain/assign/node-state.ts';
-import { hostLost } from '../../../../domain/assign/node-status.ts';
+import type { Bus } from '../../../../bus/ports.ts';
+import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
+import { subjects } from '../../../../bus/subjects.ts';
+import { isInStopGrace, isUnanswering } from '../../../../domain/assign/node-state.ts';
+import {
+  nodeAnswered,
+  type TaskProbe,
+  taskProbes,
+} from '../../../../domain/assign/stopped-node.ts';
+import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import type { ProbeHost } from '../../ports.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 interface StoppedHostsPorts extends ReconcilerPorts {
+  readonly bus: Pick<Bus, 'request'>;
   readonly probeHost: ProbeHost;
   /** The log's time, ms. */
   readonly now: () => number;
 }
 
-const probeEveryMs = 1_000;
-/** A host that misses this many probes in a row is lost. */
-const missedMax = 3;
+const probeEveryMs = 2_000;
+const hostTries = 3;
+/** The node ends a probe earlier, ms. */
+const answerMs = limits.probeMs + 2_000;
+/** How a node reports that its probe has reached nothing. */
+const silence = /^no answer within|EHOSTUNREACH/;
 
-/** Watches the hosts of stopped daemons. Their containers get clients during the stop grace, but only while the host answers. */
+/** Watches nodes whose daemon was stopped. Their tasks get clients during the stop grace, but only while they answer. */
 export function stoppedHostsOf(ports: StoppedHostsPorts): ClusterReconciler {
-  const { view, probeHost, now } = ports;
+  const { view, bus, probeHost, now } = ports;
   const name = 'stopped-hosts';
-  /** Probes that each watched node has missed in a row. */
-  let missed = new Map<string, number>();
-  const probe = async ({ id, status }: Node): Promise<readonly [string, number]> => [
-    id,
-    (await probeHost(status.addr)) === 'nothing' ? (missed.get(id) ?? 0) + 1 : 0,
-  ];
+  /** A refusal is an answer. Undefined if the probing node itself fails to reply. */
+  const taskAnswers = async ({ from, url }: TaskProbe): Promise<boolean | undefined> => {
+    const reply = await bus
+      .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
+      .then(probeReplyFrom, () => undefined);
+    return reply && (reply.ok || !silence.test(reply.error.message));
+  };
+  const hostAnswers = async ({ status }: Node): Promise<boolean> => {
+    for (let tries = 0; tries < hostTries; tries++)
+      if ((await probeHost(status.addr)) !== 'nothing') return true;
+    return false;
+  };
+  const check = async (node: Node): Promise<void> => {
+    const results = (await hostAnswers(node))
+      ? await Promise.all(taskProbes(view, node).map(taskAnswers))
+      : [false];
+    const answers = !results.includes(false);
+    if ((answers && results.includes(undefined)) || answers !== isUnanswering(node)) return;
+    await commitPlan(ports, { part: name }, (state, ctx) => ({
+      changes: nodeAnswered(state, node, answers, ctx.now),
+    }));
+  };
   return {
     name,
     observe: (applied) =>
       applied.some(
-        ({ kind, id, after }) =>
-          kind === 'node' && after && servesWhileStopped(after) && !missed.has(id),
+        ({ kind, before, after }) => kind === 'node' && after?.stoppedAt !== before?.stoppedAt,
       ),
     async plan() {
       const wakeAt = now() + probeEveryMs;
-      const nodes = [...view.list('node')].filter(servesWhileStopped);
-      missed = new Map(await Promise.all(nodes.map(probe)));
-      const lost = nodes.filter(({ id }) => (missed.get(id) ?? 0) >= missedMax);
-      if (lost.length > 0)
-        await commitPlan(ports, { part: name }, (state, ctx) => ({
-          changes: lost.flatMap((node) => hostLost(state, node, ctx.now)),
-        }));
+      const nodes = [...view.list('node')].filter(isInStopGrace);
+      await Promise.all(nodes.map(check));
       return { gone: false, idle: true, ...(nodes.length > 0 && { wakeAt }) };
     },
   };

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { hostLost, nodesSilent, nodeStops } from '../../../../domain/assign/node-status.ts';
+import { nodesSilent, nodeStops } from '../../../../domain/assign/node-status.ts';
+import { nodeAnswered, taskProbes } from '../../../../domain/assign/stopped-node.ts';
 import { homesLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
@@ -159,8 +160,32 @@ test('the tasks of a stopped daemon stay backends until its host is lost', () =>
   world.apply(nodesSilent(world.store, [nodeId], world.now, () => false));
   const stopped = world.store.node(nodeId) as Node;
   expect([stopped.status.state, ports(world)]).toEqual(['down', before]);
-  world.apply(hostLost(world.store, stopped, world.now));
+  world.apply(nodeAnswered(world.store, stopped, false, world.now));
   expect(ports(world)?.length).toBeLessThan(before?.length ?? 0);
   const after = world.store.node(nodeId);
   expect(affectsSites({ kind: 'node', id: nodeId, before: stopped, after })).toBe(true);
+  world.apply(nodeAnswered(world.store, stopped, true, world.now));
+  expect(ports(world)).toEqual(before);
+});
+
+test('the proxy probes a bounded number of a stopped node’s tasks that have other replicas', () => {
+  const world = withProxy();
+  const onSecond = { Placement: { Constraints: ['node.id==n2'] } };
+  publish(world, 'single', { host }, { TaskTemplate: onSecond });
+  const names = range(0, 6).map((n) => `web${n}`);
+  for (const name of names)
+    publish(world, name, { host: `${name}.example` }, { Mode: { Global: {} } });
+  world.run(1_000);
+  const proxy = proxyServiceOf(world.store)?.id ?? '';
+  for (const name of [proxy, 'single', ...names]) serve(world, name);
+  world.apply(nodeStops(world.store, 'n2', world.now));
+  world.apply(nodesSilent(world.store, ['n2'], world.now, () => false));
+  const addressOf = (name: string): string | undefined =>
+    world.tasks(name).find(({ nodeId }) => nodeId === 'n2')?.addresses?.[0]?.address;
+  const probes = taskProbes(world.store, world.store.node('n2') as Node);
+  expect(probes.map(({ from, url }) => [from.serviceId, url])).toEqual(
+    names
+      .slice(0, limits.stoppedTaskProbesMax)
+      .map((name) => [proxy, `http://${addressOf(name)}:9/`]),
+  );
 });
