@@ -92,7 +92,10 @@ export const publishedPortsOf = ({
   boundPorts = [],
 }: Pick<ServiceRow, 'ports' | 'bind' | 'boundPorts'>): readonly (PortConfig & {
   readonly bind: string | undefined;
-})[] => [...ports.map((port) => ({ ...port, bind })), ...boundPorts];
+})[] =>
+  [...ports.map((port) => ({ ...port, bind })), ...boundPorts].map((port) =>
+    port.bind === '0.0.0.0' ? { ...port, bind: undefined } : port,
+  );
 
 export const rowKey = ({ kind, id }: Pick<TableRow, 'kind' | 'id'>): string => `${kind}/${id}`;
 

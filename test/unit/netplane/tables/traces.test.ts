@@ -61,6 +61,7 @@ test('to those of this node only, where the service wants it and has some here',
 });
 
 test.each([
+  ['0.0.0.0', 'ip tcp_services 8080 = goto tcp_1'],
   ['192.0.2.7', 'ip tcp_at_address 192.0.2.7 . 8080 = goto tcp_1'],
   ['eth1', 'ip tcp_at_device "eth1" . 8080 = goto tcp_1'],
 ])('published at %s only', (bind, element) => {
