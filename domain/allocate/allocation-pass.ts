@@ -1,6 +1,7 @@
 import { assert } from '../assert.ts';
 import { errorText } from '../errors.ts';
 import { levelOf } from '../format/levels.ts';
+import { limits } from '../limits.ts';
 import { entryIn } from '../maps.ts';
 import {
   type AddressRange,
@@ -36,6 +37,8 @@ export interface AllocationTables extends SpecialNetworks {
   readonly addresses: ReadonlyMap<string, UniqueNumbers>;
   readonly meshIndexes: UniqueNumbers;
   lastPort: number;
+  /** Ports on which programs of hosts listen, such as `tcp/30000`. */
+  readonly heldPorts: ReadonlySet<string>;
 }
 export type Allocated = 'node' | 'service' | 'task';
 
@@ -43,6 +46,15 @@ export type Allocated = 'node' | 'service' | 'task';
 const chosenPorts = { first: 30_000, last: 32_767 } as const;
 export const isChosenPort = ({ PublishedPort = 0 }: PortConfig): boolean =>
   isIn(chosenPorts, PublishedPort);
+
+const nextPort = (last: number): number =>
+  isIn(chosenPorts, last + 1) ? last + 1 : chosenPorts.first;
+
+/** The ports that are tried next. Hosts are asked about so many at once. */
+export function portsAfter(last: number): readonly number[] {
+  let port = last;
+  return Array.from({ length: limits.descriptionListMax }, () => (port = nextPort(port)));
+}
 
 /** Why something cannot be allocated; `soon` while a change of it is about to arrive. */
 type Lack = Reason | typeof soon;
@@ -155,13 +167,12 @@ export class AllocationPass {
 
   #choosePort(port: PortConfig): PortConfig | Lack {
     for (let tries = sizeOf(chosenPorts); tries > 0; tries--) {
-      const next = this.#tables.lastPort + 1;
-      const PublishedPort = isIn(chosenPorts, next) ? next : chosenPorts.first;
+      const PublishedPort = nextPort(this.#tables.lastPort);
       this.#tables.lastPort = PublishedPort;
       const chosen = { ...port, PublishedPort };
       const key = portKey(chosen);
       const [owner] = this.#view.where('service', 'port', key);
-      if (owner !== undefined || this.#ports.has(key)) continue;
+      if (owner !== undefined || this.#ports.has(key) || this.#tables.heldPorts.has(key)) continue;
       this.#ports.add(key);
       return chosen;
     }

@@ -4,6 +4,7 @@ import { addressRanges, isOverlay, type NetworkAddress } from '../model/network.
 import type { Network, Node, Service, Task } from '../model/objects.ts';
 import type { Reason } from '../model/reason.ts';
 import { ipv4Of } from '../network/dual-stack.ts';
+import type { HeldPort, MeshPort } from '../network/host-listeners.ts';
 import { ipv4Block, ipv4Number } from '../network/ipv4.ts';
 import { levelFor } from '../network/level.ts';
 import type { Applied, Change } from '../store/changes.ts';
@@ -15,10 +16,11 @@ import {
   type AllocationTables,
   ingressPoolFor,
   isChosenPort,
+  portsAfter,
 } from './allocation-pass.ts';
 import { NumberPool, type UniqueNumbers } from './number-pool.ts';
 import { PoolRow } from './pool-row.ts';
-import { isAllocated } from './wants.ts';
+import { isAllocated, protocolsToAssign } from './wants.ts';
 
 export interface AllocatorPass {
   readonly changes: readonly Change[];
@@ -53,6 +55,7 @@ export class Allocator {
     ingressLevel: 0,
     locals: new Set(),
     lastPort: 0,
+    heldPorts: new Set(),
   };
   /** All objects wait after the ingress network has changed. */
   readonly #nodes = new Map<string, Node>();
@@ -79,6 +82,20 @@ export class Allocator {
     let isNews = false;
     for (const change of applied) isNews = this.#see(change) || isNews;
     return isNews && Object.values(this.#waiting).some(({ size }) => size > 0);
+  }
+
+  /** The next ports that a pass could assign; none if no service waits for one. */
+  portCandidates(view: View): readonly MeshPort[] {
+    const waiting = [...this.#waiting.service].flatMap((id) => view.service(id) ?? []);
+    const protocols = new Set(waiting.flatMap(protocolsToAssign));
+    return [...protocols].flatMap((protocol) =>
+      portsAfter(this.#tables.lastPort).map((port) => ({ key: `${protocol}/${port}`, bind: '' })),
+    );
+  }
+
+  /** Later passes skip these ports, on which programs of hosts listen. */
+  avoid(held: readonly HeldPort[]): void {
+    this.#tables.heldPorts = new Set(held.map(({ key }) => key));
   }
 
   /** Allocates for all waiting objects of `view`, with at most `changesMax` changes. */

@@ -55,3 +55,13 @@ export function isAllocated(service: Service, special: SpecialNetworks): boolean
     !ports.some((port) => isMeshPort(port) && isOpen(port))
   );
 }
+
+/** The protocols of the ports that still need a number. An unreadable service has none; a pass reports it. */
+export function protocolsToAssign(service: Service): readonly string[] {
+  try {
+    const open = publishedPorts(service).filter((port) => isMeshPort(port) && isOpen(port));
+    return open.map(({ Protocol }) => Protocol);
+  } catch {
+    return [];
+  }
+}

@@ -17,6 +17,7 @@ import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { uncheckedPortWarnings } from '../network/host-listeners.ts';
 import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkBackupLabels } from '../spec/backup-labels.ts';
@@ -86,8 +87,12 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
     requireFeature(view, sentLoadLevel, 'services that autoscale on a pushed metric');
 }
 
-function warningsOf(view: View, spec: ServiceSpec): readonly string[] | null {
-  const warnings = [...startFirstWarnings(view, { spec }), ...routeWarnings(view, spec)];
+function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
+  const warnings = [
+    ...startFirstWarnings(view, { spec }),
+    ...routeWarnings(view, spec),
+    ...uncheckedPortWarnings(view, spec, before),
+  ];
   return warnings.length > 0 ? warnings : null;
 }
 
@@ -236,7 +241,7 @@ export const serviceUpdate: Command = {
     const change: Change = scaled
       ? { op: 'patch', kind: 'service', id, fields: scaled }
       : withFields(service, next, ctx.now);
-    return { changes: [change], result: { warnings: warningsOf(view, spec) } };
+    return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
   },
 };
 

@@ -1,4 +1,5 @@
 /** A newly published port must not take the connections of a program that listens on a node, such as sshd. */
+import { copiesLevel, levelOf } from '../format/levels.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node } from '../model/objects.ts';
 import { hostPorts, isMeshPort, isOpen, portKey } from '../model/ports.ts';
@@ -26,6 +27,10 @@ export interface HeldPort {
   readonly program: string;
 }
 
+export interface NodeListener extends HeldPort {
+  readonly node: Node;
+}
+
 export const meshPortsOf = (row: Parameters<typeof publishedPortsOf>[0]): readonly MeshPort[] =>
   publishedPortsOf(row).map((port) => ({ key: portKey(port), bind: port.bind ?? '' }));
 
@@ -43,14 +48,41 @@ function fixedPortsOf({ EndpointSpec, Labels }: ServiceSpec): readonly MeshPort[
   return meshPortsOf({ ...splitByBinding(ports, Labels), ...publishingOf(Labels) });
 }
 
+function portsAdded(
+  spec: ServiceSpec | undefined,
+  before: ServiceSpec | undefined,
+): readonly MeshPort[] {
+  if (!spec?.EndpointSpec?.Ports || publishingOf(spec.Labels).takesOver) return [];
+  return newAmong(fixedPortsOf(spec), before ? fixedPortsOf(before) : []);
+}
+
+export const checksListeners = ({ description }: Node): boolean =>
+  levelOf(description) >= copiesLevel;
+
+/** Nodes of earlier versions publish a port without a check. */
+export function uncheckedPortWarnings(
+  view: View,
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+): readonly string[] {
+  const ports = portsAdded(spec, before).map(({ key }) => portText(key));
+  const old =
+    ports.length === 0
+      ? []
+      : [...view.list('node')].filter((node) => node.description && !checksListeners(node));
+  if (old.length === 0) return [];
+  const names = listed(old.map((node) => nodeNameOf(node, 'hostname') || node.id).sort());
+  return [
+    `an older natswarm on ${names} publishes ${listed(ports)} even if another program listens there; check those hosts, or upgrade them`,
+  ];
+}
+
 /** The ports that a decision would begin to publish, unless their service may take them over. */
 export const newMeshPorts = (view: View, changes: readonly Change[]): readonly MeshPort[] =>
   changes.flatMap((change) => {
     if (change.kind !== 'service' || change.op === 'delete') return [];
     const { spec } = change.op === 'put' ? change.object : change.fields;
-    if (!spec?.EndpointSpec?.Ports || publishingOf(spec.Labels).takesOver) return [];
-    const before = change.op === 'patch' ? view.service(change.id)?.spec : undefined;
-    return newAmong(fixedPortsOf(spec), before ? fixedPortsOf(before) : []);
+    return portsAdded(spec, change.op === 'patch' ? view.service(change.id)?.spec : undefined);
   });
 
 /** Leaves out the host-mode ports of the node's tasks. Commands have refused those that will stay. */
@@ -70,7 +102,7 @@ export const portText = (key: string): string => key.split('/').toReversed().joi
 export const portRemedy = `Publish another port, stop that program, or publish on one address with the label natswarm.publish.bind. To take the program's connections, set the label ${takeOverLabel}=true`;
 
 /** Throws a `Fault` that names the nodes with a listener on the first of these ports. */
-export function refuseHeldPorts(held: readonly (HeldPort & { readonly node: Node })[]): void {
+export function refuseHeldPorts(held: readonly NodeListener[]): void {
   const key = held[0]?.key;
   if (key === undefined) return;
   const places = held

@@ -92,6 +92,12 @@ test('a listener on one address leaves the others free', async () => {
   expect(said(widened)).toContain('already in use');
 });
 
+test('an assigned port is not one on which a host listens', async () => {
+  await listen(worker, '30000');
+  expect(await create('any', '--publish=80')).toBe('created');
+  await untilPage(hosts, worker, 30_001, /natswarm-web/);
+});
+
 test('a label takes a port over', async () => {
   await listen(worker, '8000');
   expect(await create('over', '--publish=8000:80', '--label=natswarm.publish.take-over=true')).toBe(

@@ -10,7 +10,7 @@ import type { SentLoad } from '../../../domain/commands/service.ts';
 import { refusedFor } from '../../../domain/disk-room.ts';
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
-import { newMeshPorts } from '../../../domain/network/host-listeners.ts';
+import { newMeshPorts, refuseHeldPorts } from '../../../domain/network/host-listeners.ts';
 import { dependencySpecFrom } from '../../../domain/spec/dependency.ts';
 import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';
@@ -18,7 +18,7 @@ import { tracer } from '../../../lib/tracer.ts';
 import type { NetworkDrivers, SecretDrivers } from '../ports.ts';
 import type { Committed, Decide, Origin } from './committer.ts';
 import { nextRun } from './next-run.ts';
-import { checkPorts, type PortCheckPorts, UncheckedPorts } from './port-check.ts';
+import { findListeners, type PortCheckPorts, UncheckedPorts } from './port-check.ts';
 import type { TermPorts } from './ports.ts';
 import type { CaReconciler } from './reconcile/ca.ts';
 
@@ -96,7 +96,7 @@ export class LeaderCommands {
       }, origin);
     } catch (error) {
       if (!(error instanceof UncheckedPorts)) throw error;
-      await checkPorts(this.#ports, error.ports);
+      refuseHeldPorts(await findListeners(this.#ports, error.ports));
       return committer.propose(decide, origin);
     }
   }

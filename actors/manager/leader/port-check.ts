@@ -1,12 +1,12 @@
 import type { Bus } from '../../../bus/ports.ts';
 import { type PortsAsk, portsReplyFrom } from '../../../bus/probe-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { copiesLevel, levelOf } from '../../../domain/format/levels.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import {
+  checksListeners,
   type MeshPort,
+  type NodeListener,
   portsToCheck,
-  refuseHeldPorts,
 } from '../../../domain/network/host-listeners.ts';
 import { isDown } from '../../../domain/network/table.ts';
 import type { View } from '../../../domain/store/view.ts';
@@ -21,7 +21,7 @@ export interface PortCheckPorts {
 
 const answerMs = 2_000;
 
-/** A decision that would publish these ports. It is made again after `checkPorts`. */
+/** A decision that would publish these ports. It is made again after `findListeners`. */
 export class UncheckedPorts extends Error {
   readonly ports: readonly MeshPort[];
 
@@ -31,14 +31,12 @@ export class UncheckedPorts extends Error {
   }
 }
 
-/** Rejects with a `Fault` if a host listens on one of the ports. Nodes that do not answer check for themselves before they publish. */
-export async function checkPorts(
+/** Finds the hosts' listeners on these ports. Never rejects. Nodes that do not answer check for themselves before they publish. */
+export async function findListeners(
   { bus, clock, view }: PortCheckPorts,
   ports: readonly MeshPort[],
-): Promise<void> {
-  const nodes = [...view.list('node')].filter(
-    (node) => !isDown(node) && levelOf(node.description) >= copiesLevel,
-  );
+): Promise<readonly NodeListener[]> {
+  const nodes = [...view.list('node')].filter((node) => !isDown(node) && checksListeners(node));
   const heldOn = async (node: Node) => {
     const ask: PortsAsk = { ports: portsToCheck(view, node, ports) };
     const reply = await bus
@@ -49,5 +47,5 @@ export async function checkPorts(
       held.has(key) ? { key, program: held.get(key) ?? '', node } : [],
     );
   };
-  refuseHeldPorts((await askNodes(clock, nodes, heldOn)).flat());
+  return (await askNodes(clock, nodes, heldOn)).flat();
 }

@@ -1,10 +1,11 @@
 import { expect, test } from '@jest/globals';
-import { checkPorts } from '../../../../../actors/manager/leader/port-check.ts';
+import { findListeners } from '../../../../../actors/manager/leader/port-check.ts';
 import { BusError } from '../../../../../bus/ports.ts';
 import { descriptionFrom } from '../../../../../bus/description.ts';
+import { proxyLevel } from '../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../domain/limits.ts';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
-import { newMeshPorts } from '../../../../../domain/network/host-listeners.ts';
+import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/network/host-listeners.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
 import { portTroubles } from '../../../../../domain/troubles/ports.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
@@ -39,7 +40,9 @@ function refusal(reply: unknown, world = swarm()): Promise<string> {
     return subject.includes('.n2.') ? reply : { ok: true, held: [] };
   };
   const ports = { bus: { request }, clock: new VirtualClock(), view: world.store };
-  return checkPorts(ports, [{ key: 'tcp/22', bind: '' }]).then(() => '', String);
+  return findListeners(ports, [{ key: 'tcp/22', bind: '' }])
+    .then(refuseHeldPorts)
+    .then(() => '', String);
 }
 const held = (program: string, key = 'tcp/22'): object => ({ ok: true, held: [{ key, program }] });
 
@@ -130,4 +133,11 @@ test('a port that a node leaves to its host is a problem of the service', () => 
       what: expect.stringContaining(`22/tcp of ${own.hostname}`),
     },
   ]);
+});
+
+test('a node of an earlier version cannot check, and is named in a warning', () => {
+  const world = swarm();
+  describeNode(world, 'n2', proxyLevel);
+  const { warnings } = create(world, publishing(22)) as { readonly warnings: readonly string[] };
+  expect(warnings).toEqual([expect.stringMatching(/older natswarm on \S*2 publishes 22\/tcp/)]);
 });
