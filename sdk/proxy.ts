@@ -10,6 +10,8 @@ export interface ProxyOptions {
   readonly roots?: string;
   readonly image?: string;
   readonly constraints?: readonly string[];
+  /** Such as `natswarm.publish.bind=eth1`. */
+  readonly publishLabels?: readonly string[];
 }
 
 /** A handle to the HTTPS proxy (see docs/https.md). `Swarm.list('proxy')` returns its domains. */

@@ -73,6 +73,11 @@ const fields = {
   roots: { type: 'string', description: 'PEM roots for the connection to a private ACME server' },
   image: { type: 'string', description: 'an image of Traefik 3' },
   constraints: { type: 'array', items: { type: 'string' }, description: 'placement constraints' },
+  publishLabels: {
+    type: 'array',
+    items: { type: 'string' },
+    description: 'labels natswarm.publish.… of the proxy, as KEY=VALUE',
+  },
   username: { type: 'string', description: 'the user of the registry' },
   password: { type: 'string', description: 'the password or access token' },
   idempotencyKey: {

@@ -23,7 +23,7 @@ export const proxyVerbs = {
   enable: {
     summary: 'start the HTTPS proxy, or change its settings; `ID` is its service',
     needs: [],
-    takes: ['email', 'directory', 'roots', 'image', 'constraints'],
+    takes: ['email', 'directory', 'roots', 'image', 'constraints', 'publishLabels'],
   },
   disable: { summary: 'stop the HTTPS proxy', needs: [], takes: [] },
   retry: {

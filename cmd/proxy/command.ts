@@ -23,6 +23,10 @@ export function addProxyCommands(program: Command): void {
       '--constraint <EXPRESSION...>',
       'nodes that run the proxy (default: node.role==manager)',
     )
+    .option(
+      '--label <KEY=VALUE...>',
+      'labels for its published ports, such as natswarm.publish.bind=eth1',
+    )
     .option('-d, --detach', 'do not wait until the proxy runs')
     .action((options: ProxyOptions) => reporting(async () => (await load()).enable(options)));
   add('ls', 'list domains with their services, expiry and last error')

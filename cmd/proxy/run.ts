@@ -16,6 +16,7 @@ export interface ProxyOptions {
   readonly acmeCa?: string;
   readonly image?: string;
   readonly constraint?: readonly string[];
+  readonly label?: readonly string[];
   readonly detach?: boolean;
   readonly force?: boolean;
   readonly format?: string;
@@ -37,6 +38,7 @@ export async function enable(options: ProxyOptions): Promise<string> {
     roots: acmeCa && readFileSync(acmeCa, 'utf8'),
     image,
     constraints,
+    publishLabels: options.label,
   });
   if (options.detach) return 'Run "docker service ps natswarm-proxy" to check progress.';
   const api = new (class extends StackApi {

@@ -28,7 +28,7 @@ const letsEncrypt: AcmeSettings = {
   Roots: '',
 };
 
-/** `{email?, directory?, roots?, image?, constraints?}` → `{id}` of the proxy's service. Absent settings stay. */
+/** `{email?, directory?, roots?, image?, constraints?, publishLabels?}` → `{id}` of the proxy's service. Absent settings stay. */
 export const proxyEnable: Command = {
   decide(view, ctx, input) {
     const body = new Body('proxy.enable', input);
@@ -84,11 +84,24 @@ function acmeSettings(before: AcmeSettings, body: Body): AcmeSettings {
   return { Email, Directory, Roots };
 }
 
+function publishLabel(text: string): readonly [name: string, value: string] {
+  const [, name, value = ''] = /^(natswarm\.publish\.[a-z-]+)=(.+)$/.exec(text) ?? [];
+  if (name === undefined)
+    throw invalid(
+      '--label must be a label for published ports, such as natswarm.publish.bind=eth1',
+    );
+  return [name, value];
+}
+
 function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
   const { TaskTemplate: task } = spec;
   const [Image, Constraints] = [body.text('image'), body.texts('constraints')];
   return {
     ...spec,
+    Labels: {
+      ...spec.Labels,
+      ...Object.fromEntries(body.texts('publishLabels').map(publishLabel)),
+    },
     TaskTemplate: {
       ...task,
       ...(Image && { ContainerSpec: { ...task.ContainerSpec, Image } }),

@@ -99,7 +99,7 @@ export function portsToCheck(
 /** `8080/tcp`, as Docker prints it. */
 export const portText = (key: string): string => key.split('/').toReversed().join('/');
 
-export const portRemedy = `Publish another port, stop that program, or publish on one address with the label natswarm.publish.bind. To take the program's connections, set the label ${takeOverLabel}=true`;
+export const portRemedy = `Stop that program, publish another port, or publish on another address with the label natswarm.publish.bind=ADDRESS. To take the program's connections, set the label ${takeOverLabel}=true`;
 
 /** Throws a `Fault` that names the nodes with a listener on the first of these ports. */
 export function refuseHeldPorts(held: readonly NodeListener[]): void {

@@ -171,7 +171,7 @@ test('the tasks of a stopped daemon stay backends until its host is lost', () =>
 test('the proxy probes a bounded number of a stopped node’s tasks that have other replicas', () => {
   const world = withProxy();
   const onSecond = { Placement: { Constraints: ['node.id==n2'] } };
-  publish(world, 'single', { host }, { TaskTemplate: onSecond });
+  publish(world, 'single', { host }, { task: onSecond });
   const names = range(0, 6).map((n) => `web${n}`);
   for (const name of names)
     publish(world, name, { host: `${name}.example` }, { Mode: { Global: {} } });
@@ -188,4 +188,22 @@ test('the proxy probes a bounded number of a stopped node’s tasks that have ot
       .slice(0, limits.stoppedTaskProbesMax)
       .map((name) => [proxy, `http://${addressOf(name)}:9/`]),
   );
+});
+
+test('the proxy takes labels for its published ports, and no others', () => {
+  const world = withProxy();
+  const enable = (label: string): unknown => world.send('proxy.enable', { publishLabels: [label] });
+  enable('natswarm.publish.take-over=true');
+  expect(proxyServiceOf(world.store)?.spec.Labels).toEqual({
+    'natswarm.publish.prefer-local': 'true',
+    'natswarm.publish.take-over': 'true',
+  });
+  for (const wrong of [
+    'natswarm.http.host=a.example',
+    '__proto__=x',
+    'natswarm.publish.bind',
+    'natswarm.publish.bnid=eth1',
+    'natswarm.publish.bind=a"b',
+  ])
+    expect(() => enable(wrong)).toThrow('label');
 });
