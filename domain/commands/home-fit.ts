@@ -1,3 +1,4 @@
+import { isGlobal } from '../model/mode.ts';
 import { newTask } from '../orchestrate/new-task.ts';
 import { explainRefusal } from '../schedule/explain.ts';
 import { filtersOf } from '../schedule/filter.ts';
@@ -51,7 +52,7 @@ export function requireFit(
   const host = nodes.host(nodeId);
   for (const { serviceId, slot } of users) {
     const service = view.service(serviceId);
-    if (host === undefined || service === undefined) continue;
+    if (host === undefined || service === undefined || isGlobal(service)) continue;
     const task = { ...newTask(service, slot, now, {}), id: '', meta: service.meta };
     const refusal = explainRefusal(filtersOf(task, view), host);
     if (refusal !== undefined)

@@ -107,8 +107,8 @@ export function affinityOf(
     ...needs.map(avoidLeftovers),
   ];
   const preferred = [
-    ...shared.preferred,
     ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
+    ...shared.preferred,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
   const wishes = [

@@ -5,16 +5,21 @@ import type { Mount } from '../model/spec.ts';
 import { engineLabels, sharesVolumes, volumeSourcesIn } from '../spec/engine-labels.ts';
 import { anonymousVolumeName } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
-import { constraintsAllow, type Wait } from '../volumes/homes.ts';
+import { anonymousHomesOf, firstSlotOf } from '../volumes/claims.ts';
+import { copyOn, type Home, homesOf } from '../volumes/copies.ts';
+import { constraintsAllow, lockOn, type Wait } from '../volumes/homes.ts';
 import { conditionOf } from '../volumes/notices.ts';
+import { homeProblem } from '../volumes/outage.ts';
 import { type Filter, onNode } from './filter.ts';
 
 /*
  * A task may mount the anonymous volumes of other services, its sources. Only a source's node knows the `VOLUME`s of its image:
  *
  * 1. The task waits until the newest task in the source's first slot has started, and has reported its volumes.
- * 2. It runs on that node if there are any. Otherwise it only prefers that node, where bind mounts have the same files.
- * 3. A task of a global service cannot choose. It mounts the volumes of a source on its own node, if there is one.
+ * 2. It runs on the recorded home of these volumes, to which its claims pin it (domain/volumes/claims.ts). The source's task may
+ *    have exited long before a move, so its node counts only for volumes that have no record.
+ * 3. If the source has no such volumes, the task only prefers its node, where bind mounts have the same files.
+ * 4. A task of a global service cannot choose, and has no claims. It mounts the volumes that are on its own node.
  */
 
 export interface VolumesFrom {
@@ -26,12 +31,32 @@ export interface VolumesFrom {
 const hasStarted = ({ runningAt, status }: Task): boolean =>
   runningAt !== undefined || status.state === 'running' || status.state === 'complete';
 
+const isHomeOn = (home: Home, id: string): boolean =>
+  homesOf(home).some(({ nodeId }) => nodeId === id);
+
+/** Whether the anonymous volumes of the source's slot are on this node, or may yet be created there. */
+function mayHaveVolumesOn(view: View, source: Task, nodeId: string): boolean {
+  const homes = anonymousHomesOf(view, source);
+  return homes.length > 0
+    ? homes.some((home) => isHomeOn(home, nodeId))
+    : [nodeId, ''].includes(source.nodeId);
+}
+
+/** Why a task of a global service must not open this volume on its node at present. */
+function waitOnOwnNode(view: View, task: Task, home: Home): Wait | undefined {
+  const copy = copyOn(home, task.nodeId);
+  return (
+    lockOn(view, task, home) ??
+    (copy?.state === 'missing' ? { err: homeProblem(view, home.id, copy) } : undefined)
+  );
+}
+
 /** The tasks of a source whose volumes `task` could mount, the best first. */
 function candidates(view: View, task: Task, source: Service): readonly Task[] {
   const all = [...view.tasksOfService(source.id)].toSorted(
     (a, b) => a.slot - b.slot || b.meta.createdAt - a.meta.createdAt,
   );
-  if (task.nodeId !== '') return all.filter(({ nodeId }) => [task.nodeId, ''].includes(nodeId));
+  if (task.nodeId !== '') return all.filter((one) => mayHaveVolumesOn(view, one, task.nodeId));
   if (!isGlobal(source)) return all;
   const isUsable = ({ nodeId }: Task): boolean => {
     const node = view.node(nodeId);
@@ -57,12 +82,37 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
     if (!sharesVolumes(source.spec.ContainerSpec.Labels))
       return { err: `waiting for service ${name} to run with ${engineLabels.sharesVolumes}=true` };
     const targets = source.status.container?.volumes ?? [];
-    const filter = onNode(({ id }) => id === source.nodeId, `the volumes of ${name} are not on`);
-    (targets.length > 0 ? required : preferred).push(filter);
+    const homes = anonymousHomesOf(view, source);
+    const onAnyOf = (ids: readonly string[]): Filter =>
+      onNode(({ id }) => ids.includes(id), `the volumes of ${name} are not on`);
+    if (targets.length === 0) preferred.push(onAnyOf([source.nodeId]));
     for (const Target of targets) {
       const Source = anonymousVolumeName(source, Target);
+      const home = homes.find(({ id }) => id === Source);
+      if (isPreassigned && home) {
+        if (!isHomeOn(home, task.nodeId)) continue;
+        const wait = waitOnOwnNode(view, task, home);
+        if (wait) return wait;
+      }
+      const nodeIds = home ? homesOf(home).map(({ nodeId }) => nodeId) : [source.nodeId];
+      // a released volume has no home, and starts empty on any node
+      if (nodeIds.length > 0) required.push(onAnyOf(nodeIds));
       mounts.set(Target, { Type: 'volume', Source, Target, ReadOnly: isReadOnly });
     }
   }
   return { required, preferred, mounts: [...mounts.values()] };
+}
+
+/** Whether a volume of its sources has arrived on the node of a global service's task, which must restart to mount it. */
+export function lacksSourceVolume(view: View, task: Task): boolean {
+  // this runs for every node, so sources without records, such as global ones, are ruled out first
+  const hasRecords = volumeSourcesIn(task.spec.ContainerSpec.Labels)
+    .flatMap(({ name }) => view.serviceByName(name) ?? [])
+    .some((source) => anonymousHomesOf(view, firstSlotOf(source)).length > 0);
+  if (!hasRecords) return false;
+  const shared = volumesFrom(view, task);
+  const isMounted = ({ Source }: Mount): boolean =>
+    (task.volumesFrom ?? []).some((mount) => mount.Source === Source);
+  const isTracked = ({ Source = '' }: Mount): boolean => view.get('home', Source) !== undefined;
+  return !('err' in shared) && !shared.mounts.filter(isTracked).every(isMounted);
 }

@@ -7,8 +7,9 @@ import type { Mount, TaskSpec } from '../model/spec.ts';
 import { type Template, templateFrom } from '../model/template.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { isHere } from '../network/table.ts';
+import { isWaiting } from '../schedule/waiting.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
-import { volumeSourcesIn } from '../spec/engine-labels.ts';
+import { sharesVolumes, volumeSourcesIn } from '../spec/engine-labels.ts';
 import { templateDataOf } from '../spec/template/data.ts';
 import { expandTemplate, isTemplate } from '../spec/template/template.ts';
 import {
@@ -29,6 +30,8 @@ export interface VolumeClaim {
   /** `service.slot`. Names outlive a service, unlike its ID. */
   readonly user: string;
   readonly isPinned: boolean;
+  /** For an anonymous volume that several services mount: the slot that it belongs to. Its users are never split. */
+  readonly owner?: string;
 }
 
 export type Claimant = Template & Pick<Task, 'slot'>;
@@ -73,24 +76,60 @@ export const claimsOf = (view: View, task: Claimant): readonly VolumeClaim[] => 
 export const localClaimsOf = (view: View, task: Claimant): readonly VolumeClaim[] =>
   claimsOf(view, task).filter(({ name }) => !view.get('home', name)?.isShared);
 
+/** The records of the anonymous volumes that a slot keeps. */
+export function anonymousHomesOf(view: View, slot: Claimant): readonly Home[] {
+  if (!keepsAnonymous(slot.serviceLabels)) return [];
+  const homes = [...view.where('home', 'anonymousOf', `${slot.serviceId}.${slot.slot}`)];
+  return homes.length > 0 && policyOfSlot(view, slot) === 'any' ? [] : homes;
+}
+
+function policyOfSlot(view: View, { serviceId }: Claimant): VolumePolicy {
+  const service = view.service(serviceId);
+  return service === undefined ? 'prefer' : volumePolicyOf(view, service);
+}
+
+const mountsFromSource = ({ volumesFrom = [] }: Task, name: string): boolean =>
+  volumesFrom.some(({ Source }) => Source === name);
+
+/** The anonymous volumes of the task's `volumes_from`. They are pinned under any policy, because the task cannot create them. */
+function sourceClaimsOf(view: View, task: Claimant | Task): readonly VolumeClaim[] {
+  const sources = volumeSourcesIn(task.spec.ContainerSpec?.Labels);
+  const service = sources.length > 0 ? view.service(task.serviceId) : undefined;
+  if (service === undefined || isGlobal(service)) return [];
+  // a source may have gained a volume since the task was placed
+  const isMounted = ({ id }: Home): boolean =>
+    !('status' in task) || isWaiting(task) || mountsFromSource(task, id);
+  const user = slotNameOf(task);
+  return sources
+    .flatMap(({ name }) => view.serviceByName(name) ?? [])
+    .map(firstSlotOf)
+    .flatMap((source) =>
+      anonymousHomesOf(view, source)
+        .filter(isMounted)
+        .map(({ id }) => ({ name: id, user, isPinned: true, owner: slotNameOf(source) })),
+    );
+}
+
+/** Whether other services mount this slot's anonymous volumes. They wait for the data, so the slot must not leave it either. */
+function isSourceSlot(view: View, { spec, serviceId, slot }: Claimant): boolean {
+  const service = view.service(serviceId);
+  const isFirst = service !== undefined && slot === (isJob(service) ? 0 : 1);
+  return isFirst && sharesVolumes(spec.ContainerSpec?.Labels);
+}
+
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
-  const sources = volumeSourcesIn(task.spec.ContainerSpec?.Labels)
-    .flatMap(({ name }) => view.serviceByName(name) ?? [])
-    .map(firstSlotOf);
-  const anonymous = [task, ...sources]
-    .filter(({ serviceLabels }) => keepsAnonymous(serviceLabels))
-    .flatMap(({ serviceId, slot }) => [
-      ...view.where('home', 'anonymousOf', `${serviceId}.${slot}`),
-    ]);
-  if (named.length + anonymous.length === 0) return [];
-  const service = view.service(task.serviceId);
-  const policy = service === undefined ? 'prefer' : volumePolicyOf(view, service);
-  if (policy === 'any') return [];
+  const anonymous = anonymousHomesOf(view, task);
+  const fromSources = sourceClaimsOf(view, task);
+  if (named.length + anonymous.length === 0) return fromSources;
+  const policy = policyOfSlot(view, task);
+  if (policy === 'any') return fromSources;
   const user = slotNameOf(task);
+  const terms = isSourceSlot(view, task) ? { isPinned: true, owner: user } : { isPinned: false };
   return [
     ...named.map((name) => ({ name, user, isPinned: policy === 'pinned' })),
-    ...anonymous.map(({ id }) => ({ name: id, user, isPinned: false })),
+    ...anonymous.map(({ id }) => ({ name: id, user, ...terms })),
+    ...fromSources,
   ];
 }
 
@@ -130,7 +169,9 @@ function stableName(source: string, task: Claimant): string {
 /** The tasks on a node that have, or may soon have, the volume open. */
 export const tasksUsing = (view: View, name: string, nodeId: string): readonly Task[] =>
   [...view.tasksOfNode(nodeId)].filter(
-    (task) => isHere(task) && claimsOf(view, task).some((claim) => claim.name === name),
+    (task) =>
+      isHere(task) &&
+      (mountsFromSource(task, name) || claimsOf(view, task).some((claim) => claim.name === name)),
   );
 
 /** Stops these tasks. Their replacements wait until the volume is available. */
@@ -166,8 +207,9 @@ export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
     })).filter((slot) => volumeNamesOf(slot).includes(name));
   });
 
-/** An anonymous volume whose service was removed, and that no other service mounts by name. */
-export const isOrphanedVolume = (view: View, { id, anonymousOf }: Home): boolean =>
+/** An anonymous volume whose service was removed, and that no other service mounts. */
+export const isOrphanedVolume = (view: View, { id, anonymousOf, copies }: Home): boolean =>
   anonymousOf !== undefined &&
   view.service(anonymousOf.replace(/\.\d+$/, '')) === undefined &&
-  slotsMounting(view, id).length === 0;
+  slotsMounting(view, id).length === 0 &&
+  copies.every(({ nodeId }) => tasksUsing(view, id, nodeId).length === 0);

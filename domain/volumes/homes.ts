@@ -75,8 +75,9 @@ function candidatesFor(
     return live.length === 1
       ? live
       : { err: `volume ${home.id} has ${live.length} homes, and a backup needs exactly one` };
-  const own = live.filter(({ users }) => users.includes(claim.user));
+  const own = live.filter(({ users }) => users.includes(claim.owner ?? claim.user));
   if (own.length > 0) return own;
+  if (claim.owner !== undefined && live.length > 0) return live;
   const isPinned = claim.isPinned && !home.isShared;
   const shared = live.filter((copy) =>
     isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,

@@ -1,8 +1,11 @@
 import { limits } from '../limits.ts';
+import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isHere } from '../network/table.ts';
+import { lacksSourceVolume } from '../schedule/volumes-from.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { engineLabels } from '../spec/engine-labels.ts';
 import {
   anonymousVolumeName,
   isVolumeName,
@@ -33,15 +36,15 @@ import { confirmed, discovered, diverged, forgotten } from './lifecycle.ts';
 /** A cheap test for whether a task can matter to the records. */
 export const mayUseVolumes = (
   view: View,
-  { spec, status, serviceName, serviceLabels, volumesFrom }: Task,
+  { spec, status, serviceName, serviceLabels }: Task,
 ): boolean =>
   localMountsOf(spec).length > 0 ||
   status?.container?.volumes !== undefined ||
-  volumesFrom !== undefined ||
+  spec?.ContainerSpec?.Labels?.[engineLabels.volumesFrom] !== undefined ||
   serviceLabels?.[volumeLabels.peers] !== undefined ||
   sidecarsOf(view, serviceName).length > 0;
 
-/** Adopts the volumes of running tasks, records completed backups, and stops the users of volumes that a backup reads. */
+/** Adopts the volumes of running tasks, records completed backups, and stops the tasks that use a volume which a backup reads, or lack one. */
 export function planHomes(view: View, tasks: readonly Task[], now: number): readonly Change[] {
   const homes = new HomeDrafts(view);
   const stopped: Task[] = [];
@@ -53,6 +56,8 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
     const service = view.service(task.serviceId);
     if (service === undefined) continue;
     const backup = backupPlanOf(task.spec);
+    const runsEverywhere = isGlobal(service) && !isJob(service);
+    if (runsEverywhere && isHere(task) && lacksSourceVolume(view, task)) stopped.push(task);
     if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
     else if (backup === undefined) {
       if (newest.get(slotNameOf(task)) === task) adopt(view, homes, task);

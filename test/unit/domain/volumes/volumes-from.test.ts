@@ -1,12 +1,20 @@
-import { beforeEach, expect, test } from '@jest/globals';
+import { beforeEach, describe, expect, test } from '@jest/globals';
 import { Fault } from '../../../../domain/errors.ts';
 import { proxyLevel } from '../../../../domain/format/levels.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { Labels } from '../../../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../../../domain/spec/volume-labels.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
-import { tasksUsing } from '../../../../domain/volumes/claims.ts';
-import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../orchestrate/world.ts';
+import { isOrphanedVolume, tasksUsing } from '../../../../domain/volumes/claims.ts';
+import { advanceTransfer } from '../../../../domain/volumes/transfer.ts';
+import {
+  clusterOf,
+  forever,
+  replicas,
+  type SpecPatch,
+  specOf,
+  type World,
+} from '../orchestrate/world.ts';
 
 let world: World;
 beforeEach(() => {
@@ -24,7 +32,7 @@ function create(name: string, labels: Labels, { task, ...patch }: SpecPatch = {}
   const spec = specOf(name, {
     Labels: { 'natswarm.volumes.anonymous': 'keep' },
     ...patch,
-    task: { ContainerSpec: { Image: 'app:1', Labels: labels }, ...task },
+    task: { ...task, ContainerSpec: { Image: 'app:1', Labels: labels, ...task?.ContainerSpec } },
   });
   world.send('service.create', { spec }, { newId: () => name });
   world.run(1_000);
@@ -33,14 +41,186 @@ function create(name: string, labels: Labels, { task, ...patch }: SpecPatch = {}
 const wanted = (name: string): Task[] => world.tasks(name).filter((one) => isWanted(one.desired));
 const places = (): string[] => wanted('web').map(({ nodeId, status }) => status.err ?? nodeId);
 
+/** From now on, the containers of `db` report an anonymous volume at /data. */
+function declareVolume(): void {
+  const container = { id: 'c', pid: 1, exitCode: 0, volumes: ['/data'] };
+  world.onApplied = () => {
+    const task = world.tasks('db').find((one) => one.runningAt && !one.status.container);
+    if (task === undefined) return;
+    const fields = { status: { ...task.status, container } };
+    world.apply([{ op: 'patch', kind: 'task', id: task.id, fields }]);
+  };
+}
+
 /** Starts `db`, whose image declares /data. */
 function createDb(patch: SpecPatch): void {
+  declareVolume();
   create('db', shared, patch);
-  const container = { id: 'c', pid: 1, exitCode: 0, volumes: ['/data'] };
-  for (const { id, status } of wanted('db'))
-    world.apply([{ op: 'patch', kind: 'task', id, fields: { status: { ...status, container } } }]);
-  world.run(1_000);
 }
+
+const volume = 'db.1-data.db';
+/** Without the empty spares that transfers leave. */
+const copies = (): string[] =>
+  world.store
+    .get('home', volume)!
+    .copies.filter((copy) => copy.volume === undefined)
+    .map(({ nodeId, state, isPruned }) => `${nodeId} ${isPruned ? 'pruned' : state}`)
+    .sort();
+const running = (name: string): string[] =>
+  world.tasks(name).flatMap(({ nodeId, status }) => (status.state === 'running' ? nodeId : []));
+const mounting = (): string[] =>
+  wanted('web').flatMap(({ nodeId, volumesFrom }) => (volumesFrom ? nodeId : []));
+
+/** Completes a transfer, and checks that no task has the volume open during the final copy. */
+function transfer(verb: string, body: object, id = volume): void {
+  world.send(`home.${verb}`, { id, ...body });
+  for (let i = 0; i < 10; i++) {
+    const current = world.store.get('home', id)?.transfer;
+    if (current === undefined) return;
+    if (current.step === 'finish') expect(mounting()).toEqual([]);
+    const done = { isDone: true, displaced: { isEmpty: true } };
+    const reports = new Map([...world.store.list('home')].map((home) => [home.id, done]));
+    world.apply(advanceTransfer(world.store, current, reports, world.now));
+    world.run(10_000);
+  }
+  throw new Error('the transfer has not ended');
+}
+
+const createSecret = (): unknown =>
+  world.send('secret.create', {
+    spec: { Name: 'restic', Data: btoa('RESTIC_REPOSITORY=/b\nRESTIC_PASSWORD=x') },
+  });
+const withPolicy = (policy: string): SpecPatch => ({
+  Labels: { 'natswarm.volumes': policy, 'natswarm.volumes.anonymous': 'keep' },
+});
+const withNamed = (policy: string): SpecPatch => ({
+  ...withPolicy(policy),
+  task: {
+    ContainerSpec: { Image: 'app:1', Mounts: [{ Type: 'volume', Source: 'named', Target: '/n' }] },
+  },
+});
+
+/** `db` exits, and is not restarted. */
+function exiting(patch: SpecPatch): SpecPatch {
+  world.fate = ({ serviceName }) =>
+    serviceName === 'db' ? { runsMs: 500, ends: 'complete' } : forever;
+  return { ...patch, task: { ...patch.task, RestartPolicy: { Condition: 'none' } } };
+}
+
+describe.each<[string, () => SpecPatch, SpecPatch]>([
+  ['has exited', () => exiting({}), {}],
+  ['runs', () => ({}), {}],
+  ['has exited and has a named volume', () => exiting(withNamed('pinned')), withNamed('pinned')],
+  ['has exited, and a user with the policy any', () => exiting({}), withPolicy('any')],
+])('with a source that %s', (_, source, web) => {
+  beforeEach(() => {
+    createDb(source());
+    create('web', fromDb, web);
+    createSecret();
+  });
+
+  test('tasks follow a move, and stay there through updates', () => {
+    transfer('move', { node: 'n3' });
+    expect(running('web')).toEqual(['n3']);
+    for (const name of ['db', 'web']) {
+      world.request(name, { image: 'app:2' });
+      world.run(30_000);
+      expect([running('web'), copies()]).toEqual([['n3'], ['n1 moved', 'n3 live']]);
+    }
+  });
+
+  test('tasks wait while the home is drained, until the volume is moved', () => {
+    world.node('n1', { spec: { Availability: 'drain' } });
+    world.run(600_000);
+    expect([running('web'), running('db'), copies()]).toEqual([[], [], ['n1 live']]);
+    transfer('move', { node: 'n2' });
+    expect(running('web')).toEqual(['n2']);
+  });
+
+  test('tasks wait for a lost home, and continue when it is back', () => {
+    world.lose('n1');
+    world.run(600_000);
+    expect([places(), copies()]).toEqual([[expect.stringContaining('is down')], ['n1 live']]);
+    world.back('n1');
+    world.run(10_000);
+    expect(places()).toEqual(['n1']);
+  });
+
+  test('tasks follow a restore, and do not return to the former home', () => {
+    world.lose('n1');
+    for (const { id } of [...world.store.list('home')].toReversed())
+      transfer('restore', { node: 'n3', secret: 'restic' }, id);
+    world.back('n1');
+    world.run(30_000);
+    expect([running('web'), copies()]).toEqual([['n3'], ['n1 replaced', 'n3 live']]);
+  });
+
+  test('tasks start on another node once a lost volume is released', () => {
+    world.lose('n1');
+    for (const { id } of [...world.store.list('home')]) world.send('home.release', { id });
+    world.run(30_000);
+    expect([places(), copies()]).toEqual([['n2'], ['n1 replaced', 'n2 live']]);
+  });
+
+  test('a backup with --stop stops them until it has ended', () => {
+    const report = world.report.bind(world);
+    let runningDuringBackup: readonly string[] | undefined;
+    let rounds = 0;
+    // the backup reads the files while its task is starting, so that state lasts for some rounds
+    world.report = (task, state) => {
+      if (!task.serviceName.endsWith('backup') || state !== 'running') report(task, state);
+      else if (++rounds === 30) {
+        runningDuringBackup = [...running('web'), ...running('db')];
+        report(task, 'complete');
+      }
+    };
+    world.send('home.backup', { id: volume, secret: 'restic', method: 'stop' });
+    world.run(10_000);
+    expect(runningDuringBackup).toEqual([]);
+    expect(running('web')).toEqual(['n1']);
+  });
+
+  test('a prune keeps the copy in use, also after the removal of the source', () => {
+    transfer('move', { node: 'n3' });
+    world.send('service.remove', { id: 'db' });
+    world.run(10_000);
+    world.send('home.prune', { id: volume });
+    expect(copies()).toEqual(['n1 pruned', 'n3 live']);
+    world.send('service.remove', { id: 'web' });
+    world.run(10_000);
+    expect(isOrphanedVolume(world.store, world.store.get('home', volume)!)).toBe(true);
+  });
+});
+
+test('a moved named volume counts more than the node on which the source has exited', () => {
+  create('db', shared, exiting(withNamed('prefer')));
+  create('web', fromDb, withNamed('prefer'));
+  transfer('move', { node: 'n3' }, 'named');
+  expect(running('web')).toEqual(['n3']);
+});
+
+test('replicas that must be apart wait rather than split the volume', () => {
+  createDb({});
+  create('web', fromDb, { ...replicas(2), task: { Placement: { MaxReplicas: 1 } } });
+  expect([running('web'), copies()]).toEqual([['n1'], ['n1 live']]);
+});
+
+test('a volume that the source gains gets no home on the node of a task that does not mount it', () => {
+  create('db', shared, on('n2'));
+  create('web', fromDb, on('n1'));
+  declareVolume();
+  world.request('db', { image: 'app:2' });
+  world.run(30_000);
+  expect(copies()).toEqual(['n2 live']);
+});
+
+test('after a move, a global service mounts the volume only on its new home', () => {
+  createDb(exiting({}));
+  create('web', fromDb, everywhere);
+  expect(mounting()).toEqual(['n1']);
+  transfer('move', { node: 'n3' });
+  expect([mounting(), running('web').sort()]).toEqual([['n3'], ['n1', 'n2', 'n3']]);
+});
 
 test("all replicas mount the source's anonymous volumes on its node, and count as their users", () => {
   createDb(on('n2'));
@@ -68,7 +248,9 @@ test('a task waits for a source that does not share its volumes yet', () => {
 test('a task waits rather than run without the anonymous volumes', () => {
   createDb(on('n2'));
   create('web', fromDb, on('n1'));
-  expect(places()).toEqual([expect.stringContaining('the volumes of db are not on')]);
+  expect(places()).toEqual([
+    expect.stringContaining(`${volume} is on node n2, which does not fit`),
+  ]);
 });
 
 test('a source without anonymous volumes may run on another node', () => {
