@@ -157,7 +157,7 @@ describe.each<[string, () => SpecPatch, SpecPatch]>([
 
   test('tasks start on another node once a lost volume is released', () => {
     world.lose('n1');
-    for (const { id } of [...world.store.list('home')]) world.send('home.release', { id });
+    for (const { id } of world.store.list('home')) world.send('home.release', { id });
     world.run(30_000);
     expect([places(), copies()]).toEqual([['n2'], ['n1 replaced', 'n2 live']]);
   });
