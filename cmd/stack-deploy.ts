@@ -82,11 +82,14 @@ export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
   }, everyS * 1_000);
 }
 
-/** The client's warning about an image that no registry has takes five lines. */
+/** The client's warning about an image that no registry has takes five lines. It is left out if the daemon has warned about that image. */
 function withoutWrapping(said: string): string {
   const warning =
     /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
-  const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))].join(', ');
-  const line = `image ${images} was not found in a registry; nodes use a local copy or fetch it from another node\n`;
-  return said.replaceAll(warning, '') + (images && line);
+  const rest = said.replaceAll(warning, '');
+  const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))]
+    .filter((image) => !rest.includes(`image ${image} `))
+    .join(', ');
+  const line = `image ${images} was not found in a registry, or its registry is unavailable; nodes use a local copy or fetch it from another node\n`;
+  return rest + (images && line);
 }

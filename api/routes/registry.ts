@@ -2,7 +2,8 @@ import { requireFeature } from '../../domain/commands/feature.ts';
 import { daemonFault, errorText } from '../../domain/errors.ts';
 import { proxyLevel } from '../../domain/format/levels.ts';
 import { loginFor } from '../../domain/images/credentials.ts';
-import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
+import { registryHostFrom, registryHostIn, registryHostOf } from '../../domain/spec/image.ts';
+import { hasStatus } from '../../engine/docker-errors.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import {
   type Caller,
@@ -30,6 +31,7 @@ export interface ApiRegistry {
 
 export const loginFields = ['id', 'username', 'password'] as const;
 const registryLimitMs = 60_000;
+const loginCheckLimitMs = 5_000;
 
 export const listRegistries: ObjectActions['list'] = async ({ swarm }, asked) => {
   asked.filters.allow();
@@ -89,6 +91,25 @@ export async function logOut(
   );
   await swarm.command('registry.logout', { id, ...caller });
   return ok({ ID: id });
+}
+
+/** A warning if the image's registry refuses the swarm's login. A failed lookup does not show that: registries also deny unknown names. */
+export async function loginWarnings({ swarm, engine }: Deps, image: string): Promise<string[]> {
+  const auth = loginFor(await swarm.read(), image);
+  if (auth === undefined) return [];
+  try {
+    const body = JSON.parse(Buffer.from(auth, 'base64url').toString()) as object;
+    const signal = timeoutSignal(loginCheckLimitMs);
+    await engine.send({ method: 'POST', path: '/auth', body, signal });
+    return [];
+  } catch (error) {
+    const isRefused = hasStatus(error, 401) || /unauthorized|forbidden/i.test(errorText(error));
+    if (!isRefused) return [];
+    const host = registryHostOf(image);
+    return [
+      `image ${image} may fail to pull: ${host} refused the swarm's login. Run "natswarm registry login ${host}"`,
+    ];
+  }
 }
 
 /**

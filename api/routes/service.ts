@@ -1,6 +1,7 @@
 import { listIn } from '../../domain/kinds/kind.ts';
 import { isPinned } from '../../engine/docker-config.ts';
 import { mayMeanOther } from '../../domain/commands/local-images.ts';
+import { withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';
 import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
@@ -22,6 +23,7 @@ import {
   serviceView,
 } from '../view/service.ts';
 import { okOrWarnings } from './notice.ts';
+import { loginWarnings } from './registry.ts';
 
 export function serviceRoutes(deps: Deps): Routes {
   return {
@@ -71,7 +73,7 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
 
 /** Finds out what the name of the image means where the spec may mean another one than before. */
 async function imagesMeant(
-  { swarm }: Deps,
+  deps: Deps,
   spec: unknown,
   before?: ServiceSpec,
 ): Promise<{ readonly images?: readonly LocalImage[]; readonly warnings?: readonly string[] }> {
@@ -80,10 +82,13 @@ async function imagesMeant(
   // a registry knows it by its digest
   if (typeof image !== 'string' || image === '' || isPinned(image)) return {};
   if (!mayMeanOther(before, image, template['ForceUpdate'])) return {};
-  const { images, silent } = await swarm.imagesMeant(image);
-  if (silent.length === 0) return { images };
+  const [{ images, silent }, warnings] = await Promise.all([
+    deps.swarm.imagesMeant(image),
+    loginWarnings(deps, image),
+  ]);
+  if (silent.length === 0) return { images, warnings };
   const warning = `node ${silent[0]} did not report its images. If it has a newer build of ${image}, run "docker service update --force" when it responds again`;
-  return { images, warnings: [warning] };
+  return { images, warnings: [...warnings, warning] };
 }
 
 function warningsOf(result: unknown, own: readonly string[] = []): readonly string[] | null {
@@ -152,9 +157,17 @@ export const serviceActions: ObjectActions = {
       convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
       throw unknownObject('service', given.id);
     }
-    const { warnings, ...images } = await imagesMeant(deps, spec, service.spec);
-    const body = { ...given, ...images, id: service.id, spec, ...caller };
-    return ok({ Warnings: warningsOf(await deps.swarm.command('service.update', body), warnings) });
+    const { warnings = [], ...images } = await imagesMeant(deps, spec, service.spec);
+    // `docker service update` sets this parameter, and `docker stack deploy` does not
+    const kept = given.registryAuthFrom ? undefined : withKeptDigest(spec, service.spec);
+    const body = {
+      ...given,
+      ...(kept ? { spec: kept.spec } : { ...images, spec }),
+      id: service.id,
+      ...caller,
+    };
+    const result = await deps.swarm.command('service.update', body);
+    return ok({ Warnings: warningsOf(result, warnings.concat(kept?.warning ?? [])) });
   },
 
   async remove({ swarm }, caller, word) {

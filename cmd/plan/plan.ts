@@ -1,3 +1,4 @@
+import { withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { proxyNetworkNames } from '../../domain/proxy/service.ts';
@@ -41,7 +42,11 @@ export function planRow(
   if (noun === 'service') {
     try {
       const before = verb === 'create' ? undefined : specOf(found?.Spec, '', networks);
-      const spec = specOf(body, step.apiVersion, networks);
+      const spec = specOf(
+        withKeptDigest(body, found?.Spec)?.spec ?? body,
+        step.apiVersion,
+        networks,
+      );
       checkServiceSpec(spec, before);
       checkServiceLabelNames(spec, before);
       checkHttpLabels(spec.Labels);

@@ -150,6 +150,41 @@ test('every way to deploy pins the newest digest with the swarm’s login', asyn
   await removeServices('one', 'shop_web');
 });
 
+test('a deploy with an expired login names the remedy and keeps the digest', async () => {
+  const image = `${registry}/shop/web:1`;
+  const deploy = ['deploy', '--file', `${hosts.dir}/shop/compose.yaml`, 'shop'];
+  const run = (...flags: string[]) => manager.daemon.natswarm({}, ...deploy, ...flags);
+  const template = (): Promise<string> =>
+    manager.mustDocker('service', 'inspect', '--format={{json .Spec.TaskTemplate}}', 'shop_web');
+  await mustRun(manager, ...deploy);
+  const [before, container] = [await template(), await containerOf(worker, 'shop_web')];
+  await setPassword('third');
+  try {
+    expect(await run('--dry-run')).toMatchObject({ code: 0 });
+    const result = await run();
+    expect(result).toMatchObject({ code: 0 });
+    expect(said(result)).toContain(`Run "natswarm registry login ${registry}"`);
+    expect(said(result)).toContain('keeps its current digest');
+    expect(said(result)).not.toContain('not found');
+    expect([await template(), await containerOf(worker, 'shop_web')]).toEqual([before, container]);
+  } finally {
+    await setPassword('second');
+  }
+
+  // without a lookup the docker CLI drops the platforms, as the dry run predicts
+  const unresolved = '--resolve-image=changed';
+  expect(said(await run(unresolved, '--dry-run'))).toContain('Platforms');
+  await mustRun(manager, ...deploy, unresolved);
+  expect(await template()).not.toContain('Platforms');
+  expect(await containerOf(worker, 'shop_web')).toBe(container);
+  expect(await run(unresolved, '--dry-run')).toMatchObject({ code: 0 });
+
+  const unpin = ['--detach', '--no-resolve-image', `--image=${image}`, 'shop_web'];
+  await manager.mustDocker('service', 'update', ...unpin);
+  expect(await imageOf('shop_web')).toBe(image);
+  await removeServices('shop_web');
+});
+
 test.each([1, 2])(
   'prune on h%d removes what natswarm has pulled, and no tag of a user',
   async (n) => {
