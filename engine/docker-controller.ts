@@ -30,7 +30,7 @@ import {
   withOwner,
   withParts,
 } from './docker-config.ts';
-import { EngineReply, hasStatus, isMissingImage } from './docker-errors.ts';
+import { describeStart, hasStatus, isMissingImage } from './docker-errors.ts';
 import type { EngineEvents } from './docker-events.ts';
 import { exitedByItself } from './docker-exit.ts';
 import {
@@ -387,11 +387,4 @@ export async function removeContainer(container: Container, scope: AbortSignal):
   } catch (error) {
     if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
   }
-}
-
-/** Swarm's text for a start that the engine refuses. */
-function describeStart(error: unknown): never {
-  if (error instanceof EngineReply && !error.retryable)
-    throw new EngineError(`starting container failed: ${error.message}`, false);
-  throw error;
 }

@@ -52,3 +52,12 @@ export const hasStatus = (error: unknown, status: number): boolean =>
 /** Only create reports this; a missing container is `No such container`. */
 export const isMissingImage = (error: unknown): error is EngineReply =>
   error instanceof EngineReply && error.status === 404 && /^no such image/i.test(error.message);
+
+/** Swarm's text for a start that the engine refuses. */
+export function describeStart(error: unknown): never {
+  if (!(error instanceof EngineReply) || error.retryable) throw error;
+  const remedy = /cannot assign requested address/i.test(error.message)
+    ? ". This node does not have the port's address; add a placement constraint for the node that has it"
+    : '';
+  throw new EngineError(`starting container failed: ${error.message}${remedy}`, false);
+}

@@ -10,6 +10,7 @@ import {
 import { isEncrypted } from '../model/network.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
+import { hostPorts } from '../model/ports.ts';
 import type { Platform, TaskSpec } from '../model/spec.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
@@ -17,14 +18,16 @@ import { isProxyNetwork } from '../proxy/service.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
-import { hasEngineLabels } from '../spec/engine-labels.ts';
+import { hasEngineLabels, hostAddressesOf } from '../spec/engine-labels.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { hasEnvSecrets } from '../spec/env-secrets.ts';
 import { clusterNetworks, localDrivers, localNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
+import { addressText } from './address.ts';
 import { nodeMatches, parseConstraints } from './constraint.ts';
 import { needsOf } from './needs.ts';
 import type { LoadedNode } from './node-set.ts';
+import { recordErrorOf } from './record-error.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
 
 /** A condition that a node must meet for a task. */
@@ -58,7 +61,8 @@ export function filtersOf(
     ...constraints(task.spec),
     ...platforms(task.spec),
     ...access(task.spec),
-    ...hostPorts(task),
+    ...boundAddresses(task, view),
+    ...freePorts(task),
     ...maxReplicas(task),
   ];
 }
@@ -269,7 +273,22 @@ function access(spec: TaskSpec): readonly Filter[] {
 
 const normalized = ({ OS, Architecture }: Platform) => normalizedPlatform(OS, Architecture);
 
-function hostPorts(task: Task): readonly Filter[] {
+/** A port that is bound to a node's address opens only on that node. Any node may have a loopback address, or one that none reports. */
+function boundAddresses({ spec, endpoint }: Task, view: View): readonly Filter[] {
+  const bound = hostPorts(endpoint).flatMap((port) =>
+    hostAddressesOf(port, spec.ContainerSpec.Labels),
+  );
+  return [...new Set(bound.map(addressText))].flatMap((address) => {
+    const hasIt = (node: Node): boolean =>
+      recordErrorOf(node) === undefined &&
+      [node.status.addr, node.description?.dataAddr].includes(address);
+    const isLoopback = address === '::1' || address.startsWith('127.');
+    if (isLoopback || ![...view.list('node')].some(hasIt)) return [];
+    return onNode(hasIt, `host-mode port address ${address} not found on`);
+  });
+}
+
+function freePorts(task: Task): readonly Filter[] {
   const needs = needsOf(task);
   if (needs.ports.length === 0) return [];
   return [

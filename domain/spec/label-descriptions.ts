@@ -169,7 +169,7 @@ export const labelDescriptions = {
   'natswarm.publish.bind-host-ports': {
     value: 'list, such as `8080:80/tcp=127.0.0.1`',
     description:
-      'Binds host-mode ports to IPv4 or IPv6 addresses. Use 0 for a published port that the engine chooses.',
+      'Binds host-mode ports to IPv4 or IPv6 addresses. Use 0 for a published port that the engine chooses. A node’s advertised or data path address restricts tasks to that node; other addresses may need a constraint.',
   },
   'natswarm.volumes.from': {
     value: 'up to 64 full service names, each optionally with `:ro`',

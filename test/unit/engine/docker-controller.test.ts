@@ -144,6 +144,14 @@ test("a refused start is told in Swarm's words", async () => {
   await expect(h.controller.start(scope())).rejects.toThrow(/^No such container: web\.2\./);
 });
 
+test('a port on an address that the node lacks advises a constraint', async () => {
+  const h = harness();
+  const refusal = reply(500, 'listen tcp4 192.0.2.7:8093: bind: cannot assign requested address');
+  h.client.on('POST create', { Id: 'c1' }).on('POST start', refusal);
+  await h.controller.prepare(scope());
+  await expect(h.controller.start(scope())).rejects.toThrow(/192\.0\.2\.7.*placement constraint/);
+});
+
 test('start waits until the container is healthy', async () => {
   const h = harness();
   const health = (Status: string) => inspected({ ...running, Health: { Status } });

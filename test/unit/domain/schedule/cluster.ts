@@ -8,6 +8,7 @@ type NodeOptions = Partial<{
   labels: Record<string, string>;
   availability: Node['spec']['Availability'];
   state: Node['status']['state'];
+  addr: string;
   cpus: number;
   memory: number;
   description: Partial<NonNullable<Node['description']>>;
@@ -41,7 +42,7 @@ export class Cluster {
         Role: 'worker',
         Availability: options.availability ?? 'active',
       },
-      status: { state: options.state ?? 'ready', message: '', addr: '10.0.0.1' },
+      status: { state: options.state ?? 'ready', message: '', addr: options.addr ?? '10.0.0.1' },
       description: {
         hostname: id,
         platform: { os: 'linux', architecture: 'x86_64' },
