@@ -6,6 +6,7 @@ export class Capacity {
   #nanoCpus = 0;
   #memoryBytes = 0;
   #generic = new Map<string, number>();
+  /** Counts each port twice: as `KEY`, and as `KEY@ADDRESS`. */
   readonly #ports = new Map<string, number>();
   #total: { readonly nanoCpus: number; readonly memoryBytes: number } = nothing;
   #totalGeneric: ReadonlyMap<string, number> = new Map();
@@ -51,7 +52,11 @@ export class Capacity {
   }
 
   hasPorts(needs: Needs): boolean {
-    return needs.ports.every((port) => !this.#ports.has(port));
+    return needs.ports.every(({ key, address }) =>
+      address === ''
+        ? !this.#ports.has(key)
+        : !this.#ports.has(`${key}@`) && !this.#ports.has(`${key}@${address}`),
+    );
   }
 
   take(needs: Needs): void {
@@ -66,7 +71,10 @@ export class Capacity {
     this.#nanoCpus += sign * needs.nanoCpus;
     this.#memoryBytes += sign * needs.memoryBytes;
     for (const { kind, count } of needs.generic) addTo(this.#generic, kind, sign * count);
-    for (const port of needs.ports) addTo(this.#ports, port, sign);
+    for (const { key, address } of needs.ports) {
+      addTo(this.#ports, key, sign);
+      addTo(this.#ports, `${key}@${address}`, sign);
+    }
   }
 }
 

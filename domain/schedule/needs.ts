@@ -1,13 +1,23 @@
 import type { Task } from '../model/objects.ts';
-import type { DiscreteOrNamedResource } from '../model/spec.ts';
+import { portKey } from '../model/ports.ts';
+import type { DiscreteOrNamedResource, Labels, PortConfig } from '../model/spec.ts';
+import { hostAddressesOf } from '../spec/engine-labels.ts';
+import { addressText } from './address.ts';
 
 /** The resources and ports that a task reserves. */
 export interface Needs {
   readonly nanoCpus: number;
   readonly memoryBytes: number;
   readonly generic: readonly { readonly kind: string; readonly count: number }[];
-  /** Host-mode ports, as `tcp/8080`: one task per node may have each. */
-  readonly ports: readonly string[];
+  readonly ports: readonly PortNeed[];
+}
+
+/** A host-mode port: one task per node may have it on each address. */
+interface PortNeed {
+  /** `tcp/8080` */
+  readonly key: string;
+  /** Empty for all addresses. */
+  readonly address: string;
 }
 
 const none: readonly never[] = [];
@@ -22,8 +32,14 @@ export function needsOf(task: Pick<Task, 'spec' | 'endpoint'>): Needs {
     nanoCpus: reserved?.NanoCPUs ?? 0,
     memoryBytes: reserved?.MemoryBytes ?? 0,
     generic: reserved?.GenericResources?.map(resourceCountOf) ?? none,
-    ports: ports?.map((port) => `${port.Protocol}/${port.PublishedPort}`) ?? none,
+    ports: ports?.flatMap((port) => portNeedsOf(port, task.spec.ContainerSpec.Labels)) ?? none,
   };
+}
+
+function portNeedsOf(port: PortConfig, labels: Labels | undefined): readonly PortNeed[] {
+  const bound = hostAddressesOf(port, labels).map(addressText);
+  const isOnAll = bound.length === 0 || bound.includes('0.0.0.0') || bound.includes('::');
+  return (isOnAll ? [''] : bound).map((address) => ({ key: portKey(port), address }));
 }
 
 /** Each named resource, such as a GPU by its ID, counts as one of its kind. */

@@ -33,3 +33,24 @@ test('a task waits while the node with its address is unavailable', () => {
   cluster.pass();
   expect(cluster.err(id)).toContain('address 10.0.0.2 not found on 1 node');
 });
+
+test.each([
+  [['127.0.0.1'], ['127.0.0.2'], true],
+  [['127.0.0.1'], ['::1'], true],
+  [['127.0.0.1'], ['127.0.0.2', '127.0.0.1'], false],
+  [['::1'], ['0::1'], false],
+  [['127.0.0.1'], [], false],
+  [[], ['127.0.0.1'], false],
+  [['0.0.0.0'], ['127.0.0.1'], false],
+  [['::1'], ['::'], false],
+])('one port on %j and on %j shares a node: %s', (first, second, isShared) => {
+  const cluster = new Cluster();
+  cluster.node('a', { description });
+  const running = cluster.running('first', 'a', boundTo(...first));
+  const id = cluster.task('second', boundTo(...second));
+  cluster.pass();
+  expect(cluster.nodeOf(id)).toBe(isShared ? 'a' : '');
+  cluster.end(running, 'shutdown');
+  cluster.pass();
+  expect(cluster.nodeOf(id)).toBe('a');
+});
