@@ -1,4 +1,4 @@
-import { isIPv4 } from 'node:net';
+import { isIPv4, isIPv6 } from 'node:net';
 import { type Fields, filledOnly, type Note } from './kept-fields.ts';
 
 export interface ComposePort {
@@ -30,16 +30,23 @@ export function portsOf(
   // a port that is meant for one address must not be open at all of them
   const published = ports.filter((port) => {
     if (bind !== undefined || !isBound(port)) return true;
-    note(
-      `ports ${port.host_ip}:${port.target}`,
-      'not published, because all ports of a service must use the same IPv4 address; use natswarm port-forward to reach it',
-    );
+    note(`ports ${port.host_ip}:${port.target}`, `not published, because ${obstacleOf(port)}`);
     return false;
   });
   return {
     ports: published.length === 0 ? undefined : published.map((port) => stackPort(port, note)),
     ...(bind !== undefined && { bind }),
   };
+}
+
+/** Why a port cannot be published on its address beside the service's other ports, and what helps. */
+function obstacleOf({ mode, host_ip: ip = '', published = '' }: ComposePort): string {
+  if (mode === 'host') return 'its address is not supported until all nodes are upgraded';
+  if (isIPv6(ip))
+    return 'the routing mesh cannot bind to an IPv6 address; use the long syntax with "mode: host"';
+  if (!/^[1-9]\d*$/.test(published))
+    return 'a port with its own address needs a fixed published port; give it a single port number';
+  return 'the service also publishes on another address; use a unique published port (once all managers are upgraded), or "mode: host"';
 }
 
 function stackPort({ mode, target, published = '', protocol }: ComposePort, note: Note): Fields {

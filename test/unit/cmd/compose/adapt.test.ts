@@ -151,6 +151,31 @@ test('a bound host-mode port leaves the address of a port in the routing mesh as
   expect(web.deploy?.labels?.['natswarm.publish.bind']).toBe('127.0.0.1');
 });
 
+const unbound = { published: '8084', target: 80 };
+
+test.each<[readonly ComposePort[], string, Partial<ComposePort>]>([
+  [[{ host_ip: '::1', published: '8097', target: 80 }], 'mode: host', { mode: 'host' }],
+  [[{ host_ip: '127.0.0.1', target: 80 }, unbound], 'port number', { published: '8085' }],
+  [
+    [{ host_ip: '127.0.0.1', published: '81-82', target: 80 }, unbound],
+    'port number',
+    { published: '81' },
+  ],
+  [
+    [
+      { ...unbound, host_ip: '127.0.0.1' },
+      { ...unbound, host_ip: '127.0.0.2' },
+    ],
+    'unique',
+    { published: '81' },
+  ],
+])('the warning about %j advises "%s", which helps', async (ports, advice, change) => {
+  expect((await deploy({ web: { ports } })).warnings).toContain(advice);
+  const changed = ports.map((port, i) => (i === 0 ? { ...port, ...change } : port));
+  const { services, warnings } = await deploy({ web: { ports: changed } });
+  expect([services['web']?.ports?.length, warnings]).toEqual([ports.length, '']);
+});
+
 test('a stack keeps its bound ports when an older node joins', async () => {
   const labels = { 'natswarm.publish.bind-host-ports': '8080:80/tcp=127.0.0.1' };
   const deployed = { TaskTemplate: { ContainerSpec: { Labels: labels } } };
