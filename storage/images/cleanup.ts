@@ -69,7 +69,7 @@ export class ImageCleanup {
   }
 
   /**
-   * What may be removed, the oldest first, with the space that only it takes.
+   * What may be removed, the oldest first, with the space that its removal frees: only an image's last tag frees any.
    * @param keep absent from managers of earlier versions, which filter by tag and so get only tags
    */
   async removable(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
@@ -87,9 +87,13 @@ export class ImageCleanup {
       const { Id: id, Size, SharedSize = 0, Created } = image;
       if (ofContainers.has(id) || isUsed(image)) continue;
       if (await this.#isPinned(id, keep?.keys ?? [])) continue;
-      const [bytes, createdAt] = [Size - Math.max(0, SharedSize), Created * 1_000];
-      for (const name of ownReferences(records, image))
-        if (keep !== undefined || name !== id) found.push({ name, id, bytes, createdAt });
+      const own = ownReferences(records, image);
+      const hasUserTag = tagsOf(image).some((tag) => !own.includes(tag));
+      for (const name of own) {
+        const bytes = !hasUserTag && name === own.at(-1) ? Size - Math.max(0, SharedSize) : 0;
+        if (keep !== undefined || name !== id)
+          found.push({ name, id, bytes, createdAt: Created * 1_000 });
+      }
     }
     return found;
   }

@@ -256,6 +256,18 @@ test.each([1, 2])(
     await host.engine.mustDocker('tag', 'shared:1', 'shared:mine');
     await bring('used:1');
     const keep = { references: ['docker.io/library/used:1', 'missing:1'], keys: [keyOf(pinned)] };
+    await bring('twice:1');
+    const record = await cleanup.trackPull('twice:2');
+    await host.engine.mustDocker('tag', 'twice:1', 'twice:2');
+    await record();
+    const freeing = (await cleanup.removable(keep)).filter(({ name }) =>
+      /^(shared|twice):/.test(name),
+    );
+    expect(Object.fromEntries(freeing.map(({ name, bytes }) => [name, bytes > 0]))).toEqual({
+      'shared:1': false,
+      'twice:1': false,
+      'twice:2': true,
+    });
     expect(await cleanup.removeOne({ cleanup: 0, keep })).toEqual([]);
     now += 600_000;
     expect(await cleanup.removeOne({ cleanup: 100, keep })).toEqual([]);
