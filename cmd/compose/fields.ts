@@ -39,7 +39,7 @@ const places: Readonly<Record<string, Place>> = {
       'stop_signal sysctls tty ulimits user volumes working_dir',
     merged: 'env_file extends label_file profiles',
     translated:
-      'build container_name cpus depends_on devices links mem_limit mem_reservation network_mode pids_limit privileged restart scale shm_size tmpfs volumes_from',
+      'build container_name cpus depends_on devices links mem_limit mem_reservation network_mode pids_limit privileged restart scale security_opt shm_size tmpfs volumes_from',
     // containers reach all ports of each other in networks, and names of services without links
     idle: 'attach develop expose',
     instead: {
@@ -76,8 +76,6 @@ const places: Readonly<Record<string, Place>> = {
       pull_policy: 'ignored; nodes pull missing images (see --resolve-image)',
       pull_refresh_after: 'ignored; the image is resolved on every deploy (see --resolve-image)',
       runtime: noSetting,
-      security_opt:
-        'ignored except for no-new-privileges and, once all nodes are upgraded, apparmor and label; the Docker Engine defaults apply',
       storage_opt: noSetting,
       use_api_socket: 'ignored; mount /var/run/docker.sock instead',
       userns_mode: noSetting,

@@ -1,5 +1,6 @@
 import { devicesOf } from '../../domain/spec/access-labels.ts';
 import { isExpandable } from '../../domain/spec/container.ts';
+import { isSecurityOption } from '../../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
 import { type ComposePort, portsOf } from './ports.ts';
@@ -93,6 +94,8 @@ export function stackService(
       `service ${name} has no image: set "image"${service.build === undefined ? '' : ', or omit --no-build'}`,
     );
   const kept = keptFields(service, 'services.*', note) as Fields;
+  for (const option of service.security_opt ?? [])
+    note(`security_opt ${option}`, whyIgnored(option));
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
@@ -122,6 +125,15 @@ export function stackService(
     secrets: service.secrets?.map((use) => fileUse(use, `/run/secrets/${use.source}`)),
     configs: service.configs?.map((use) => fileUse(use, `/${use.source}`)),
   });
+}
+
+/** For a security option that has not become a label. */
+function whyIgnored(option: string): string {
+  if (/^no-new-privileges([:=](true|false))?$/.test(option))
+    return 'ignored until all managers are upgraded';
+  return isSecurityOption(option.replace(/^(apparmor|label):/, '$1='))
+    ? 'ignored until all nodes are upgraded'
+    : 'not supported and ignored; the Docker Engine default applies';
 }
 
 /** Swarm refuses values with `{{` that are not its templates, such as those of the container's own program. */

@@ -206,6 +206,16 @@ test('AppArmor and SELinux options are applied in both spellings', async () => {
   expect(warnings).toBe('');
 });
 
+test('the security_opt warning names the ignored options, and an upgrade only if it helps', async () => {
+  const web = { security_opt: ['seccomp=unconfined', 'label:disable', 'no-new-privileges'] };
+  expect((await deploy({ web })).warnings).toMatch(
+    /^web: security_opt seccomp=unconfined: not supported[^\n]*$/,
+  );
+  expect((await deploy({ web }, { level: proxyLevel })).warnings).toContain(
+    'security_opt label:disable: ignored until all nodes are upgraded',
+  );
+});
+
 test("a sidecar's ports are published by the owner of its network", async () => {
   const ports = [{ target: 80 }];
   const { services } = await deploy({
