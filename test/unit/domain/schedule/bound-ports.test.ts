@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import { Cluster } from './cluster.ts';
 
-const description = { level: newestLevel };
+const description = { featureLevel: newestLevel };
 
 /** Options for a task with host-mode port 8092 on these addresses; on all without any. */
 function boundTo(...addresses: readonly string[]): NonNullable<Parameters<Cluster['task']>[1]> {
