@@ -1,6 +1,7 @@
 import { listIn } from '../../domain/kinds/kind.ts';
 import { isPinned } from '../../engine/docker-config.ts';
 import { mayMeanOther } from '../../domain/commands/local-images.ts';
+import { loginFor } from '../../domain/images/credentials.ts';
 import { withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';
@@ -151,15 +152,18 @@ export const serviceActions: ObjectActions = {
   async update(deps, caller, given) {
     checkServiceBody(given.spec);
     const spec = await withNetworks(deps, given.spec);
-    const service = findService(await deps.swarm.read(), given.id);
+    const view = await deps.swarm.read();
+    const service = findService(view, given.id);
     if (service === undefined) {
       // Docker checks the spec before it looks for the service.
       convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
       throw unknownObject('service', given.id);
     }
     const { warnings = [], ...images } = await imagesMeant(deps, spec, service.spec);
-    // `docker service update` sets this parameter, and `docker stack deploy` does not
-    const kept = given.registryAuthFrom ? undefined : withKeptDigest(spec, service.spec);
+    // `docker service update` sets `registryAuthFrom`, and `docker stack deploy` does not. Without a login, a local image may be meant.
+    const mayKeep =
+      !given.registryAuthFrom && loginFor(view, service.spec.TaskTemplate.ContainerSpec.Image);
+    const kept = mayKeep ? withKeptDigest(spec, service.spec) : undefined;
     const body = {
       ...given,
       ...(kept ? { spec: kept.spec } : { ...images, spec }),
