@@ -130,14 +130,9 @@ export class Leader {
       children: this.#supervision('nodes', 'permanent'),
       onHello: (nodeId) => ca?.onHello(nodeId),
     };
-    const dispatcher = {
-      id: 'dispatcher',
-      waiting: () => this.#dispatcher?.waiting ?? 0,
-      ...asyncChild((scope) => this.#dispatch(dispatch, scope)),
-    };
     this.#children = [
       ...this.#reconcilers.children(),
-      dispatcher,
+      this.#dispatcherPart(dispatch),
       networkFeedPart(shared),
       proxyFeedPart(shared),
     ];
@@ -231,6 +226,14 @@ export class Leader {
       this.#dispatcher?.serve(event.held);
     }
     this.#ports.emit(event);
+  }
+
+  #dispatcherPart(ports: DispatcherPorts): ActorSpec {
+    return {
+      id: 'dispatcher',
+      waiting: () => this.#dispatcher?.waiting ?? 0,
+      ...asyncChild((scope) => this.#dispatch(ports, scope)),
+    };
   }
 
   /** Each incarnation of the dispatcher begins with the store, so that it misses nothing. */
