@@ -15,7 +15,7 @@ import {
   runsVersion,
   serverAddress,
 } from './members.ts';
-import { destinationsOf, record, recordHost, warnOfUnrecordedManagers } from './record.ts';
+import { destinationsOf, record, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -32,10 +32,8 @@ export async function upgradeNodes(
   { host, reinstall, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
   const trusted = trust.map((destination) => destinationOf(serverAddress(destination)));
-  const found = await findHost(host);
-  const manager = asker(found);
+  const manager = asker(await findHost(host));
   const nodes = await manager<readonly Member[]>('GET', '/nodes');
-  await recordHost(found, nodes, manager);
   const steps = planUpgrade(nodes, names, version, reinstall);
   if (steps.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;
   const unchanged = 'No node was upgraded. To skip a node, list the others as arguments.';
