@@ -24,7 +24,8 @@ type Place = readonly string[];
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const { loadMs, changeMs, changesMs } = await measureRules(progress);
-  const hosts = await startHosts(3);
+  // the baselines use ports that a firewall would close
+  const hosts = await startHosts(3, { hasFirewall: false });
   try {
     await hosts.loadImage();
     await hosts.startDaemons();
