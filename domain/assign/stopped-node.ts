@@ -44,6 +44,12 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
   return [...probes.values()];
 }
 
+/** What the error of a probe says about its target. A refusal is an answer; a probe that could not run says nothing. */
+export function isAnswer(error: string): boolean | undefined {
+  if (error.includes('ECONNREFUSED')) return true;
+  return /^no answer within|EHOSTUNREACH/.test(error) ? false : undefined;
+}
+
 /** Records whether a stopped node answers. While it does not, it keeps its tasks, but they get no clients. */
 export function nodeAnswered(
   view: View,

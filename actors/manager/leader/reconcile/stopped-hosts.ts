@@ -3,6 +3,7 @@ import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { isInStopGrace, isUnanswering } from '../../../../domain/assign/node-state.ts';
 import {
+  isAnswer,
   nodeAnswered,
   type TaskProbe,
   taskProbes,
@@ -23,19 +24,17 @@ const probeEveryMs = 2_000;
 const hostTries = 3;
 /** The node ends a probe earlier, ms. */
 const answerMs = limits.probeMs + 2_000;
-/** How a node reports that its probe has reached nothing. */
-const silence = /^no answer within|EHOSTUNREACH/;
 
 /** Watches nodes whose daemon was stopped. Their tasks get clients during the stop grace, but only while they answer. */
 export function stoppedHostsOf(ports: StoppedHostsPorts): ClusterReconciler {
   const { view, bus, probeHost, now } = ports;
   const name = 'stopped-hosts';
-  /** A refusal is an answer. Undefined if the probing node itself fails to reply. */
+  /** Undefined if the probe itself fails. */
   const taskAnswers = async ({ from, url }: TaskProbe): Promise<boolean | undefined> => {
     const reply = await bus
       .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
       .then(probeReplyFrom, () => undefined);
-    return reply && (reply.ok || !silence.test(reply.error.message));
+    return reply && (reply.ok || isAnswer(reply.error.message));
   };
   const hostAnswers = async ({ status }: Node): Promise<boolean> => {
     for (let tries = 0; tries < hostTries; tries++)
