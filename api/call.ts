@@ -5,7 +5,7 @@ import type { Report } from '../lib/report.ts';
 import type { Recorder } from './events/recorder.ts';
 import { Filters } from './http/filters.ts';
 import type { EngineIdentity, HeaderMap } from './identity.ts';
-import type { LocalSwarm, SignClient, TraceRequest, UserOf } from './ports.ts';
+import type { LocalSwarm, SignClient, TraceRequest, TrackImage, UserOf } from './ports.ts';
 import type { Query } from './http/query.ts';
 import type { Readers } from './http/readers.ts';
 import type { Turns } from './turns.ts';
@@ -74,6 +74,7 @@ export interface Deps {
   readonly readTlsInfo: ReadTlsInfo;
   readonly signClient: SignClient;
   readonly userOf: UserOf;
+  readonly trackImage: TrackImage;
   /** Without it no request is traced. */
   readonly trace?: TraceRequest;
   readonly wallNow: () => number;

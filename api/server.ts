@@ -10,7 +10,7 @@ import { EngineIdentity } from './identity.ts';
 import { asLastKnown, LastState } from './last-state.ts';
 import { listenUnix, type SocketOptions, socketPathOf } from './listeners/listen.ts';
 import type { MetricsPorts } from './metrics/ports.ts';
-import type { TraceRequest, UserOf } from './ports.ts';
+import type { TraceRequest, TrackImage, UserOf } from './ports.ts';
 import { Readers } from './http/readers.ts';
 import { createRelay } from './listeners/relay.ts';
 import { ApiRouter } from './router.ts';
@@ -19,6 +19,7 @@ import { containerRoutes } from './routes/container.ts';
 import { dependencyRoutes, renewRoutes } from './routes/dependency.ts';
 import { forwardRoutes } from './routes/forward.ts';
 import { imageRoutes } from './routes/image.ts';
+import { imageTagRoutes } from './routes/image-tag.ts';
 import { localVolumeRoutes } from './routes/local-volume.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
@@ -45,6 +46,7 @@ export interface ApiOptions
   readonly engineSocket: string;
   readonly tlsInfo: ReadTlsInfo;
   readonly userOf?: UserOf;
+  readonly trackImage?: TrackImage;
   readonly metrics?: MetricsPorts;
   /** Without it no request is traced. */
   readonly trace?: TraceRequest;
@@ -92,6 +94,7 @@ export function createApi(options: ApiOptions): Api {
     readTlsInfo: options.tlsInfo,
     signClient,
     userOf: options.userOf ?? (() => Promise.resolve(undefined)),
+    trackImage: options.trackImage ?? (() => Promise.resolve(() => Promise.resolve())),
     wallNow,
     log,
     open,
@@ -156,6 +159,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...stateLogRoutes(deps),
     ...treeRoutes(deps),
     ...imageRoutes(deps),
+    ...imageTagRoutes(deps),
     ...watchRoutes(deps, metrics),
     ...systemRoutes(deps),
     ...(metrics && metricsRoutes(deps, metrics)),

@@ -18,6 +18,7 @@ import type { ApiSocket } from './inherited-sockets.ts';
 import { nodeFigures } from './node-figures.ts';
 import { socketUsers } from './socket-user.ts';
 import { externalCas } from './wiring.ts';
+import { pullTracker } from './wire-images.ts';
 
 /** How long requests may continue when the daemon ends, ms. */
 const graceMs = 1_000;
@@ -38,6 +39,7 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
     log,
     wallNow: Date.now,
     userOf: socketUsers(),
+    trackImage: pullTracker(config, files, log),
     metrics: { node: () => nodeFigures(config.stateDir, files), stopwatches },
     trace: (name, origin) => tracer.begin(name, origin),
     tlsInfo: (root) => tlsInfo(root, root),

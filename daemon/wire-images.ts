@@ -31,7 +31,7 @@ const listenEveryMs = 3_000;
 const cleanupOf = (engine: EngineClient, files: NodeFiles, report: Report): ImageCleanup =>
   new ImageCleanup(engine, storedList(files.path('fetched-images.json')), report);
 
-/** Records the images that tasks pull, for `natswarm image prune` and automatic cleanup. */
+/** Records the images that tasks pull and that deploys build, for `natswarm image prune` and automatic cleanup. */
 export function pullTracker(
   config: Pick<Config, 'engineSocket'>,
   files: NodeFiles,

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { buildSuffix } from '../../domain/images/removable.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { dockerAt } from '../stack-deploy.ts';
 import type { Program, ReadProject } from './compose.ts';
@@ -58,7 +57,7 @@ export async function withBuiltImages(
       });
     if (built === undefined) continue;
     const { repo, tag } = contentName(service.image, built.Id);
-    const query = new URLSearchParams({ repo, tag }).toString();
+    const query = new URLSearchParams({ repo, tag, 'natswarm-prunable': '1' }).toString();
     if (!isDryRun) await api.send('POST', `/images/${built.Id}/tag?${query}`);
     services[name] = { ...service, image: `${repo}:${tag}` };
   }
@@ -73,7 +72,7 @@ export function contentName(
   id: string,
 ): { readonly repo: string; readonly tag: string } {
   const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
-  const short = buildSuffix(id);
+  const short = id.replace(/^sha256:/, '').slice(0, 12);
   const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
   return { repo, tag: before + short };
 }

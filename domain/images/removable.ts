@@ -5,7 +5,6 @@
 // - An image stays while a container, a task, a service or its rollback uses it.
 
 import { limits } from '../limits.ts';
-import type { Labels } from '../model/spec.ts';
 import { shortImageName } from '../spec/image.ts';
 
 /** An image that natswarm has brought to this node. */
@@ -21,9 +20,6 @@ export interface EngineImage {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
-  /** In a list, and in the response for one image. */
-  readonly Labels?: Labels | null;
-  readonly Config?: { readonly Labels?: Labels | null } | null;
 }
 
 /** The containerd store lists references by digest among the tags. */
@@ -55,18 +51,6 @@ export function currentRecord(
   return [tagsOf(image).includes(record.name) ? record : { ...record, name: '' }];
 }
 
-/** The end of the tag that `natswarm deploy` gives to a build. */
-export const buildSuffix = (id: string): string => id.replace(/^sha256:/, '').slice(0, 12);
-
-/** A build of `natswarm deploy` that a later one has replaced: Compose made it, and it has only tags that are named after its ID. */
-export function isOldBuild(image: EngineImage): boolean {
-  const tags = tagsOf(image);
-  const labels = Object.keys(image.Labels ?? image.Config?.Labels ?? {});
-  // its builders set different labels
-  const isOfCompose = labels.some((name) => name.startsWith('com.docker.compose.'));
-  return isOfCompose && tags.length > 0 && tags.every((tag) => tag.endsWith(buildSuffix(image.Id)));
-}
-
 /** The references by which natswarm may remove an unused image: its own tags, or the ID. */
 export function ownReferences(
   records: readonly ImageRecord[],
@@ -74,7 +58,6 @@ export function ownReferences(
 ): readonly string[] {
   const own = records.filter(({ id }) => id === image.Id).map(({ name }) => name);
   const tags = tagsOf(image);
-  if (isOldBuild(image)) return tags;
   if (own.length > 0 && tags.length === 0) return [image.Id];
   return tags.filter((tag) => own.includes(tag));
 }

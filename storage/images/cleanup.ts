@@ -5,7 +5,6 @@ import { errorText } from '../../domain/errors.ts';
 import {
   currentRecord,
   type ImageRecord,
-  isOldBuild,
   ownReferences,
   referredToBy,
   tagsOf,
@@ -55,7 +54,7 @@ export class ImageCleanup {
     }
   }
 
-  /** Called before a pull. Resolves with the function to call after its success. Neither rejects. */
+  /** Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects. */
   async trackPull(image: string): Promise<() => Promise<void>> {
     const inspect = (): Promise<string | undefined> =>
       inspectImage(this.#engine, image).then((found) => found?.Id);
@@ -133,13 +132,14 @@ export class ImageCleanup {
   /** Also drops what is no longer true from the records. */
   async #recordedImages(): Promise<readonly ListedImage[]> {
     const before = this.#records.read();
+    if (before.length === 0) return [];
     const listed = await listImages(this.#engine, { 'shared-size': 'true' });
     const byId = new Map(listed.map((image) => [image.Id, image]));
     const current = before.flatMap((one) => currentRecord(one, byId.get(one.id)));
     // the list may not have an image that was recorded meanwhile
     if (!sameData(before, current) && sameData(before, this.#records.read()))
       this.#records.write(current);
-    return listed.filter((image) => isOldBuild(image) || current.some(({ id }) => id === image.Id));
+    return listed.filter((image) => current.some(({ id }) => id === image.Id));
   }
 
   #isNew(image: string): boolean {

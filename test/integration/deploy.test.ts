@@ -159,18 +159,22 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
   });
 
-  test('image prune removes a replaced build, but not that of the rollback', async () => {
+  test('image prune removes a replaced build, but not that of the rollback or one with a user’s tag', async () => {
     const images: string[] = [];
-    for (const GREETING of ['one', 'two', 'three']) {
+    for (const GREETING of ['zero', 'one', 'two', 'three']) {
       const web = { build: { context: '.', args: { GREETING } }, deploy: { replicas: 0 } };
       await writeFile(file(), JSON.stringify({ services: { web } }));
       expect(await deploy('builds')).toMatchObject({ code: 0 });
       const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
       images.push(await daemon.mustDocker('service', 'inspect', format, 'builds_web'));
     }
+    // it ends in the image's ID, like the tags of a deploy
+    const usersTag = String(images[0]).replace(/^[^:]+/, 'mine');
+    await daemon.mustDocker('tag', String(images[0]), usersTag);
     expect(await daemon.natswarm({}, 'image', 'prune', '--force')).toMatchObject({ code: 0 });
     const left = await engine.mustDocker('images', '--format={{.Repository}}:{{.Tag}}');
-    expect(images.map((image) => left.includes(image))).toEqual([false, true, true]);
+    expect(images.map((image) => left.includes(image))).toEqual([false, false, true, true]);
+    expect(left).toContain(usersTag);
     await daemon.mustDocker('stack', 'rm', 'builds');
   });
 

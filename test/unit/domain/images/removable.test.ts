@@ -64,13 +64,8 @@ test.each([
   expect(referredToBy([reference])(image)).toBe(isUsed);
 });
 
-test('a replaced build of natswarm deploy may go; the newest one and a user’s images stay', () => {
+test('a user’s tag stays, also if it looks like that of a deploy', () => {
   const Id = `sha256:${'ab12'.repeat(16)}`;
-  const own = 'shop-web:1-ab12ab12ab12';
-  const Labels = { 'com.docker.compose.project': 'shop' };
-  expect(ownReferences([], { Id, RepoTags: [own], Labels })).toEqual([own]);
-  expect(ownReferences([], { Id, RepoTags: [own], Config: { Labels } })).toEqual([own]);
-  expect(ownReferences([], { Id, RepoTags: [own, 'shop-web:1'], Labels })).toEqual([]);
-  expect(ownReferences([], { Id, RepoTags: [own] })).toEqual([]);
-  expect(ownReferences([], { Id, RepoTags: [], Labels })).toEqual([]);
+  const image = { Id, RepoTags: ['shop-web:1-ab12ab12ab12'] };
+  expect(ownReferences([], image)).toEqual([]);
 });
