@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { defaultHost, hostFlag } from './client/host.ts';
+import { defaultHost, hostFlag } from '../client/host.ts';
 
 export const formatOption = (): Option =>
   new Option('--format <FORMAT>', 'output format').choices(['table', 'json']);

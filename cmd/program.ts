@@ -25,7 +25,7 @@ import { addProxyCommands } from './proxy/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
-import { defaultHost } from './client/host.ts';
+import { defaultHost } from '../client/host.ts';
 import { addDockerOptions } from './docker-compat.ts';
 import { organizeHelp } from './help.ts';
 

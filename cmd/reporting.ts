@@ -1,16 +1,4 @@
-import { errorText } from '../domain/errors.ts';
-
-/** An error's message without gRPC prefixes and errno names, which may be nested in it. */
-export const userMessage = (error: unknown): string =>
-  errorText(error)
-    .replaceAll(/rpc error: code = \w+ desc = /g, '')
-    .replaceAll(
-      /\bE[A-Z]+: ([a-z /-]+), \w+(?: '(.*)')?/g,
-      (_, why: string, path: string | undefined, at: number, all: string) =>
-        path === undefined || all.slice(0, at).endsWith(`${path}: `) ? why : `${path}: ${why}`,
-    )
-    .replaceAll(/\bspawn (\S+) ENOENT/g, '$1: command not found')
-    .replaceAll(/\bconnect ENOENT (\S+)/g, '$1: no such socket');
+import { userMessage } from '../client/user-message.ts';
 
 /** Prints the command's result, or its error, and ends the program with everything that is still open. */
 export async function reporting(run: () => Promise<string | undefined>): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { addDaemonOptions } from '../../daemon/config.ts';
-import { hostFlag } from '../client/host.ts';
-import { replaceFlag } from '../new-file.ts';
+import { hostFlag } from '../../client/host.ts';
+import { replaceFlag } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { BackupOptions, RestoreOptions } from './run.ts';
 

@@ -3,10 +3,10 @@ import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
 import { unpackBackup } from '../../actors/manager/replica/backup.ts';
 import { formatUnlockKey, isWrapped, newKey, parseUnlockKey } from '../../pki/mod.ts';
-import { askDaemon } from '../client/ask-daemon.ts';
+import { askDaemon } from '../../client/ask-daemon.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { claimDirectory } from '../../daemon/directory.ts';
-import { isOwnFile, requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
+import { isOwnFile, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { describeBackup, openBackup, prepareRestore, restoreBackup, sealBackup } from './backup.ts';
 

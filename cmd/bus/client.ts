@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { rightsThereAre } from '../../domain/clients/rights.ts';
-import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
+import { askDaemon, askDaemonJson } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../client/host.ts';
-import { replaceFlag } from '../new-file.ts';
+import { hostFlag } from '../../client/host.ts';
+import { replaceFlag } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { CreateOptions } from './credentials.ts';
 import { formatOption } from '../docker-compat.ts';

@@ -9,10 +9,10 @@ import {
   privateKeyToPem,
   readCertificate,
 } from '../../pki/mod.ts';
-import { askDaemon, askDaemonJson } from '../client/ask-daemon.ts';
+import { askDaemon, askDaemonJson } from '../../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
-import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../new-file.ts';
+import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 
 interface Grant {

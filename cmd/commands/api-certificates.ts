@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { ownFolder, replaceFlag, requireFree, writeOwnFile } from '../new-file.ts';
+import { ownFolder, replaceFlag, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 
 const validityMs = 5 * 365 * 24 * 3_600_000;

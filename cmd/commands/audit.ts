@@ -3,9 +3,9 @@ import type { PastPage } from '../../api/watch/past.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
-import { askDaemonJson } from '../client/ask-daemon.ts';
+import { askDaemonJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { askDaemon } from '../client/ask-daemon.ts';
-import { hostFlag, hostFrom } from '../client/host.ts';
-import { isSsh } from '../client/ssh-address.ts';
+import { askDaemon } from '../../client/ask-daemon.ts';
+import { hostFlag, hostFrom } from '../../client/host.ts';
+import { isSsh } from '../../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 
 export function addFollowCommand(program: Command): void {

@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askDaemon, askDaemonJson, askJson, findHost } from '../client/ask-daemon.ts';
+import { askDaemon, askDaemonJson, askJson, findHost } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { isConfirmed } from '../confirm.ts';
-import { reporting, userMessage } from '../reporting.ts';
+import { reporting } from '../reporting.ts';
+import { userMessage } from '../../client/user-message.ts';
 
 interface ImagesOfNode {
   readonly NodeID: string;

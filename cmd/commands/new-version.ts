@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { type DependencyKind, dependencyKinds } from '../../domain/model/dependency.ts';
-import { askDaemonJson } from '../client/ask-daemon.ts';
-import { hostFlag } from '../client/host.ts';
+import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 interface Options {

@@ -3,9 +3,9 @@ import { createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { askHost, findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
-import { type DaemonHost, hostFlag } from '../client/host.ts';
-import { userMessage } from '../reporting.ts';
+import { askHost, findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
+import { type DaemonHost, hostFlag } from '../../client/host.ts';
+import { userMessage } from '../../client/user-message.ts';
 
 export function addPortForwardCommand(program: Command): void {
   program

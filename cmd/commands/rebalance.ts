@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { Rebalanced } from '../../api/routes/rebalance.ts';
-import { askDaemonJson } from '../client/ask-daemon.ts';
+import { askDaemonJson } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 interface Options {

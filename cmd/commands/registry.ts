@@ -1,8 +1,8 @@
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { ApiRegistry } from '../../api/routes/registry.ts';
-import { askDaemonJson } from '../client/ask-daemon.ts';
-import { daemonCommandsOf } from '../client/host.ts';
+import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { daemonCommandsOf } from '../../client/host.ts';
 import { columns } from '../columns.ts';
 import { readPassword } from '../confirm.ts';
 import { formatOption } from '../docker-compat.ts';

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { durationIn } from '../../domain/duration.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
-import { pruneOption, resolveImageOption } from '../stack-deploy.ts';
+import { pruneOption, resolveImageOption } from './options.ts';
 import type { DeployOptions } from './deploy.ts';
 
 const waitMs = 600_000;

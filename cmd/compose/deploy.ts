@@ -1,24 +1,20 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
-import { findHost, whileResponsive } from '../client/ask-daemon.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
+import { findHost, whileResponsive } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { siteReport } from '../proxy/domains.ts';
-import { stackDeploy } from '../stack-deploy.ts';
-import { adaptProject, stackWarnings, trackedVolumes } from './adapt.ts';
-import { createBindSources } from './bind-sources.ts';
-import { type ComposeOptions, findCompose, readProject } from './compose.ts';
-import { renewContents } from './contents.ts';
-import { converged } from './convergence.ts';
-import { buildImages, builtServices, withBuiltImages } from './images.ts';
+import { stackDeploy } from '../../compose/stack-deploy.ts';
+import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt.ts';
+import { applyStack } from '../../compose/apply.ts';
+import { createBindSources } from '../../compose/bind-sources.ts';
+import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
+import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
 import { Interruption } from './interruption.ts';
-import type { Fields } from './kept-fields.ts';
-import { partsOf, prunedServices } from './parts.ts';
-import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
-import { StackApi } from './stack-api.ts';
-import { stackFile } from './stack-file.ts';
-import { userMessage } from '../reporting.ts';
+import type { Fields } from '../../compose/kept-fields.ts';
+import { StackApi } from '../../compose/stack-api.ts';
+import { stackFile } from '../../compose/stack-file.ts';
 
 export interface DeployOptions extends ComposeOptions {
   /** The name of `file` in `docker stack deploy`. */
@@ -34,9 +30,6 @@ export interface DeployOptions extends ComposeOptions {
   readonly timeout: number;
   readonly rollbackOnFailure?: boolean;
 }
-
-/** Limit for the way back of a stack that does not run, ms. */
-const waitMs = 600_000;
 
 const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 const say = (line: string): boolean => process.stdout.write(`${line}\n`);
@@ -105,58 +98,10 @@ export async function deploy(given: string | undefined, options: DeployOptions):
       ),
     );
   };
-  return apply(api, made.stack, { ...options, send, dir, interruption });
-}
-
-interface Applying extends DeployOptions {
-  readonly send: (part: Fields) => Promise<void>;
-  /** Has the contents of secrets. */
-  readonly dir: string;
-  readonly interruption: Interruption;
-}
-
-async function apply(api: StackApi, content: Fields, options: Applying): Promise<string> {
-  const { send, dir, interruption, detach, rollbackOnFailure } = options;
-  const { stack } = api;
-  const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
-  const pruned = options.prune === true ? await prunedServices(api, content) : [];
-  try {
-    interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
-    await renewContents(api, content, before !== undefined);
-    for (const service of pruned) await (before === undefined ? remove : suspend)(api, service);
-    for (const part of partsOf(content)) await send(part);
-    // secrets must not stay on the disk while the command waits
-    rmSync(dir, { recursive: true, force: true });
-    interruption.enter(
-      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${stack}" to check progress.`,
-    );
-    if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
-    await converged(api, options.timeout, say, { ignored: pruned });
-  } catch (error) {
-    if (before === undefined) throw error;
-    warn(`natswarm: ${userMessage(error)}`);
-    interruption.enter(`Interrupted; stack ${stack} may be partially rolled back.`);
-    throw new Error(await undo(api, before), { cause: error });
-  }
-  if (before !== undefined) for (const service of pruned) await remove(api, service);
+  const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
+  const ports = { send, removeFiles, interruption, say, warn };
+  await applyStack(api, made.stack, { ...options, ...ports });
+  if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
   for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
   return [`Stack ${stack} is running.`, ...(await siteReport(api))].join('\n');
-}
-
-async function remove(api: StackApi, { ID, Spec }: ApiService): Promise<void> {
-  say(`Removing service ${Spec.Name}`);
-  const reply = await api.send<{ readonly Warnings?: readonly string[] }>(
-    'DELETE',
-    `/services/${ID}`,
-  );
-  for (const line of reply.Warnings ?? []) warn(`Warning: ${line}`);
-}
-
-/** Resolves with the outcome when the tasks of the failed deploy have stopped. */
-async function undo(api: StackApi, before: StackBefore): Promise<string> {
-  const failures = await rollBack(api, before, say);
-  await converged(api, waitMs, say, { isRollback: true });
-  return failures.length === 0
-    ? `${api.stack} was rolled back`
-    : [`${api.stack} was only partly rolled back:`, ...failures].join('\n  ');
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { version } from '../../daemon/version.ts';
-import { userMessage } from '../reporting.ts';
+import { userMessage } from '../../client/user-message.ts';
 
 /** The program `natswarm` with its first command, the daemon. */
 export function programWithDaemon(run: (config: Config) => Promise<void>): Command {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { port, refused, repeatable } from '../../daemon/option-values.ts';
 import type { DashboardFlags, PagePlace } from './run.ts';
-import { userMessage } from '../reporting.ts';
+import { userMessage } from '../../client/user-message.ts';
 
 /** Default address; another port is used if it is taken. */
 const usual: PagePlace = { address: '127.0.0.1', port: 7950 };

@@ -6,9 +6,9 @@ import type { Server } from 'node:http';
 import { type AddressInfo, isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findHost } from '../client/ask-daemon.ts';
+import { findHost } from '../../client/ask-daemon.ts';
 import { actorLog, createLogger } from '../../daemon/log.ts';
-import { Daemon } from '../client/daemon.ts';
+import { Daemon } from '../../client/daemon.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 

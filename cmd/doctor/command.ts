@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { type DaemonHost, hostFlag, hostFrom } from '../client/host.ts';
-import { isSsh } from '../client/ssh-address.ts';
+import { type DaemonHost, hostFlag, hostFrom } from '../../client/host.ts';
+import { isSsh } from '../../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
 import { examineRemote } from './remote.ts';

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
-import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
+import { askDaemonJson, findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { skewFindings } from './clocks.ts';
 import { exitedFindings } from './exited.ts';

@@ -1,7 +1,7 @@
-import { withFailover } from '../client/failover.ts';
-import { type DaemonHost, defaultSocket } from '../client/host.ts';
-import { outcomeOf, SshConnection } from '../client/ssh.ts';
-import { sshAddress } from '../client/ssh-address.ts';
+import { withFailover } from '../../client/failover.ts';
+import { type DaemonHost, defaultSocket } from '../../client/host.ts';
+import { outcomeOf, SshConnection } from '../../client/ssh.ts';
+import { sshAddress } from '../../client/ssh-address.ts';
 import type { DoctorOptions } from './examine.ts';
 
 const asRootIfPossible =

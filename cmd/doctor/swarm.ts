@@ -1,8 +1,8 @@
 import type { Whole } from '../../api/watch/rows.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import { Daemon } from '../client/daemon.ts';
-import type { DaemonHost } from '../client/host.ts';
+import { Daemon } from '../../client/daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import type { Finding } from './finding.ts';
 
 const patienceMs = 10_000;

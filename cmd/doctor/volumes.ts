@@ -2,8 +2,8 @@ import type { ApiNotice } from '../../api/routes/notice.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askJson } from '../client/ask-daemon.ts';
-import type { DaemonHost } from '../client/host.ts';
+import { askJson } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import type { Finding } from './finding.ts';
 
 const timeoutMs = 10_000;

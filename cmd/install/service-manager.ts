@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline/promises';
 import { promisify } from 'node:util';
 import { sync as writeFile } from 'write-file-atomic';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
-import { askJson, socketHost } from '../client/ask-daemon.ts';
+import { askJson, socketHost } from '../../client/ask-daemon.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
 const run = promisify(execFile);

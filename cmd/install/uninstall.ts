@@ -5,7 +5,7 @@ import process from 'node:process';
 import type { Command } from 'commander';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
-import { askHost, askJson, socketHost } from '../client/ask-daemon.ts';
+import { askHost, askJson, socketHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { unitFile } from './take-socket.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import { askJson } from '../client/ask-daemon.ts';
-import { type DaemonHost, defaultHost, hostFrom } from '../client/host.ts';
+import { askJson } from '../../client/ask-daemon.ts';
+import { type DaemonHost, defaultHost, hostFrom } from '../../client/host.ts';
 
 /** Sends one request to Docker's API and resolves with its JSON. Rejects with an `HttpError`. */
 export type Ask = <T>(

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../client/host.ts';
-import { replaceFlag } from '../new-file.ts';
+import { hostFlag } from '../../client/host.ts';
+import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './ask.ts';

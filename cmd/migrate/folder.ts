@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { readText } from '../../daemon/read-text.ts';
 import { errorText } from '../../domain/errors.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../new-file.ts';
+import { ownFolder, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 import { writeSecrets } from './secret-files.ts';
 import type { Moved } from './translate.ts';
 

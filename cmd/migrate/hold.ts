@@ -1,4 +1,4 @@
-import type { Node } from '../../domain/model/objects.ts';
+import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
 import type { ApiMount, ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
@@ -69,29 +69,9 @@ export function fittingNodes({ Spec }: ApiService, nodes: readonly ApiNode[]): r
 /** A node that has left or was lost stays in the list until it is removed. */
 export const isPresent = ({ Status }: ApiNode): boolean => Status.State !== 'down';
 
-export const hostnameOf = ({ Description }: ApiNode): string => Description.Hostname;
-
 export const hasData = ({ TaskTemplate }: ApiService['Spec']): boolean =>
   (TaskTemplate.ContainerSpec?.Mounts ?? []).some(isData);
 
 /** Whether the service writes data that it needs at its next start. Sockets do not count. */
 const isData = ({ Type, Source = '', ReadOnly }: ApiMount): boolean =>
   Type !== 'tmpfs' && ReadOnly !== true && Source !== '' && !Source.endsWith('.sock');
-
-/** The node's attributes for constraints. */
-export function asNode({ ID, Spec, Description, Status }: ApiNode): Node {
-  const { Architecture = '', OS = '' } = Description.Platform ?? {};
-  return {
-    id: ID,
-    meta: { version: 0, createdAt: 0, updatedAt: 0 },
-    role: Spec.Role,
-    spec: { Role: Spec.Role, Availability: 'active', Labels: Spec.Labels ?? {} },
-    status: { state: 'ready', message: '', addr: Status.Addr ?? '' },
-    description: {
-      hostname: Description.Hostname,
-      platform: { architecture: Architecture, os: OS },
-      resources: { nanoCpus: 0, memoryBytes: 0 },
-      engine: { version: '', labels: Description.Engine?.Labels ?? {}, plugins: [] },
-    },
-  };
-}

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { errorText } from '../../domain/errors.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
-import type { DaemonHost } from '../client/host.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
 import type { ApiCluster, ApiFile, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';

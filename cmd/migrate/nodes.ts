@@ -1,10 +1,10 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { sameData } from '../../domain/same-data.ts';
-import type { DaemonHost } from '../client/host.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker, progress, waitFor } from './ask.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
-import { hostnameOf } from './hold.ts';
+import { hostnameOf } from '../../domain/model/api-node.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 

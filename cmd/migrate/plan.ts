@@ -1,7 +1,8 @@
 import { columns } from '../columns.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
-import { fittingNodes, hostnameOf, isPresent, type ServiceHold } from './hold.ts';
+import { fittingNodes, isPresent, type ServiceHold } from './hold.ts';
+import { hostnameOf } from '../../domain/model/api-node.ts';
 import type { Translation } from './translate.ts';
 
 /** Describes what would be moved, in which order, and what stops meanwhile. */

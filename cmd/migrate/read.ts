@@ -1,6 +1,6 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import type { DaemonHost } from '../client/host.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker } from './ask.ts';
 import {
   filtered,

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { ownFolder, requireOwn, writeOwnFile } from '../new-file.ts';
+import { ownFolder, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 
 type Secrets = ReadonlyMap<string, Buffer>;
 

@@ -4,8 +4,8 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askHost } from '../client/ask-daemon.ts';
-import type { DaemonHost } from '../client/host.ts';
+import { askHost } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker, progress, waitFor } from './ask.ts';
 import { filtered, type ApiFile, type ApiNode } from '../../domain/model/docker-api.ts';
 

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
-import type { DaemonHost } from '../client/host.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { type Ask, asker, during, progress, waitFor } from './ask.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { readJson } from './folder.ts';
-import { hostnameOf } from './hold.ts';
+import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import type { Moved } from './translate.ts';
 

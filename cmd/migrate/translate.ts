@@ -18,7 +18,8 @@ import type {
 } from '../../domain/model/docker-api.ts';
 import { volumeLabels } from '../../domain/spec/volume-labels.ts';
 import type { FoundSwarm } from './found.ts';
-import { hasData, hostnameOf, isPresent, requireKnownHome } from './hold.ts';
+import { hasData, isPresent, requireKnownHome } from './hold.ts';
+import { hostnameOf } from '../../domain/model/api-node.ts';
 import { isDefaultIngress } from './ingress.ts';
 import { clusterRemarks, remarksOn, serviceRemarks } from './remarks.ts';
 import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';

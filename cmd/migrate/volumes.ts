@@ -2,7 +2,8 @@ import { volumeSpecFrom } from '../../domain/spec/volume.ts';
 import { type Ask, attempt } from './ask.ts';
 import type { ApiFile, ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
-import { hostnameOf, isPresent } from './hold.ts';
+import { isPresent } from './hold.ts';
+import { hostnameOf } from '../../domain/model/api-node.ts';
 import { clusterVolumes } from './read.ts';
 
 /**

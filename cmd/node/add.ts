@@ -1,9 +1,9 @@
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
-import { findHost } from '../client/ask-daemon.ts';
+import { findHost } from '../../client/ask-daemon.ts';
 import { type Ask, asker, progress } from '../migrate/ask.ts';
-import { userMessage } from '../reporting.ts';
+import { userMessage } from '../../client/user-message.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
 import { checkHealth } from './health.ts';

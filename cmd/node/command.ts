@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import type { AddOptions } from './add.ts';
 import type { UpgradeOptions } from './upgrade.ts';

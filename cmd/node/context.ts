@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
-import { defaultSocket } from '../client/host.ts';
-import { type Outcome, outcomeOf } from '../client/ssh.ts';
-import { destinationOf, type SshAddress } from '../client/ssh-address.ts';
+import { defaultSocket } from '../../client/host.ts';
+import { type Outcome, outcomeOf } from '../../client/ssh.ts';
+import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { progress } from '../migrate/ask.ts';
 
 const dockerContext = (...args: readonly string[]): Promise<Outcome> =>

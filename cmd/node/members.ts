@@ -1,7 +1,7 @@
 import { errorText } from '../../domain/errors.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isOlder } from '../../domain/requirements.ts';
-import { printable, type SshAddress, sshAddress } from '../client/ssh-address.ts';
+import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
 
 /** A node's SSH destination. Workers cannot set node labels. Older managers would reject a name that starts with `natswarm.`. */
 export const destinationLabel = 'ssh.destination';

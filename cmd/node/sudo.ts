@@ -1,5 +1,5 @@
 import { readPassword } from '../confirm.ts';
-import { type Child, outcomeOf, type SshConnection } from '../client/ssh.ts';
+import { type Child, outcomeOf, type SshConnection } from '../../client/ssh.ts';
 
 export type Start = (argv: readonly string[]) => Child;
 

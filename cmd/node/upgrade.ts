@@ -1,10 +1,10 @@
 import { version } from '../../daemon/version.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
-import { findHost } from '../client/ask-daemon.ts';
-import { destinationOf, type SshAddress } from '../client/ssh-address.ts';
+import { findHost } from '../../client/ask-daemon.ts';
+import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { isConfirmed } from '../confirm.ts';
 import { type Ask, asker } from '../migrate/ask.ts';
-import { userMessage } from '../reporting.ts';
+import { userMessage } from '../../client/user-message.ts';
 import { installObstacle } from './facts.ts';
 import {
   labelCommand,

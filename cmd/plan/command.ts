@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
-import { pruneOption, resolveImageOption } from '../stack-deploy.ts';
+import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import type { PlanOptions } from './run.ts';
 
 /** `natswarm plan`: what `docker stack deploy` would change. */

@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { Forecast } from '../../domain/volumes/forecast.ts';
-import { askHost, askJson, findHost } from '../client/ask-daemon.ts';
-import type { DaemonHost } from '../client/host.ts';
+import { askHost, askJson, findHost } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../columns.ts';
-import { type StackDeployOptions, stackDeploy } from '../stack-deploy.ts';
-import { type PlanRow, planRow } from './plan.ts';
-import { Rehearsal, type RehearsedCall } from './rehearsal.ts';
+import { type StackDeployOptions, stackDeploy } from '../../compose/stack-deploy.ts';
+import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
+import { Rehearsal, type RehearsedCall } from '../../compose/plan/rehearsal.ts';
 
 export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;

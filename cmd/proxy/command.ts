@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { daemonCommandsOf } from '../client/host.ts';
+import { daemonCommandsOf } from '../../client/host.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import type { ProxyOptions } from './run.ts';

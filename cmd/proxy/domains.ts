@@ -3,7 +3,7 @@ import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { httpSettingsOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/troubles/trouble.ts';
-import type { StackApi } from '../compose/stack-api.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
 
 export const domainsPath = '/natswarm/proxy/domains';
 const waitMs = { limit: 90_000, every: 500 } as const;

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { duration } from '../../dashboard/model/words.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
-import { askDaemonJson, findHost } from '../client/ask-daemon.ts';
+import { askDaemonJson, findHost } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { converged } from '../compose/convergence.ts';
-import { StackApi } from '../compose/stack-api.ts';
+import { converged } from '../../compose/convergence.ts';
+import { StackApi } from '../../compose/stack-api.ts';
 import { isConfirmed } from '../confirm.ts';
 import { domainsPath, settledDomains } from './domains.ts';
 

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { findHost } from '../client/ask-daemon.ts';
-import { Daemon } from '../client/daemon.ts';
+import { findHost } from '../../client/ask-daemon.ts';
+import { Daemon } from '../../client/daemon.ts';
 import type { State } from '../../dashboard/model/state.ts';
 import { verdictOf } from '../../dashboard/model/verdict.ts';
 import { Relay } from '../../dashboard/server/relay.ts';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { draw, type Seen } from './draw.ts';
 import { firstLook, press } from './look.ts';

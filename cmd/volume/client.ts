@@ -8,8 +8,8 @@ import {
   type LocalVolumeCopy,
 } from '../../domain/model/api-volume.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askJson } from '../client/ask-daemon.ts';
-import type { DaemonHost } from '../client/host.ts';
+import { askJson } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
 
 /** How long a command waits for a leader or a daemon that restarts, ms. */
 const outageMs = 60_000;

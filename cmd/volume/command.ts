@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { hostFlag } from '../client/host.ts';
+import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import type { VolumeOptions } from './options.ts';
 import type { VolumeCommand } from './run.ts';

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { bytes, duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
-import { findHost, messageIn, openRequest } from '../client/ask-daemon.ts';
+import { findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
 import { backUp, listSnapshots } from './backup.ts';

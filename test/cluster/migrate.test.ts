@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { socketHost } from '../../cmd/client/ask-daemon.ts';
+import { socketHost } from '../../client/ask-daemon.ts';
 import { asker } from '../../cmd/migrate/ask.ts';
 import { lostFields } from '../../cmd/migrate/lost-fields.ts';
 import { readSwarm } from '../../cmd/migrate/read.ts';

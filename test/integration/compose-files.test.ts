@@ -4,7 +4,7 @@ import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { findCompose, readProject } from '../../cmd/compose/compose.ts';
+import { findCompose, readProject } from '../../compose/compose.ts';
 import {
   composeDir,
   composeFixtures,

@@ -5,7 +5,7 @@ import { type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Daemon } from '../../cmd/client/daemon.ts';
+import { Daemon } from '../../client/daemon.ts';
 import type { Line, Whole } from '../../dashboard/model/protocol.ts';
 import { createDashboard, type DashboardOptions } from '../../dashboard/server/server.ts';
 import {

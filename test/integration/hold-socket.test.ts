@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { holdSocket } from '../../api/listeners/hold-socket.ts';
-import { askHost, socketHost } from '../../cmd/client/ask-daemon.ts';
+import { askHost, socketHost } from '../../client/ask-daemon.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-hold-'));
 const held = join(dir, 'docker.sock');

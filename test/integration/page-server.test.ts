@@ -5,7 +5,7 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { Daemon } from '../../cmd/client/daemon.ts';
+import { Daemon } from '../../client/daemon.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 import { aTask, FakeSwarm, type Front, nodeId, serviceId, startFront } from '../support/api.ts';

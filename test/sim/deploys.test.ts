@@ -3,10 +3,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { serviceStatus, serviceView } from '../../api/view/service.ts';
 import { taskView } from '../../api/view/task.ts';
-import type { Fields } from '../../cmd/compose/kept-fields.ts';
-import { partsOf } from '../../cmd/compose/parts.ts';
-import { progressOf } from '../../cmd/compose/progress.ts';
-import { type ComposeProject, stackFile } from '../../cmd/compose/stack-file.ts';
+import type { Fields } from '../../compose/kept-fields.ts';
+import { partsOf } from '../../compose/parts.ts';
+import { progressOf } from '../../compose/progress.ts';
+import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RecordCheck } from './check/audit.ts';

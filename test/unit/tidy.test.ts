@@ -49,7 +49,8 @@ test('nobody writes to the console: logs go through daemon/log.ts', () => {
 });
 
 test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does not', () => {
-  const folders = /^(?:supervisors|bus|actors|cmd|daemon|dashboard|engine|lib|sdk|storage)\//;
+  const folders =
+    /^(?:supervisors|bus|actors|client|cmd|compose|daemon|dashboard|engine|lib|sdk|storage)\//;
   const lossy = /AbortSignal\.timeout\(/;
   expect(
     linesWith(

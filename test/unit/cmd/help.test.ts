@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import type { Command } from 'commander';
-import { hostFrom } from '../../../cmd/client/host.ts';
+import { hostFrom } from '../../../client/host.ts';
 import { commandFirst, dockerHint } from '../../../cmd/docker-compat.ts';
 import { examples, fullName } from '../../../cmd/help.ts';
 import { addCommands, program } from '../../../cmd/program.ts';

@@ -4,11 +4,11 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
-import { socketHost } from '../../../cmd/client/ask-daemon.ts';
-import { failureReport } from '../../../cmd/compose/failure.ts';
-import { StackApi } from '../../../cmd/compose/stack-api.ts';
-import { userMessage } from '../../../cmd/reporting.ts';
-import { lookupProgress } from '../../../cmd/stack-deploy.ts';
+import { socketHost } from '../../../client/ask-daemon.ts';
+import { failureReport } from '../../../compose/failure.ts';
+import { StackApi } from '../../../compose/stack-api.ts';
+import { userMessage } from '../../../client/user-message.ts';
+import { lookupProgress } from '../../../compose/stack-deploy.ts';
 import { parseJson } from '../../../lib/parse-json.ts';
 
 test.each([

@@ -1,0 +1,186 @@
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
+import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { errorText } from '../domain/errors.ts';
+import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
+import { HttpError } from '../lib/http-error.ts';
+import { firstToEnd } from '../lib/scopes.ts';
+import { withFailover } from './failover.ts';
+import { connectTo, type DaemonHost, defaultHost, hostFrom } from './host.ts';
+import { withTunnel } from './tunnel.ts';
+
+/** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
+const deadlineMs = 600_000;
+
+export interface DaemonRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly headers?: OutgoingHttpHeaders;
+  /** Sent as JSON. */
+  readonly body?: object | undefined;
+  /** Sent as it is, in place of `body`. */
+  readonly upload?: Readable | undefined;
+  readonly signal?: AbortSignal;
+}
+
+export const socketHost = (path: string): DaemonHost => ({
+  url: `unix://${path}`,
+  from: 'its socket',
+});
+
+/** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
+const pingMs = { every: 2_000, limit: 8_000 } as const;
+
+/** Runs work that may rightly take long, and aborts it when the daemon no longer responds at all. */
+export async function whileResponsive<T>(
+  host: DaemonHost,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const [done, silent] = [new AbortController(), new AbortController()];
+  const watch = async (): Promise<never> => {
+    for (;;) {
+      await pause(systemClock, pingMs.every, done.signal);
+      done.signal.throwIfAborted();
+      const limit = timeoutSignal(pingMs.limit);
+      const ping = { method: 'HEAD', path: '/_ping', signal: firstToEnd([done.signal, limit]) };
+      // the work notices a closed socket by itself
+      await send(host, ping).then(
+        (response) => response.destroy(),
+        () => undefined,
+      );
+      if (limit.aborted) throw unreachable(host, 'request timed out');
+    }
+  };
+  try {
+    return await Promise.race([work(silent.signal), watch()]);
+  } catch (error) {
+    silent.abort();
+    throw error;
+  } finally {
+    done.abort();
+  }
+}
+
+const unreachable = ({ url, from }: DaemonHost, why: string): Error =>
+  new Error(`cannot reach the daemon at ${pathIn(url)} (${from}): ${why}`);
+
+const causes: Readonly<Record<string, string>> = {
+  EACCES: 'permission denied; run as root or join the docker group',
+  ENOENT: 'no such socket; is natswarm running?',
+  ECONNREFUSED: 'connection refused; is natswarm running?',
+  ABORT_ERR: 'request timed out',
+};
+const tunnelCauses: typeof causes = {
+  ...causes,
+  ECONNREFUSED: 'the SSH connection was lost; run the command again',
+  ECONNRESET: 'the connection was closed; is natswarm running?',
+};
+
+const sendUntil = (
+  host: DaemonHost,
+  asked: DaemonRequest,
+  end: AbortSignal,
+): Promise<IncomingMessage> =>
+  send(host, { ...asked, signal: firstToEnd([end, asked.signal ?? end]) }).catch(
+    (error: NodeJS.ErrnoException) => {
+      const known = host.tunnel === undefined ? causes : tunnelCauses;
+      throw unreachable(host, known[error.code ?? ''] ?? errorText(error));
+    },
+  );
+
+/** Resolves with the head of the response. After status 101, its `socket` is the upgraded connection. */
+export const openRequest = (host: DaemonHost, asked: DaemonRequest): Promise<IncomingMessage> =>
+  whileResponsive(host, (end) => sendUntil(host, asked, end));
+
+function send(
+  host: DaemonHost,
+  { body, upload, ...options }: DaemonRequest,
+): Promise<IncomingMessage> {
+  const type = body && { 'content-type': 'application/json' };
+  // if the daemon closed the connection on rejecting an upload, the write error would hide its message
+  const connection = upload && { connection: 'keep-alive' };
+  const headers = { host: 'natswarm', ...type, ...connection, ...options.headers };
+  return new Promise((resolve, reject) => {
+    const sent = request({ ...options, headers, createConnection: () => connectTo(host) }, resolve);
+    sent.on('upgrade', (response, socket, head) => {
+      if (head.length > 0) socket.unshift(head);
+      resolve(response);
+    });
+    sent.on('error', reject);
+    if (upload === undefined) sent.end(body && JSON.stringify(body));
+    else upload.on('error', (error) => sent.destroy(error)).pipe(sent);
+  });
+}
+
+/** Sends one request and resolves with its whole answer. Rejects if there is none, or only a part of it. */
+export function askHost(
+  host: DaemonHost,
+  asked: DaemonRequest,
+): Promise<{ readonly status: number; readonly body: Buffer }> {
+  const { signal = timeoutSignal(deadlineMs) } = asked;
+  return whileResponsive(host, async (end) => {
+    const answer = await sendUntil(host, { ...asked, signal }, end);
+    const body = await buffer(answer).catch(() => {
+      throw new Error('the connection to the daemon was lost during its response');
+    });
+    return { status: answer.statusCode ?? 0, body };
+  }).catch((error: unknown) => {
+    if (host.tunnel === undefined || ['GET', 'HEAD'].includes(asked.method)) throw error;
+    throw new Error(
+      `${errorText(error)}\nThe request may have been applied. Check its result before you repeat it.`,
+      { cause: error },
+    );
+  });
+}
+
+/** Resolves with the JSON of the answer. Rejects with an `HttpError`, and if there is no answer. */
+export async function askJson<T>(host: DaemonHost, asked: DaemonRequest): Promise<T> {
+  const { status, body } = await askHost(host, asked);
+  if (status >= 300) throw new HttpError(status, messageIn(body));
+  const text = body.toString().trim();
+  return (text === '' ? {} : JSON.parse(text)) as T;
+}
+
+const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
+
+/** Finds the daemon. Docker's context counts if natswarm is behind it; rejects if a variable leads to an engine without natswarm. */
+export async function findHost(flag: string | undefined): Promise<DaemonHost> {
+  const host = await withTunnel(await withFailover(hostFrom(flag)));
+  if (host.from !== 'DOCKER_HOST' && host.isGuess === undefined) return host;
+  const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
+  if (status !== 404) return host;
+  if (host.isGuess === true) return { url: defaultHost, from: 'the default' };
+  throw new Error(
+    `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
+  );
+}
+
+/** Resolves with the answer's body. Rejects with the daemon's error. */
+export async function askDaemon(
+  flag: string | undefined,
+  path: string,
+  method: 'GET' | 'POST' | 'DELETE',
+  given?: object,
+): Promise<Buffer> {
+  const host = await findHost(flag);
+  const { status, body } = await askHost(host, { method, path, body: given });
+  if (status < 300) return body;
+  const said = messageIn(body);
+  if (status === 404 && said === 'page not found') throw new Error(notThere(host));
+  throw new Error(said);
+}
+
+export const askDaemonJson = async <T>(...asked: Parameters<typeof askDaemon>): Promise<T> =>
+  JSON.parse(String(await askDaemon(...asked))) as T;
+
+const notThere = ({ url, from }: DaemonHost): string =>
+  `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +
+  'select another daemon with --host, or upgrade it';
+
+export function messageIn(body: Buffer): string {
+  try {
+    return (JSON.parse(body.toString()) as { message: string }).message;
+  } catch {
+    return body.toString().slice(0, 1_000);
+  }
+}

@@ -1,0 +1,155 @@
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { errorText } from '../domain/errors.ts';
+import { entryIn } from '../domain/maps.ts';
+import { type Clock, pause, systemClock, timeoutSignal } from '../lib/clock.ts';
+import { firstToEnd } from '../lib/scopes.ts';
+import { connectTo, type DaemonHost, defaultSocket } from './host.ts';
+import {
+  afterReport,
+  type KnownServer,
+  knownServers,
+  otherManagers,
+  type SwarmReport,
+} from './known-servers.ts';
+import { SshConnection } from './ssh.ts';
+import { destinationOf, isSsh, sshAddress } from './ssh-address.ts';
+import { withTunnel } from './tunnel.ts';
+
+/** How long the context's manager is the only one tried. */
+const headStartMs = 2_000;
+/** A manager's report waits for a leader, which matters only if there is another manager to choose. */
+const timeoutMs = { ping: 8_000, report: 20_000, ownReport: 1_000 } as const;
+
+type Attempt<T> = (signal: AbortSignal) => Promise<T>;
+
+/**
+ * Resolves with the first success, and aborts the other attempts. The fallbacks start when the preferred attempt has failed or used
+ * its head start; it continues, because it may be waiting for a password. Rejects with an `AggregateError`, in the attempts' order.
+ */
+export async function firstSuccess<T>(
+  clock: Clock,
+  preferred: Attempt<T>,
+  fallbacks: readonly Attempt<T>[],
+): Promise<T> {
+  const done = new AbortController();
+  const first = preferred(done.signal);
+  const isNeeded = Promise.race([
+    first.then(
+      () => false,
+      () => true,
+    ),
+    pause(clock, headStartMs, done.signal).then(() => !done.signal.aborted),
+  ]);
+  const others = fallbacks.map(async (attempt) =>
+    (await isNeeded) ? attempt(done.signal) : first,
+  );
+  return Promise.any([first, ...others]).finally(() => done.abort());
+}
+
+const selected = new Map<string, Promise<DaemonHost>>();
+
+/**
+ * Replaces the unreachable, isolated or demoted manager of a Docker context with another recorded one. A command selects its manager once, before its
+ * first request, so no request is ever repeated. A host from a flag or a variable is never replaced.
+ */
+export async function withFailover(
+  host: DaemonHost,
+  { needsDaemon = true } = {},
+): Promise<DaemonHost> {
+  const isContext = host.isGuess !== undefined;
+  if (!isContext || !isSsh(host.url)) return host;
+  return entryIn(selected, host.url, () => select(host, needsDaemon));
+}
+
+async function select(host: DaemonHost, needsDaemon: boolean): Promise<DaemonHost> {
+  const address = sshAddress(host.url);
+  const all = knownServers().all();
+  const own = all.find(({ destination }) => destination === destinationOf(address));
+  if (own === undefined || (address.socket ?? defaultSocket) !== defaultSocket) return host;
+  const others = otherManagers(all, own);
+  let failure = `${own.destination} (${host.from}) is not responding`;
+  let isUp = false;
+  const preferred: Attempt<KnownServer> = async (signal) => {
+    try {
+      await SshConnection.to(address, { signal });
+      if (!needsDaemon) return own;
+      const tunnel = await withTunnel(host);
+      const limitMs = others.length > 0 ? timeoutMs.report : timeoutMs.ownReport;
+      const report = reportOf(own, tunnel, signal, limitMs).catch(() => undefined);
+      await read(tunnel, '/_ping', signal, timeoutMs.ping);
+      isUp = true;
+      failure = `${own.destination} (${host.from}) is not a manager with a leader`;
+      if ((await report)?.Cluster === undefined) throw new Error(failure);
+      return own;
+    } catch (error) {
+      if (!signal.aborted) failure = errorText(error);
+      throw error;
+    }
+  };
+  const fallbacks = others.map((server) => (signal: AbortSignal) => standIn(server, signal));
+  const server = await firstSuccess(systemClock, preferred, fallbacks).catch(
+    ({ errors }: AggregateError) => {
+      // without a better one it is used, so that it can be diagnosed
+      if (isUp) return own;
+      const [first, ...rest] = errors.map(errorText);
+      const lines = [first, ...rest.map((text) => `Failover failed: ${text}`)];
+      if (rest.length > 0)
+        lines.push(`To use a manager that needs a password, ${switching('USER@HOST')}.`);
+      throw new Error(lines.join('\n'));
+    },
+  );
+  if (server === own) return host;
+  process.stderr.write(
+    `Warning: ${failure}\nUsing the manager ${server.destination}. To point docker at it, ${switching(server.destination)}.\n`,
+  );
+  return hostOf(server);
+}
+
+const switching = (destination: string): string =>
+  `switch the Docker context with "natswarm node add ${destination} --init"`;
+
+const hostOf = ({ destination }: KnownServer): DaemonHost => ({
+  url: `ssh://${destination}${defaultSocket}`,
+  from: 'a recorded manager',
+});
+
+/** Logs in without prompts, because several logins run at once. */
+async function standIn(server: KnownServer, signal: AbortSignal): Promise<KnownServer> {
+  await SshConnection.to(sshAddress(server.destination), { isBatch: true, signal });
+  const report = await reportOf(server, await withTunnel(hostOf(server)), signal, timeoutMs.report);
+  if (report?.NodeID === server.nodeId && report.Cluster !== undefined) return server;
+  throw new Error(`${server.destination} is not a manager of this swarm with a leader`);
+}
+
+/** Resolves with the JSON of the response, if it has any. */
+async function read(
+  host: DaemonHost,
+  path: string,
+  scope: AbortSignal,
+  limitMs: number,
+): Promise<unknown> {
+  const signal = firstToEnd([scope, timeoutSignal(limitMs)]);
+  const request = get({ path, signal, createConnection: () => connectTo(host) });
+  const [response] = await once(request, 'response').catch(() => {
+    throw new Error(
+      `cannot reach the daemon at ${host.url} (${host.from}): no response; is natswarm running?`,
+    );
+  });
+  request.on('error', () => undefined);
+  return json(response as IncomingMessage).catch(() => undefined);
+}
+
+/** Reads `/info`, and updates the record. Resolves with undefined if the daemon responds with an error. */
+async function reportOf(
+  server: KnownServer,
+  host: DaemonHost,
+  scope: AbortSignal,
+  limitMs: number,
+): Promise<SwarmReport | undefined> {
+  const info = (await read(host, '/info', scope, limitMs)) as { Swarm?: SwarmReport } | undefined;
+  const report = info?.Swarm;
+  if (report !== undefined) knownServers().update((all) => afterReport(all, server, report));
+  return report;
+}

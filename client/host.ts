@@ -1,0 +1,124 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { connect as connectPlain, type Socket } from 'node:net';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
+import type { Command } from 'commander';
+import { errorText } from '../domain/errors.ts';
+import { parseJson } from '../lib/parse-json.ts';
+
+export interface DaemonHost {
+  /** `unix:///PATH`, `tcp://ADDRESS:PORT` or `ssh://[USER@]HOST[:PORT][/PATH]`. */
+  readonly url: string;
+  /** Where the address comes from, for messages. */
+  readonly from: string;
+  /** Set for docker's context. If true, it may be this machine's plain engine, and natswarm's default socket is used instead. */
+  readonly isGuess?: boolean;
+  readonly tls?: Tls;
+  /** The local socket that leads to the daemon over SSH. */
+  readonly tunnel?: string;
+}
+interface Tls {
+  /** Contains `ca.pem`, `cert.pem` and `key.pem`, as far as they are needed. */
+  readonly dir: string;
+  readonly isUnchecked?: boolean;
+}
+type Env = Readonly<Record<string, string | undefined>>;
+
+export const defaultSocket = '/run/natswarm.sock';
+export const defaultHost = `unix://${defaultSocket}`;
+
+/** For every command that sends requests to a daemon. */
+export const hostFlag = [
+  '-H, --host <URL>',
+  'daemon to connect to: unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST',
+] as const;
+
+/** Returns a function that adds a subcommand with that flag. */
+export const daemonCommandsOf =
+  (parent: Command) =>
+  (name: string, description: string): Command =>
+    parent
+      .command(name)
+      .description(description)
+      .option(...hostFlag);
+
+/** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
+export function hostFrom(flag: string | undefined, env: Env = process.env): DaemonHost {
+  const given = flag?.trim() ?? '';
+  if (given !== '') return withTls({ url: urlOf(given), from: '--host' }, env);
+  // the daemon's own setting, which may contain several
+  const ours = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
+  const own = ours.find((url) => !url.startsWith('tcp:') && url !== '') ?? ours.find(Boolean);
+  if (own !== undefined) return withTls({ url: urlOf(own), from: 'NATSWARM_HOST' }, env);
+  const docker = env['DOCKER_HOST']?.trim() ?? '';
+  if (docker !== '') return withTls({ url: urlOf(docker), from: 'DOCKER_HOST' }, env);
+  return contextHost(env) ?? { url: defaultHost, from: 'the default' };
+}
+
+const urlOf = (text: string): string => (text.startsWith('/') ? `unix://${text}` : text);
+
+const dockerDir = (env: Env): string => env['DOCKER_CONFIG'] || join(homedir(), '.docker');
+
+/** Interprets these variables like the docker CLI. */
+function withTls(host: DaemonHost, env: Env): DaemonHost {
+  const isChecked = (env['DOCKER_TLS_VERIFY'] ?? '') !== '';
+  if (!host.url.startsWith('tcp:') || (!isChecked && (env['DOCKER_TLS'] ?? '') === '')) return host;
+  const dir = env['DOCKER_CERT_PATH'] || dockerDir(env);
+  return { ...host, tls: { dir, isUnchecked: !isChecked } };
+}
+
+/** The address in docker's current context; undefined for the default context. */
+function contextHost(env: Env): DaemonHost | undefined {
+  const dir = dockerDir(env);
+  const read = (file: string): unknown => {
+    try {
+      return existsSync(file) ? parseJson(readFileSync(file, 'utf8')) : undefined;
+    } catch (error) {
+      throw new Error(`${file}: ${errorText(error)}`, { cause: error });
+    }
+  };
+  const config = read(join(dir, 'config.json')) as { readonly currentContext?: string } | undefined;
+  const name = env['DOCKER_CONTEXT'] || config?.currentContext || 'default';
+  if (name === 'default') return undefined;
+  const id = createHash('sha256').update(name).digest('hex');
+  const meta = read(join(dir, 'contexts', 'meta', id, 'meta.json')) as
+    | { readonly Endpoints?: { readonly docker?: { Host?: string; SkipTLSVerify?: boolean } } }
+    | undefined;
+  const { Host: url, SkipTLSVerify: isUnchecked = false } = meta?.Endpoints?.docker ?? {};
+  if (!url)
+    throw new Error(
+      `context "${name}": context not found; run "docker context ls" to list contexts`,
+    );
+  const tlsDir = join(dir, 'contexts', 'tls', id, 'docker');
+  const tls = existsSync(tlsDir) || isUnchecked ? { tls: { dir: tlsDir, isUnchecked } } : {};
+  const isGuess = url.startsWith('unix:') && !env['DOCKER_CONTEXT'];
+  return { url, from: `docker’s context "${name}"`, isGuess, ...tls };
+}
+
+/** Connects to the daemon, for `createConnection` of Node's requests. Throws for an address of another kind. */
+export function connectTo({ url, from, tls, tunnel }: DaemonHost): Socket {
+  if (tunnel !== undefined) return connectPlain({ path: tunnel });
+  if (url.startsWith('unix:///')) return connectPlain({ path: url.slice('unix://'.length) });
+  const [, bracketed, name, port] = /^tcp:\/\/(?:\[(.+)\]|([^:/]+)):(\d+)\/?$/.exec(url) ?? [];
+  const host = bracketed ?? name;
+  if (host === undefined || port === undefined)
+    throw new Error(
+      `"${url}" (${from}) is not a supported daemon address: use --host unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST`,
+    );
+  if (tls === undefined) return connectPlain({ host, port: Number(port), allowHalfOpen: true });
+  const file = (kind: string): object => {
+    const path = join(tls.dir, `${kind}.pem`);
+    return existsSync(path) ? { [kind]: readFileSync(path) } : {};
+  };
+  return connectTls({
+    host,
+    port: Number(port),
+    ...(/[a-z]/i.test(host) && !host.includes(':') && { servername: host }),
+    rejectUnauthorized: tls.isUnchecked !== true,
+    ...file('ca'),
+    ...file('cert'),
+    ...file('key'),
+  });
+}

@@ -1,0 +1,49 @@
+import { request } from 'node:http';
+import { entryIn } from '../domain/maps.ts';
+import { timeoutSignal } from '../lib/clock.ts';
+import { type DaemonHost, defaultSocket } from './host.ts';
+import { outcomeOf, SshConnection } from './ssh.ts';
+import { destinationOf, isSsh, sshAddress } from './ssh-address.ts';
+
+const tunnels = new Map<string, Promise<string>>();
+const probeMs = 5_000;
+
+/** Opens the tunnel of an `ssh://` host; returns other hosts unchanged. */
+export async function withTunnel(host: DaemonHost, socket = defaultSocket): Promise<DaemonHost> {
+  if (!isSsh(host.url)) return host;
+  return { ...host, tunnel: await entryIn(tunnels, host.url + socket, () => open(host, socket)) };
+}
+
+async function open({ url, from }: DaemonHost, usualSocket: string): Promise<string> {
+  const address = sshAddress(url);
+  const { socket = usualSocket } = address;
+  const ssh = await SshConnection.to(address);
+  const forwarded = await ssh.forward(socket);
+  if (!(await isRefused(forwarded))) return forwarded;
+  // sshd does not report why
+  const fails = async (test: string): Promise<boolean> =>
+    (await outcomeOf(ssh.start(['test', test, socket]))).code === 1;
+  const failure = (cause: string): Error =>
+    new Error(`cannot reach the daemon at ${url} (${from}): ${cause}`);
+  if (await fails('-S'))
+    throw failure(
+      `${socket} does not exist there; start natswarm, or install it with "natswarm node add ${destinationOf(address)}"`,
+    );
+  if (!(await fails('-w'))) return ssh.relay(socket);
+  if ((await outcomeOf(ssh.sudo(['true']))).code === 0)
+    return ssh.relay(socket, (argv) => ssh.sudo(argv));
+  throw failure(
+    `permission denied on ${socket}; log in as root, or add the user to the docker group there`,
+  );
+}
+
+const isRefused = (socketPath: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const signal = timeoutSignal(probeMs);
+    request({ socketPath, method: 'HEAD', path: '/_ping', agent: false, signal }, (response) => {
+      response.destroy();
+      resolve(false);
+    })
+      .on('error', () => resolve(!signal.aborted))
+      .end();
+  });

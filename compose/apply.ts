@@ -1,0 +1,75 @@
+import { userMessage } from '../client/user-message.ts';
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { renewContents } from './contents.ts';
+import { converged } from './convergence.ts';
+import type { Fields } from './kept-fields.ts';
+import { partsOf, prunedServices } from './parts.ts';
+import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
+import type { StackApi } from './stack-api.ts';
+
+/** Limit for the way back of a stack that does not run, ms. */
+const waitMs = 600_000;
+
+interface Applying {
+  readonly prune?: boolean;
+  readonly detach?: boolean;
+  readonly timeout: number;
+  readonly rollbackOnFailure?: boolean;
+  readonly send: (part: Fields) => Promise<void>;
+  /** Removes the files with the contents of secrets. */
+  readonly removeFiles: () => void;
+  /** Takes the message for an interruption from now on; `hold` delays it until the next step. */
+  readonly interruption: Readonly<Record<'hold' | 'enter', (message: string) => void>>;
+  readonly say: (line: string) => void;
+  readonly warn: (line: string) => void;
+}
+
+/** Submits a stack, and waits until it runs. */
+export async function applyStack(api: StackApi, content: Fields, options: Applying): Promise<void> {
+  const { send, removeFiles, interruption, detach, rollbackOnFailure, say, warn } = options;
+  const { stack } = api;
+  const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
+  const pruned = options.prune === true ? await prunedServices(api, content) : [];
+  try {
+    interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
+    await renewContents(api, content, before !== undefined);
+    for (const service of pruned)
+      await (before === undefined ? remove(api, service, options) : suspend(api, service));
+    for (const part of partsOf(content)) await send(part);
+    // secrets must not stay on the disk while the command waits
+    removeFiles();
+    interruption.enter(
+      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${stack}" to check progress.`,
+    );
+    if (detach === true) return;
+    await converged(api, options.timeout, say, { ignored: pruned });
+  } catch (error) {
+    if (before === undefined) throw error;
+    warn(`natswarm: ${userMessage(error)}`);
+    interruption.enter(`Interrupted; stack ${stack} may be partially rolled back.`);
+    throw new Error(await undo(api, before, options), { cause: error });
+  }
+  if (before !== undefined) for (const service of pruned) await remove(api, service, options);
+}
+
+async function remove(
+  api: StackApi,
+  { ID, Spec }: ApiService,
+  { say, warn }: Applying,
+): Promise<void> {
+  say(`Removing service ${Spec.Name}`);
+  const reply = await api.send<{ readonly Warnings?: readonly string[] }>(
+    'DELETE',
+    `/services/${ID}`,
+  );
+  for (const line of reply.Warnings ?? []) warn(`Warning: ${line}`);
+}
+
+/** Resolves with the outcome when the tasks of the failed deploy have stopped. */
+async function undo(api: StackApi, before: StackBefore, { say }: Applying): Promise<string> {
+  const failures = await rollBack(api, before, say);
+  await converged(api, waitMs, say, { isRollback: true });
+  return failures.length === 0
+    ? `${api.stack} was rolled back`
+    : [`${api.stack} was only partly rolled back:`, ...failures].join('\n  ');
+}

@@ -1,0 +1,150 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { dockerAt } from './stack-deploy.ts';
+import { type ComposeProject, variablesOf } from './stack-file.ts';
+
+export interface ComposeOptions {
+  readonly file?: readonly string[];
+  readonly envFile?: readonly string[];
+  readonly profile?: readonly string[];
+}
+
+export interface ReadProject {
+  readonly project: ComposeProject;
+  /** Values of the variables that secrets and configs name. */
+  readonly values: Readonly<Record<string, string>>;
+  readonly projectDir: string;
+  readonly warnings: readonly string[];
+}
+
+/** How Docker Compose is started here. */
+export type Program = readonly [string, ...string[]];
+const programs: readonly Program[] = [['docker', 'compose'], ['docker-compose']];
+
+const howToInstall =
+  'Install docker-compose-plugin from Docker’s package repository, or save the binary from ' +
+  'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
+  'docker stack deploy and natswarm plan read stack files without it.';
+
+interface Answer {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+async function run(
+  [program, ...first]: Program,
+  args: readonly string[],
+  env = process.env,
+): Promise<Answer> {
+  const child = spawn(program, [...first, ...args], { env, stdio: ['inherit', 'pipe', 'pipe'] });
+  const [stdout, stderr, [code]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'close'),
+  ]);
+  return { code: code as number, stdout, stderr };
+}
+
+/** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
+export async function findCompose(): Promise<Program> {
+  // without the plugin, the docker CLI contacts its daemon, which may take an SSH login
+  const env = { ...process.env, ...dockerAt({ url: 'unix:///dev/null' }) };
+  let found = 'which is not installed';
+  for (const program of programs) {
+    const { code, stdout } = await run(program, ['version', '--short'], env).catch(() => ({
+      code: 1,
+      stdout: '',
+    }));
+    if (code !== 0) continue;
+    if (!/^v?(?:1\.|2\.(?:1?\d|2[0-5])\.)/.test(stdout)) return program;
+    found = `and ${program.join(' ')} is version ${stdout.trim()}`;
+  }
+  throw new Error(
+    `natswarm deploy reads compose files with Docker Compose 2.26 or newer, ${found}. ${howToInstall}`,
+  );
+}
+
+/** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
+export async function readProject(
+  compose: Program,
+  { file = [], envFile = [], profile = [] }: ComposeOptions,
+  name: string | undefined,
+  scratchDir: string,
+): Promise<ReadProject> {
+  const projectDir = projectDirOf(file);
+  const common = envFile.flatMap((one) => ['--env-file', one]);
+  const chosen = [
+    ...file.flatMap((one) => ['--file', one]),
+    ...profile.flatMap((one) => ['--profile', one]),
+    ...(name === undefined ? [] : ['--project-name', composeName(name)]),
+  ];
+  // services of a swarm may have what containers of one machine cannot, such as a container_name and replicas
+  const print = ['config', '--format', 'json', '--no-consistency'];
+  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print]);
+  const lines = stderr.split('\n').flatMap((line) => plainLine(line));
+  if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
+  const project = JSON.parse(stdout) as ComposeProject;
+  const variables = variablesOf(project);
+  if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
+  // Compose does not print these values, but it fills them into any file of the same folder
+  const asked = join(scratchDir, 'values.json');
+  const texts = variables.map((one) => [one, `\${${one}?a secret or config needs it}`]);
+  const question = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
+  writeFileSync(asked, JSON.stringify(question));
+  const place = ['--project-directory', projectDir, '--file', asked];
+  const filled = await run(compose, [...common, ...place, ...print]);
+  if (filled.code !== 0) throw new Error(filled.stderr.split('\n').flatMap(plainLine).join('\n'));
+  const { 'x-values': values } = JSON.parse(filled.stdout) as {
+    readonly 'x-values': Readonly<Record<string, string>>;
+  };
+  return { project, values, projectDir, warnings: lines };
+}
+
+/** Compose allows fewer names than stacks have. */
+const composeName = (stack: string): string =>
+  stack
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9_-]/g, '-')
+    .replace(/^[_-]+/, '') || 'stack';
+
+/** Takes the message out of a line of Compose's log. */
+function plainLine(line: string): readonly string[] {
+  const message = / level=\w+ msg="(.*)"$/.exec(line)?.[1];
+  const plain = message === undefined ? line.trim() : message.replaceAll(/\\(["\\])/g, '$1');
+  return plain === '' || plain.includes('attribute `version` is obsolete') ? [] : [plain];
+}
+
+/** Adds what Compose's messages leave open. */
+const plainError = (said: string, code: number): string =>
+  said.replace(
+    'no configuration file provided: not found',
+    `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,
+  ) + lineIn(said) || `docker compose config exited with code ${code}`;
+
+/** The line that a message is about, with tabs and the like as one can see them. */
+function lineIn(said: string): string {
+  const file = /failed to parse (\/.+?): /.exec(said)?.[1];
+  const number = Number(/ at L(\d+)|line (\d+): (?!line)/.exec(said)?.slice(1).find(Boolean));
+  const line = file && existsSync(file) && readFileSync(file, 'utf8').split('\n')[number - 1];
+  if (!line) return '';
+  const visible = JSON.stringify(line.trimEnd()).replaceAll('\u00a0', '\\u00a0');
+  return `\nLine ${number} is ${visible}${line.includes('\t') ? ', where \\t is a tab: indent with spaces' : ''}`;
+}
+
+const usualNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+
+/** The folder of the first file, where Compose also reads `.env`. */
+function projectDirOf([
+  first = process.env['COMPOSE_FILE']?.split(process.env['COMPOSE_PATH_SEPARATOR'] || ':')[0],
+]: readonly string[]): string {
+  if (first === '-') return process.cwd();
+  if (first !== undefined) return dirname(resolve(first));
+  for (let dir = process.cwd(); ; dir = dirname(dir)) {
+    if (usualNames.some((name) => existsSync(join(dir, name)))) return dir;
+    if (dir === dirname(dir)) return process.cwd();
+  }
+}

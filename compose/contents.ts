@@ -1,0 +1,22 @@
+import { readFileSync } from 'node:fs';
+import type { ApiObject } from '../domain/model/docker-api.ts';
+import { isRecord } from '../domain/same-data.ts';
+import type { Fields } from './kept-fields.ts';
+import type { StackApi } from './stack-api.ts';
+
+/** Gives secrets and configs new content under their old names, which `docker stack deploy` refuses. With `keep`, the old content can be restored. */
+export async function renewContents(api: StackApi, stack: Fields, keep: boolean): Promise<void> {
+  for (const noun of ['secrets', 'configs'] as const) {
+    const wanted = Object.entries((stack[noun] ?? {}) as Readonly<Record<string, Fields>>);
+    if (wanted.length === 0) continue;
+    const known = new Set((await api.list<ApiObject>(noun)).map(({ Spec }) => Spec?.Name));
+    for (const [key, one] of wanted) {
+      const { name = `${api.stack}_${key}`, file } = isRecord(one) ? one : {};
+      if (typeof file !== 'string' || !known.has(String(name))) continue;
+      const Data = readFileSync(file).toString('base64');
+      // only services of this deploy get it, once, with whatever else changes
+      const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&keep=${keep}`;
+      await api.send('POST', path, { Name: name, Labels: {}, Data });
+    }
+  }
+}

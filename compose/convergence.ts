@@ -1,0 +1,105 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
+import { progressOf } from './progress.ts';
+import type { StackApi } from './stack-api.ts';
+import { userMessage } from '../client/user-message.ts';
+import { failureReport, type Named } from './failure.ts';
+
+const everyMs = 500;
+/** For so long a result has to last, as with Docker's client: an update may begin late, and a task may end soon. */
+const stableMs = 5_000;
+/** Pipelines end programs that print nothing for long. */
+const silenceMsMax = 30_000;
+
+interface Goal {
+  /** A completed rollback is the wanted result, and all replaced tasks must have stopped. */
+  readonly isRollback?: boolean;
+  readonly ignored?: readonly ApiService[];
+}
+
+/** Resolves when all services of the stack are as wanted. Rejects when one has failed, or is not after `limitMs`. */
+export async function converged(
+  api: StackApi,
+  limitMs: number,
+  say: (line: string) => void,
+  goal: Goal,
+): Promise<void> {
+  const last = new Map<string, string>();
+  const said = new Set<string>();
+  const start = Date.now();
+  let saidAt = start;
+  const tell = (line: string): void => {
+    say(line);
+    saidAt = Date.now();
+  };
+  let result = '';
+  let since = start;
+  for (;;) {
+    const all = await progress(api, goal);
+    for (const [name, { state, text }] of all) {
+      const line = `${name}: ${text}`;
+      // a task that is tried again and again goes through the same states
+      if (last.get(name) !== line && !(state === 'waiting' && said.has(line))) tell(line);
+      last.set(name, line);
+      said.add(line);
+    }
+    const open = all.filter(([, { state }]) => state !== 'done');
+    const failed = open.filter(([, { state }]) => state === 'failed');
+    const hasFailed = failed.length > 0 && (!goal.isRollback || failed.length === open.length);
+    const now = hasFailed ? 'failed' : open.length === 0 ? 'done' : 'waiting';
+    if (now !== result) since = Date.now();
+    result = now;
+    const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
+    if (isStable && now === 'done') return;
+    if (isStable) throw new Error(await failureReport(api, 'failed', failed));
+    const waited = `${Math.round((Date.now() - start) / 1_000)} s`;
+    if (Date.now() - start >= limitMs && now !== 'done')
+      throw new Error(await failureReport(api, `did not converge within ${waited}`, open));
+    if (Date.now() - saidAt >= silenceMsMax)
+      tell(`after ${waited} still waiting for ${open.map(([name]) => name).join(', ')}`);
+    await wait(everyMs);
+  }
+}
+
+/** While no manager responds, the swarm counts as waiting: that is not a failure of the stack. */
+async function progress(
+  api: StackApi,
+  { isRollback = false, ignored = [] }: Goal,
+): Promise<readonly Named[]> {
+  try {
+    const [services, tasks] = await Promise.all([
+      api.list<ApiService>('services'),
+      api.list<ApiTask>('tasks'),
+    ]);
+    const isStopping = ({ DesiredState = '', Status }: ApiTask): boolean =>
+      Status.State === 'running' && /^(shutdown|remove)$/.test(DesiredState);
+    const nodes =
+      isRollback && tasks.some(isStopping) ? await api.get<readonly ApiNode[]>('/nodes') : [];
+    const stopping = nodes
+      .filter(
+        ({ ID, Status }) =>
+          Status.State === 'ready' && tasks.some((task) => task.NodeID === ID && isStopping(task)),
+      )
+      .map(
+        ({ ID, Description }): Named => [
+          Description?.Hostname ?? ID,
+          { state: 'waiting', text: 'stopping tasks' },
+        ],
+      );
+    return services
+      .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
+      .map(
+        (service): Named => [
+          service.Spec.Name,
+          progressOf(
+            service,
+            tasks.filter(({ ServiceID }) => ServiceID === service.ID),
+            isRollback,
+          ),
+        ],
+      )
+      .concat(stopping);
+  } catch (error) {
+    return [['the swarm', { state: 'waiting', text: userMessage(error) }]];
+  }
+}

@@ -1,0 +1,87 @@
+import { once } from 'node:events';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { askHost, openRequest } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
+
+export type Noun = 'service' | 'network' | 'secret' | 'config';
+
+/** A change that a client of Docker's API requested. */
+export interface RehearsedCall {
+  readonly noun: Noun;
+  readonly verb: 'create' | 'update' | 'remove';
+  /** ID or name of the object in the request; '' for a new one. */
+  readonly word: string;
+  /** The client's API version. */
+  readonly apiVersion: string;
+  readonly body: unknown;
+}
+
+const target =
+  /^(?:\/v([\d.]+))?\/(service|network|secret|config)s(?:\/([^/?]+))?(\/update)?(?:\?.*)?$/;
+
+/** Docker's API for a dry run: the client reads the daemon's objects, and its changes are recorded instead of carried out. */
+export class Rehearsal {
+  readonly steps: RehearsedCall[] = [];
+  readonly #daemon: DaemonHost;
+  readonly #server: Server;
+
+  constructor(daemon: DaemonHost) {
+    this.#daemon = daemon;
+    this.#server = createServer((req, res) => {
+      this.#answer(req, res).catch((error: unknown) => {
+        if (!res.headersSent) send(res, 500, { message: String(error) });
+        else res.destroy();
+      });
+    });
+  }
+
+  /** Rejects if the socket cannot be created. */
+  async listen(path: string): Promise<void> {
+    await once(this.#server.listen(path), 'listening');
+  }
+  close(): void {
+    this.#server.close();
+    this.#server.closeAllConnections();
+  }
+
+  async #answer(req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const [, apiVersion = '', noun, word = ''] = target.exec(req.url ?? '') ?? [];
+    const isLook = req.method === 'GET' || req.method === 'HEAD';
+    if (isLook && word === '' && (noun === 'secret' || noun === 'config'))
+      return this.#list(noun, req, res);
+    if (isLook) return this.#forward(req, res);
+    if (noun === undefined)
+      return send(res, 501, { message: `${req.url} is not supported in a dry run` });
+    const isNew = word === 'create';
+    const verb = isNew ? 'create' : req.method === 'DELETE' ? 'remove' : 'update';
+    const body = verb === 'remove' ? undefined : await json(req);
+    this.steps.push({ noun: noun as Noun, verb, word: isNew ? '' : word, apiVersion, body });
+    const ID = idOf(this.steps.length);
+    send(res, isNew ? 201 : 200, isNew ? { ID, Id: ID } : {});
+  }
+
+  /** Clients read secrets and configs after they have created them. */
+  async #list(noun: Noun, req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const asked = { method: 'GET', path: req.url ?? '' };
+    const { status, body } = await askHost(this.#daemon, asked);
+    const found: unknown = JSON.parse(body.toString());
+    const made = this.steps.flatMap(({ noun: of, verb, body: Spec }, i) =>
+      of === noun && verb === 'create' ? [{ ID: idOf(i + 1), Spec }] : [],
+    );
+    send(res, status, Array.isArray(found) ? [...found, ...made] : found);
+  }
+
+  async #forward(req: IncomingMessage, res: ServerResponse): Promise<void> {
+    const { method = 'GET', url: path = '', headers } = req;
+    const response = await openRequest(this.#daemon, { method, path, headers });
+    response.pipe(res.writeHead(response.statusCode ?? 502, response.headers));
+  }
+}
+
+const idOf = (step: number): string => `planned-${step}`;
+
+function send(res: ServerResponse, status: number, body: unknown): void {
+  res.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+}

@@ -1,0 +1,126 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { errorText } from '../domain/errors.ts';
+import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
+import { sameData } from '../domain/same-data.ts';
+import { restartLabel } from '../domain/spec/compose-labels.ts';
+import { volumeLabels } from '../domain/spec/volume-labels.ts';
+import type { StackApi } from './stack-api.ts';
+
+const contents = ['secrets', 'configs', 'networks'] as const;
+const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
+const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
+
+/** What a stack consisted of. */
+export interface StackBefore {
+  readonly services: readonly ApiService[];
+  /** IDs of its secrets, configs and networks, by `noun/name`. */
+  readonly others: ReadonlyMap<string, string>;
+}
+
+export async function stackBefore(api: StackApi): Promise<StackBefore> {
+  const services = await api.list<ApiService>('services');
+  const lists = await Promise.all(
+    contents.map(async (noun) =>
+      (await api.list<ApiObject>(noun)).map(
+        (one) => [`${noun}/${nameOf(one)}`, idOf(one)] as const,
+      ),
+    ),
+  );
+  return { services, others: new Map(lists.flat()) };
+}
+
+const update = (
+  api: StackApi,
+  { ID, Version }: ApiService,
+  spec: object,
+  query = '',
+): Promise<void> =>
+  api.send('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
+
+/**
+ * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
+ * or pinned images. Jobs are left alone, because an update would run them.
+ */
+export async function suspend(api: StackApi, service: ApiService): Promise<void> {
+  const { Spec: spec } = service;
+  if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) return;
+  const kept: readonly string[] = [volumeLabels.policy, volumeLabels.anonymous, restartLabel];
+  const labels = Object.entries(spec.Labels ?? {}).filter(
+    ([name]) => !name.startsWith('natswarm.') || kept.includes(name),
+  );
+  const stopped = spec.Mode.Replicated
+    ? { Mode: { Replicated: { Replicas: 0 } } }
+    : { TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints: ['node.id==pruned'] } } };
+  await update(api, service, {
+    ...spec,
+    ...stopped,
+    Labels: Object.fromEntries(labels),
+    EndpointSpec: {},
+  });
+}
+
+/** Autoscaling changes the number of replicas without an update. */
+const isSameSpec = (spec: ApiService['Spec'], other: ApiService['Spec'] | undefined): boolean => {
+  const autoscales = Object.keys(spec.Labels ?? {}).some((name) =>
+    name.startsWith('natswarm.scale.'),
+  );
+  return sameData(spec, autoscales ? { ...other, Mode: spec.Mode } : other);
+};
+
+/** Restores the stack's services, secrets and configs, and removes what is new. Resolves with the steps that failed. */
+export async function rollBack(
+  api: StackApi,
+  before: StackBefore,
+  say: (line: string) => void,
+): Promise<readonly string[]> {
+  const failures: string[] = [];
+  const step = (name: string, result: string, work: Promise<void>): Promise<unknown> =>
+    work.then(
+      () => say(`${name}: ${result}`),
+      (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
+    );
+  const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
+  // services that hold ports come first: the others may need those back
+  const rank = ({ ID, Spec }: ApiService): number =>
+    !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
+  for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
+    (a, b) => rank(a) - rank(b),
+  )) {
+    const spec = old.get(ID);
+    if (spec === undefined) await step(Spec.Name, 'removed', api.send('DELETE', `/services/${ID}`));
+    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
+  }
+  for (const noun of contents)
+    for (const object of await api.list<ApiObject>(noun)) {
+      const Name = nameOf(object);
+      const id = before.others.get(`${noun}/${Name}`);
+      const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&restore=${id}`;
+      if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
+      else if (id !== idOf(object)) await step(Name, 'restored', api.send('POST', path, { Name }));
+    }
+  return failures;
+}
+
+/** The swarm's own rollback restores credentials and pinned images, and waits for no gate or window. */
+async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
+  const present = await api.get<ApiService>(`/services/${id}`);
+  if (!isSameSpec(spec, present.Spec))
+    await update(
+      api,
+      present,
+      spec,
+      isSameSpec(spec, present.PreviousSpec) ? '&rollback=previous' : '',
+    );
+}
+
+/** Networks are in use until the last task of the removed services has ended. */
+async function remove(api: StackApi, path: string): Promise<void> {
+  for (let tries = 30; ; tries--) {
+    try {
+      return await api.send('DELETE', path);
+    } catch (error) {
+      if (tries === 0) throw error;
+      await wait(1_000);
+    }
+  }
+}

@@ -1,0 +1,352 @@
+import { devicesOf } from '../domain/spec/access-labels.ts';
+import { isExpandable } from '../domain/spec/container.ts';
+import { isSecurityOption } from '../domain/spec/engine-labels.ts';
+import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
+import { mountsOf, type ServiceMounts } from './mounts.ts';
+import { type ComposePort, portsOf } from './ports.ts';
+
+type Texts = Readonly<Record<string, string>>;
+interface Amounts {
+  readonly cpus?: number | string;
+  readonly memory?: string;
+  readonly pids?: number;
+  readonly devices?: unknown;
+}
+interface Dependency {
+  readonly condition: string;
+  readonly required?: boolean;
+  readonly restart?: boolean;
+}
+interface FileUse {
+  readonly source: string;
+  readonly target?: string;
+  /** Octal. */
+  readonly mode?: string;
+}
+
+/** The fields of a service that are translated, as `docker compose config` prints them. */
+export interface ComposeService extends ServiceMounts {
+  readonly image?: string;
+  readonly hostname?: string;
+  readonly group_add?: readonly string[];
+  readonly security_opt?: readonly string[];
+  readonly runtime?: string;
+  readonly ipc?: string;
+  readonly pid?: string;
+  readonly volumes_from?: readonly string[];
+  readonly build?: unknown;
+  readonly platform?: string;
+  readonly container_name?: string;
+  readonly cpus?: number | string;
+  readonly depends_on?: Readonly<Record<string, Dependency>>;
+  readonly deploy?: {
+    readonly mode?: string;
+    readonly replicas?: number;
+    readonly labels?: Texts;
+    readonly resources?: { readonly limits?: Amounts; readonly reservations?: Amounts };
+    readonly placement?: { readonly constraints?: readonly string[] };
+    readonly restart_policy?: { readonly condition?: string };
+  };
+  readonly devices?: readonly {
+    readonly source: string;
+    readonly target?: string;
+    readonly permissions?: string;
+  }[];
+  readonly environment?: Readonly<Record<string, string | null>>;
+  readonly extra_hosts?: readonly string[];
+  readonly healthcheck?: { readonly disable?: boolean };
+  readonly labels?: Texts;
+  readonly links?: readonly string[];
+  readonly mem_limit?: string;
+  readonly mem_reservation?: string;
+  readonly network_mode?: string;
+  readonly networks?: Readonly<Record<string, { readonly aliases?: readonly string[] } | null>>;
+  readonly pids_limit?: number;
+  readonly ports?: readonly ComposePort[];
+  readonly privileged?: boolean;
+  readonly restart?: string;
+  readonly scale?: number;
+  readonly secrets?: readonly FileUse[];
+  readonly configs?: readonly FileUse[];
+}
+export type ComposeServices = Readonly<Record<string, ComposeService>>;
+
+/** The only network of a service with `network_mode` `host` or `none`: its name in the stack file, and its fields. */
+export function networkOfMode(
+  name: string,
+  { network_mode: mode }: ComposeService,
+): readonly [string, Fields] | undefined {
+  if (mode === 'host') return ['network-of-the-node', { external: true, name: mode }];
+  // services cannot have the engine's network `none`
+  return mode === 'none' ? [`${name}-alone`, { internal: true }] : undefined;
+}
+
+/** Translates a service to the form of stack files. Throws for one that cannot be deployed. */
+export function stackService(
+  name: string,
+  services: ComposeServices,
+  projectDir: string | undefined,
+  note: Note,
+): Fields {
+  const service = services[name] ?? {};
+  if (service.image === undefined)
+    throw new Error(
+      `service ${name} has no image: set "image"${service.build === undefined ? '' : ', or omit --no-build'}`,
+    );
+  const kept = keptFields(service, 'services.*', note) as Fields;
+  for (const option of service.security_opt ?? [])
+    note(`security_opt ${option}`, whyIgnored(option));
+  const mayPublish = networkOfMode(name, service) === undefined;
+  const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
+  if (service.network_mode === 'host' && service.ports !== undefined)
+    note('ports', 'ignored; host networking exposes all container ports');
+  const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
+    one.startsWith('node.id=='),
+  );
+  const job = isAwaitedJob(name, services);
+  return filledOnly({
+    ...kept,
+    deploy: filledOnly({
+      ...(kept['deploy'] as Fields | undefined),
+      ...deployOf(service, job),
+      labels: filledOnly({
+        'natswarm.start-after': startsAfter(name, services, note),
+        'natswarm.update.before': jobBefore(name, services, note),
+        'natswarm.publish.bind': bind,
+        ...service.deploy?.labels,
+      }),
+    }),
+    networks: networksOf(name, services, kept['networks'] as ComposeService['networks'], note),
+    volumes: mountsOf(service, kept['volumes'], isOnOneNode ? undefined : projectDir, note),
+    ports,
+    environment: service.environment && environmentOf(service.environment, note),
+    labels: containerLabels(service, note),
+    extra_hosts: service.extra_hosts?.map((line) => line.replace('=', ':')),
+    secrets: service.secrets?.map((use) => fileUse(use, `/run/secrets/${use.source}`)),
+    configs: service.configs?.map((use) => fileUse(use, `/${use.source}`)),
+  });
+}
+
+/** For a security option that has not become a label. */
+function whyIgnored(option: string): string {
+  if (/^no-new-privileges([:=](true|false))?$/.test(option))
+    return 'ignored until all managers are upgraded';
+  return isSecurityOption(option.replace(/^(apparmor|label):/, '$1='))
+    ? 'ignored until all nodes are upgraded'
+    : 'not supported and ignored; the Docker Engine default applies';
+}
+
+/** Swarm refuses values with `{{` that are not its templates, such as those of the container's own program. */
+function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
+  const entries = Object.entries(values).map(([name, value]) => {
+    if (value === null || isExpandable(value.replaceAll('$$', '$'))) return [name, value];
+    note(`environment ${name}`, 'not a Swarm template; passed to containers unchanged');
+    return [name, value.replaceAll('{{', '{{"{{"}}')];
+  });
+  return Object.fromEntries(entries) as Fields;
+}
+
+const completed = 'service_completed_successfully';
+
+/** Whether another service waits for its end: in a swarm, that is a job. */
+const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
+  services[name]?.deploy?.mode === undefined &&
+  !/^(?:always|unless-stopped)/.test(services[name]?.restart ?? '') &&
+  Object.values(services).some(({ depends_on: needed }) => needed?.[name]?.condition === completed);
+
+export const isComposeJob = (name: string, services: ComposeServices): boolean =>
+  isAwaitedJob(name, services) || services[name]?.deploy?.mode?.endsWith('-job') === true;
+
+/** Whether the tasks of a service, which is not a job, end by themselves, after which no other one should wait for a running one. */
+const endsByItself = (name: string, services: ComposeServices): boolean => {
+  const { deploy, restart } = services[name] ?? {};
+  const condition = deploy?.restart_policy?.condition;
+  return condition === undefined ? restart === 'no' : condition === 'none';
+};
+
+/** The job that runs again before each update. */
+function jobBefore(name: string, services: ComposeServices, note: Note): string | undefined {
+  const needed = Object.entries(services[name]?.depends_on ?? {});
+  const jobs = needed.flatMap(([other, { condition }]) =>
+    condition === completed && isComposeJob(other, services) ? other : [],
+  );
+  const last = jobs.pop();
+  if (isComposeJob(name, services)) return undefined;
+  for (const job of jobs) note(`depends_on ${job}`, `later updates wait for ${last} only`);
+  return last;
+}
+
+function deployOf(
+  { deploy = {}, restart, scale, ...service }: ComposeService,
+  job: boolean,
+): Fields {
+  const { limits, reservations } = deploy.resources ?? {};
+  const isGlobal = deploy.mode?.startsWith('global') === true;
+  return {
+    mode: job ? 'replicated-job' : deploy.mode,
+    replicas: deploy.replicas ?? (isGlobal ? undefined : scale),
+    resources: filledOnly({
+      limits: amounts(limits, {
+        cpus: service.cpus,
+        memory: service.mem_limit,
+        pids: service.pids_limit,
+      }),
+      reservations: amounts(reservations, { memory: service.mem_reservation }),
+    }),
+    restart_policy: deploy.restart_policy ?? restartPolicyOf(restart, job),
+  };
+}
+
+/** As Docker's client does it, which nevertheless warns that it ignores `restart`. It takes `no` for absent. */
+function restartPolicyOf(restart = '', job: boolean): Fields | undefined {
+  const [word, retries] = restart.split(':');
+  if (word === 'on-failure')
+    return filledOnly({
+      condition: word,
+      max_attempts: retries === undefined ? undefined : Number(retries),
+    });
+  if (word === 'always' || word === 'unless-stopped') return { condition: 'any' };
+  return job || word === 'no' ? { condition: 'none' } : undefined;
+}
+
+function amounts(
+  given: Amounts = {},
+  own: { readonly [K in keyof Amounts]: Amounts[K] | undefined },
+): Fields {
+  const { devices: _, ...rest } = given;
+  const { cpus = own.cpus, memory = own.memory, pids = own.pids } = given;
+  return filledOnly({ ...rest, cpus: cpus === undefined ? undefined : String(cpus), memory, pids });
+}
+
+/** Compose adds a dependency with `restart` for each of these. */
+const isImplied = (service: ComposeService = {}, other: string): boolean =>
+  [...(service.links ?? []), ...(service.volumes_from ?? [])].some(
+    (word) => word.split(':')[0] === other,
+  ) || [service.network_mode, service.ipc, service.pid].includes(`service:${other}`);
+
+/** The services that must run first. */
+function startsAfter(name: string, services: ComposeServices, note: Note): string | undefined {
+  const needed = Object.entries(services[name]?.depends_on ?? {});
+  const names = needed.flatMap(([other, { condition, required = true, restart = false }]) => {
+    if (services[other] === undefined) {
+      if (!required) return [];
+      throw new Error(
+        `service ${name} depends on ${other}, which is undefined or requires a --profile`,
+      );
+    }
+    if (restart && !isImplied(services[name], other))
+      note(
+        `depends_on ${other}`,
+        '"restart: true" is ignored; this service is not restarted when its dependency is updated',
+      );
+    const { healthcheck } = services[other];
+    if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable)
+      note(`depends_on ${other}`, 'tasks wait until the dependency is healthy, not just started');
+    if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
+      return [other];
+    note(
+      `depends_on ${other}`,
+      'ignored because the dependency may exit; both services start at the same time',
+    );
+    return [];
+  });
+  return names.length === 0 ? undefined : names.join(',');
+}
+
+interface Link {
+  readonly to: string;
+  readonly as: string;
+}
+const linksOf = (...services: readonly ComposeService[]): readonly Link[] =>
+  services.flatMap(({ links = [] }) =>
+    links.map((link) => {
+      const [to = '', as = to] = link.split(':');
+      return { to, as };
+    }),
+  );
+
+/** The service that a name in links stands for; undefined if that depends on the service that has the link. */
+function linkedAs(name: string, services: ComposeServices): string | undefined {
+  const targets = new Set(
+    linksOf(...Object.values(services)).flatMap(({ to, as }) => (as === name ? to : [])),
+  );
+  if (services[name] !== undefined) targets.add(name);
+  return targets.size === 1 ? [...targets][0] : undefined;
+}
+
+function networksOf(
+  name: string,
+  services: ComposeServices,
+  networks: ComposeService['networks'],
+  note: Note,
+): Fields | undefined {
+  const service = services[name] ?? {};
+  const { network_mode: mode, container_name: alias } = service;
+  for (const { to, as } of linksOf(service))
+    if (linkedAs(as, services) === undefined)
+      note(
+        `links ${to}:${as}`,
+        `ignored because the alias ${as} also refers to another service; connect to ${to} instead`,
+      );
+  if (mode === 'none')
+    note(
+      'network_mode',
+      'replaced by an isolated internal network, with no published ports or outbound access',
+    );
+  const [only] = networkOfMode(name, service) ?? [];
+  if (only !== undefined) {
+    if (alias !== undefined) note('container_name', 'ignored; container names are generated');
+    return { [only]: null };
+  }
+  if (mode !== undefined)
+    note(
+      'network_mode',
+      'not supported; traffic will not pass through the other container, and each task gets its own address',
+    );
+  if (alias !== undefined)
+    note(
+      'container_name',
+      'containers are named after their tasks; the name still works as a network alias',
+    );
+  const linked = linksOf(...Object.values(services))
+    .map(({ as }) => as)
+    .filter((as) => linkedAs(as, services) === name);
+  const aliases = new Set([...(alias === undefined ? [] : [alias]), ...linked]);
+  aliases.delete(name);
+  if (aliases.size === 0) return networks;
+  return Object.fromEntries(
+    Object.entries(networks ?? { default: null }).map(([network, use]) => [
+      network,
+      { ...use, aliases: [...(use?.aliases ?? []), ...aliases] },
+    ]),
+  );
+}
+
+function containerLabels(
+  { devices = [], privileged, labels = {} }: ComposeService,
+  note: Note,
+): Fields {
+  const { 'natswarm.devices': given } = labels;
+  const words = devices.flatMap(({ source, target = source, permissions = 'rwm' }) => {
+    const isPlain = source === target && permissions === 'rwm';
+    const word = isPlain ? source : `${source}:${target}:${permissions}`;
+    if (devicesOf({ 'natswarm.devices': word }).length === 1) return [word];
+    note(`devices ${source}`, 'ignored; only devices under /dev are supported');
+    return [];
+  });
+  return {
+    ...labels,
+    ...(words.length > 0 && {
+      'natswarm.devices': [...words, ...(given ? [given] : [])].join(','),
+    }),
+    ...(privileged === true && { 'natswarm.privileged': 'true' }),
+  };
+}
+
+/** Compose writes the default target, which Docker's client leaves out. */
+const fileUse = ({ target, mode, ...use }: FileUse, usual: string): Fields =>
+  filledOnly({
+    ...use,
+    target: target === usual ? undefined : target,
+    mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
+  });

@@ -1,0 +1,56 @@
+import { filtered } from '../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../domain/model/spec.ts';
+import { askJson } from '../client/ask-daemon.ts';
+import type { DaemonHost } from '../client/host.ts';
+import { Daemon } from '../client/daemon.ts';
+import { rawLines } from '../dashboard/server/logs.ts';
+import { compareText } from '../domain/ids.ts';
+import { timeoutSignal } from '../lib/clock.ts';
+
+const stackLabel = 'com.docker.stack.namespace';
+const logsTimeoutMs = 5_000;
+
+/** The objects of one stack in the daemon's API. Requests that the daemon refuses reject with its error. */
+export class StackApi {
+  readonly stack: string;
+  readonly #host: DaemonHost;
+
+  constructor(host: DaemonHost, stack: string) {
+    this.stack = stack;
+    this.#host = host;
+  }
+
+  list<T>(noun: string): Promise<readonly T[]> {
+    const label = [`${stackLabel}=${this.stack}`];
+    return this.get(`${filtered(`/${noun}`, { label })}&status=true`);
+  }
+
+  get<T>(path: string): Promise<T> {
+    return askJson(this.#host, { method: 'GET', path });
+  }
+
+  /** The newest log lines across all tasks of a service. */
+  async logs(service: string, count: number): Promise<readonly string[]> {
+    const path = `/services/${encodeURIComponent(service)}`;
+    const signal = timeoutSignal(logsTimeoutMs);
+    const { Spec } = await askJson<{ readonly Spec: ServiceSpec }>(this.#host, {
+      method: 'GET',
+      path,
+      signal,
+    });
+    const query = `stdout=1&stderr=1&timestamps=1&tail=${count}`;
+    const stream = await new Daemon(this.#host).stream(`${path}/logs?${query}`, signal);
+    const lines: string[] = [];
+    for await (const { text } of rawLines(stream, Spec.TaskTemplate.ContainerSpec?.TTY !== true))
+      if (/^\d{4}-/.test(text)) lines.push(text);
+    const time = (line: string): string => line.slice(0, line.indexOf(' ') + 1);
+    return lines
+      .toSorted((a, b) => compareText(time(a), time(b)))
+      .slice(-count)
+      .map((line) => line.slice(time(line).length));
+  }
+
+  send<T>(method: 'POST' | 'DELETE', path: string, body?: object): Promise<T> {
+    return askJson(this.#host, { method, path, body });
+  }
+}

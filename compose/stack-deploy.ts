@@ -1,0 +1,77 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import type { DaemonHost } from '../client/host.ts';
+
+export interface StackDeployOptions {
+  readonly composeFile: readonly string[];
+  readonly prune?: boolean;
+  readonly resolveImage: string;
+  readonly withRegistryAuth?: boolean;
+}
+
+/** Variables that lead the docker CLI and Docker Compose to the daemon. */
+export const dockerAt = ({ url, tls, tunnel }: Omit<DaemonHost, 'from'>): NodeJS.ProcessEnv => ({
+  DOCKER_CONTEXT: undefined,
+  DOCKER_HOST: tunnel === undefined ? url : `unix://${tunnel}`,
+  DOCKER_TLS: tls?.isUnchecked === true ? '1' : undefined,
+  DOCKER_TLS_VERIFY: tls !== undefined && tls.isUnchecked !== true ? '1' : undefined,
+  DOCKER_CERT_PATH: tls?.dir,
+});
+
+/** Runs in a separate process group, so that Ctrl+C does not interrupt it. Resolves with its warnings. */
+export async function stackDeploy(
+  host: Omit<DaemonHost, 'from'>,
+  stack: string,
+  { composeFile, prune, resolveImage, withRegistryAuth }: StackDeployOptions,
+  stdout: 'inherit' | 'ignore',
+): Promise<string> {
+  const args = ['stack', 'deploy', '--detach', '--resolve-image', resolveImage];
+  for (const file of composeFile) args.push('--compose-file', file);
+  if (prune === true) args.push('--prune');
+  if (withRegistryAuth === true) args.push('--with-registry-auth');
+  const child = spawn('docker', [...args, '--', stack], {
+    env: { ...process.env, ...dockerAt(host) },
+    stdio: ['inherit', stdout, 'pipe'],
+    detached: true,
+  });
+  // a plan's output is read by scripts, so its progress goes to a terminal only
+  const output = stdout === 'inherit' ? process.stdout : process.stderr;
+  const isShown = resolveImage !== 'never' && (stdout === 'inherit' || output.isTTY);
+  const progress = isShown ? lookupProgress((line) => output.write(line)) : undefined;
+  const stop = (): boolean => child.kill();
+  process.once('exit', stop);
+  const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'close')])
+    .catch((error: Error) => {
+      throw new Error(`the docker CLI is required, but could not be started: ${error.message}`);
+    })
+    .finally(() => {
+      clearInterval(progress);
+      process.off('exit', stop);
+    });
+  if (code !== 0) throw new Error(said.trim() || `docker stack deploy exited with code ${code}`);
+  return withoutWrapping(said);
+}
+
+/** The docker CLI prints nothing while it waits for a registry. */
+export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
+  const everyS = 5;
+  let seconds = 0;
+  write('Resolving image digests\n');
+  return setInterval(() => {
+    seconds += everyS;
+    write(`Still resolving after ${seconds} s; --resolve-image never skips registry lookups\n`);
+  }, everyS * 1_000);
+}
+
+/** The client's warning about an image that no registry has takes five lines. It is left out if the daemon has warned about that image. */
+function withoutWrapping(said: string): string {
+  const warning =
+    /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
+  const rest = said.replaceAll(warning, '');
+  const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))]
+    .filter((image) => !rest.includes(`image ${image} `))
+    .join(', ');
+  const line = `image ${images} was not found in a registry, or its registry is unavailable; nodes use a local copy or fetch it from another node\n`;
+  return rest + (images && line);
+}

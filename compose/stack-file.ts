@@ -1,0 +1,170 @@
+import { join } from 'node:path';
+import { entryIn, groupBy } from '../domain/maps.ts';
+import type { Labels } from '../domain/model/spec.ts';
+import { isRecord } from '../domain/same-data.ts';
+import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
+import { type ComposeServices, networkOfMode, stackService } from './service.ts';
+
+interface Named {
+  readonly name?: string;
+}
+interface Driven extends Named {
+  readonly driver?: string;
+  readonly driver_opts?: Labels;
+}
+
+interface ComposeNetwork extends Driven {
+  readonly external?: boolean;
+}
+interface ComposeContent extends Named {
+  readonly content?: string;
+  readonly environment?: string;
+}
+
+/** A project as `docker compose config` prints it. `$` is written as `$$`, as stack files have it. */
+export interface ComposeProject {
+  readonly name: string;
+  readonly services?: ComposeServices;
+  readonly networks?: Readonly<Record<string, ComposeNetwork | null>>;
+  readonly volumes?: Readonly<Record<string, Driven | null>>;
+  readonly secrets?: Readonly<Record<string, ComposeContent>>;
+  readonly configs?: Readonly<Record<string, ComposeContent>>;
+}
+
+export interface StackFile {
+  readonly stack: Fields;
+  /** Contents of secrets and configs that the project has in itself, by the path that the stack names. */
+  readonly files: ReadonlyMap<string, string>;
+  /** The fields that are left out, grouped by what happens instead. */
+  readonly notes: readonly string[];
+}
+
+export interface StackPlace {
+  /** The folder of the compose file, if there are nodes that lack it. */
+  readonly projectDir?: string | undefined;
+  /** The folder for contents of secrets and configs. */
+  readonly filesDir: string;
+  /** Variables that secrets and configs name. */
+  readonly values: Readonly<Record<string, string>>;
+}
+
+/** Names of the variables whose values become secrets and configs. */
+export const variablesOf = ({ secrets, configs }: ComposeProject): readonly string[] => [
+  ...new Set(
+    [secrets, configs].flatMap((all) =>
+      Object.values(all ?? {}).flatMap(({ environment }) => environment ?? []),
+    ),
+  ),
+];
+
+/** Translates a compose project to a file for `docker stack deploy`. Throws for one that cannot be deployed. */
+export function stackFile(project: ComposeProject, place: StackPlace): StackFile {
+  const notes = new Map<string, Noted[]>();
+  const noteOf =
+    (object: string): Note =>
+    (field, instead) => {
+      entryIn(notes, instead, () => []).push({ object, field });
+    };
+  const {
+    services = {},
+    networks,
+    secrets,
+    configs,
+    volumes,
+    ...rest
+  } = withoutUsualNames(project);
+  const names = Object.keys(services);
+  if (names.length === 0)
+    throw new Error('no services to deploy; define one, or enable a profile with --profile');
+  const files = new Map<string, string>();
+  const contents = (kind: 'secret' | 'config', all: ComposeProject['secrets'] = {}): Fields =>
+    mapped(all, (one, name) => {
+      const kept = keptFields(one, `${kind}s.*`, noteOf(`${kind} ${name}`)) as Fields;
+      const text = one.content ?? place.values[one.environment ?? ''];
+      if (text === undefined) return kept;
+      const file = join(place.filesDir, `${kind}-${name}`);
+      files.set(file, text.replaceAll('$$', '$'));
+      return { ...kept, file };
+    });
+  const stack = filledOnly({
+    ...(keptFields(rest, '', noteOf('')) as Fields),
+    services: mapped(services, (_, name) =>
+      stackService(name, services, place.projectDir, noteOf(name)),
+    ),
+    volumes: keptFields(volumes, 'volumes', noteOf('volume')),
+    networks: {
+      ...mapped(networks ?? {}, (one, name) => stackNetwork(one, noteOf(`network ${name}`))),
+      ...networksOfModes(services, networks),
+    },
+    secrets: contents('secret', secrets),
+    configs: contents('config', configs),
+  });
+  return {
+    stack,
+    files,
+    notes: [...notes].map(([instead, all]) => `${namesOfNoted(all)}: ${instead}`),
+  };
+}
+
+interface Noted {
+  readonly object: string;
+  readonly field: string;
+}
+
+/** `web, db: cpu_shares; cache: cpuset` */
+function namesOfNoted(all: readonly Noted[]): string {
+  const fields = [...groupBy(all, ({ field }) => field)];
+  const byObjects = groupBy(fields, ([, noted]) =>
+    [...new Set(noted.map(({ object }) => object))].join(', '),
+  );
+  return [...byObjects]
+    .map(([objects, own]) =>
+      [objects, own.map(([field]) => field).join(', ')].filter(Boolean).join(': '),
+    )
+    .join('; ');
+}
+
+/** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack. */
+function withoutUsualNames(project: ComposeProject): ComposeProject {
+  const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
+    Object.fromEntries(
+      Object.entries(all).map(([key, one]) => {
+        const { name, ...others } = one ?? {};
+        return [key, name === `${project.name}_${key}` ? others : one];
+      }),
+    ) as Readonly<Record<string, T>>;
+  const { networks, volumes, secrets, configs } = project;
+  return {
+    ...project,
+    networks: named(networks),
+    volumes: named(volumes),
+    secrets: named(secrets),
+    configs: named(configs),
+  };
+}
+
+const mapped = <T>(
+  all: Readonly<Record<string, T>>,
+  map: (one: T, name: string) => unknown,
+): Fields => Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
+
+/** Bridges are for the containers of one machine. */
+function stackNetwork(network: ComposeNetwork | null, note: Note): unknown {
+  const kept = keptFields(network ?? {}, 'networks.*', note);
+  if (network?.driver !== 'bridge' || network.external === true || !isRecord(kept)) return kept;
+  note('driver', 'using an overlay network instead of a bridge to connect tasks across nodes');
+  const { driver: _, driver_opts: _options, ...others } = kept;
+  return others;
+}
+
+const networksOfModes = (services: ComposeServices, declared: Fields = {}): Fields =>
+  Object.fromEntries(
+    Object.entries(services).flatMap(([name, service]) => {
+      const network = networkOfMode(name, service);
+      if (network !== undefined && network[0] in declared)
+        throw new Error(
+          `the network_mode of service ${name} conflicts with network ${network[0]}: rename that network`,
+        );
+      return network === undefined ? [] : [network];
+    }),
+  );

@@ -1,0 +1,85 @@
+import { expect, test } from '@jest/globals';
+import { planRow } from '../../../../compose/plan/plan.ts';
+import { serviceChange } from '../../../../compose/plan/service-change.ts';
+import type { ServiceSpec } from '../../../../domain/model/spec.ts';
+import { convertServiceSpec } from '../../../../domain/spec/service.ts';
+
+const spec = (task: object = {}, rest: object = {}): ServiceSpec => {
+  const TaskTemplate = { ContainerSpec: { Image: 'x:1' }, ...task };
+  return convertServiceSpec(
+    { Name: 'web', TaskTemplate, ...rest },
+    { apiVersion: '', newName: () => '' },
+  );
+};
+
+test.each<[string, ServiceSpec, ServiceSpec, object | undefined]>([
+  ['nothing', spec(), spec(), undefined],
+  [
+    'labels',
+    spec({}, { Labels: { a: '1' } }),
+    spec(),
+    { effect: 'its tasks keep running', fields: ['Labels.a: "1" → none'] },
+  ],
+  [
+    'the image',
+    spec(),
+    spec({ ContainerSpec: { Image: 'x:2' } }),
+    {
+      effect: 'its tasks are replaced',
+      fields: ['TaskTemplate.ContainerSpec.Image: "x:1" → "x:2"'],
+    },
+  ],
+  [
+    'placement',
+    spec(),
+    spec({ Placement: { Constraints: ['node.role==worker'] } }),
+    { effect: 'tasks on nodes that no longer fit are replaced' },
+  ],
+  [
+    'ports',
+    spec(),
+    spec({}, { EndpointSpec: { Ports: [{ TargetPort: 80 }] } }),
+    { effect: 'its tasks are replaced' },
+  ],
+  [
+    'a job',
+    spec({}, { Mode: { GlobalJob: {} } }),
+    spec({}, { Mode: { GlobalJob: {} }, Labels: { a: '1' } }),
+    { effect: 'the job runs again' },
+  ],
+  [
+    'variables, whose values are nobody’s business',
+    spec({ ContainerSpec: { Image: 'x:1', Env: ['A=1', 'B=1', 'C'] } }),
+    spec({ ContainerSpec: { Image: 'x:1', Env: ['B=2', 'C', 'D=x=y'] } }),
+    {
+      fields: [
+        'TaskTemplate.ContainerSpec.Env.A is removed',
+        'TaskTemplate.ContainerSpec.Env.B changes',
+        'TaskTemplate.ContainerSpec.Env.D is new',
+      ],
+    },
+  ],
+])('a deploy that changes %s', (_what, before, after, told) => {
+  if (told === undefined) expect(serviceChange(before, after)).toBeUndefined();
+  else expect(serviceChange(before, after)).toMatchObject(told);
+});
+
+test('long values are cut, and do nothing to a terminal', () => {
+  const change = serviceChange(spec(), spec({}, { Labels: { a: `\u009b${'x'.repeat(1_000)}` } }));
+  expect(change?.fields[0]).toMatch(/^Labels\.a: none → "\ufffdx{58}…$/);
+});
+
+test('a name server that is no address is refused, but for a service that has it already', () => {
+  const body = spec({
+    ContainerSpec: { Image: 'x:1', DNSConfig: { Nameservers: ['ns.example'] } },
+  });
+  const markOf = (found: ServiceSpec) =>
+    planRow(
+      { noun: 'service', verb: 'update', word: 'web', body, apiVersion: '1.51' },
+      { Spec: found },
+      new Map(),
+    )?.mark;
+  expect(markOf(spec())).toBe('!');
+  expect(markOf(body)).toBeUndefined();
+  expect(markOf({ ...body, Labels: { a: '1' } })).toBe('~');
+});
