@@ -2,19 +2,19 @@ import { Fault } from '../errors.ts';
 import { actorsLevel } from '../format/levels.ts';
 import { keptActorId } from '../kinds/actor.ts';
 import { limits } from '../limits.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
 /** One token of a subject, as in the SDK. */
 const nameForm = /^[\w-]{1,63}$/;
 
-/** `{client, name, state}` → `{}`: stores the state of a client's actor; '' deletes it. */
-export const actorKeep: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('actor.keep', input);
-    const [client, name, state] = [body.text('client'), body.text('name'), body.text('state')];
+/** Stores the state of a client's actor; '' deletes it. */
+export const actorKeep: Command = command(
+  'actor.keep',
+  { client: field.text, name: field.text, state: field.text },
+  (view, _ctx, { client, name, state }) => {
     if (!nameForm.test(name))
       throw new Fault(
         'InvalidArgument',
@@ -36,4 +36,4 @@ export const actorKeep: Command = {
       );
     return { changes: [{ op: 'put', kind: 'actor', object: { id, client, state } }], result: {} };
   },
-};
+);

@@ -7,8 +7,8 @@ import { always, decode, listType, stringMap, struct, textType } from '../spec/d
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import type { Change } from '../store/changes.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
@@ -19,10 +19,12 @@ const specType = struct('ClientSpec', {
 });
 const nameForm = /^[a-zA-Z0-9](?:[\w.-]{0,62}[a-zA-Z0-9])?$/;
 
-/** `{spec}` → `{id}`. The caller issues the certificate. */
-export const clientCreate: Command = {
-  decide(view, ctx, input) {
-    const spec = decode(specType, new Body('client.create', input).raw('spec'), '');
+/** Returns `{id}`. The caller issues the certificate. */
+export const clientCreate: Command = command(
+  'client.create',
+  { spec: field.raw },
+  (view, ctx, body) => {
+    const spec = decode(specType, body.spec, '');
     const { Name, Allow } = spec;
     if (!nameForm.test(Name))
       throw invalid(
@@ -41,28 +43,28 @@ export const clientCreate: Command = {
     const id = ctx.newId();
     return { changes: [{ op: 'put', kind: 'client', object: { id, spec } }], result: { id } };
   },
-};
+);
 
-/** `{id}` → `{}`. Blocks a client that sends too much for a while, and closes its connections. */
-export const clientBar: Command = {
-  decide(view, { now }, input) {
-    const client = view.get('client', new Body('client.bar', input).id());
-    // other managers may have sent the same command
-    if (client === undefined || isBarred(client, now)) return { changes: [], result: {} };
-    requireFeature(view, asksLevel, 'temporary client blocks');
-    const barred = { ...client, barredUntil: now + limits.clientBarredMs };
-    return { changes: [{ op: 'put', kind: 'client', object: barred }], result: {} };
-  },
-};
+/** Blocks a client that sends too much for a while, and closes its connections. */
+export const clientBar: Command = command('client.bar', { id: field.id }, (view, { now }, body) => {
+  const client = view.get('client', body.id);
+  // other managers may have sent the same command
+  if (client === undefined || isBarred(client, now)) return { changes: [], result: {} };
+  requireFeature(view, asksLevel, 'temporary client blocks');
+  const barred = { ...client, barredUntil: now + limits.clientBarredMs };
+  return { changes: [{ op: 'put', kind: 'client', object: barred }], result: {} };
+});
 
-/** `{id}` → `{}`. Closes its connections, and revokes its certificate. */
-export const clientRemove: Command = {
-  decide(view, _ctx, input) {
-    const id = new Body('client.remove', input).id();
+/** Closes its connections, and revokes its certificate. */
+export const clientRemove: Command = command(
+  'client.remove',
+  { id: field.id },
+  (view, _ctx, body) => {
+    const id = body.id;
     if (view.get('client', id) === undefined) throw objectNotFound('client', id);
     const actors = [...view.where('actor', 'client', id)].map(
       (actor): Change => ({ op: 'delete', kind: 'actor', id: actor.id }),
     );
     return { changes: [{ op: 'delete', kind: 'client', id }, ...actors], result: {} };
   },
-};
+);

@@ -2,14 +2,24 @@ import { type CaState, caAfter } from '../ca/rotation.ts';
 import type { Cluster } from '../model/objects.ts';
 import { type CaRequest, clusterSpecForUpdate, refuseCaRequest } from '../spec/cluster.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
-import { Body } from './body.ts';
+import type { FieldsOf } from '../read-fields.ts';
 import type { Command, CommandContext } from './command.ts';
+import { command, field } from './define.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
+
+const updateFields = {
+  spec: field.raw,
+  rotateManagerUnlockKey: field.flag,
+  version: field.whole,
+  rotateWorkerToken: field.flag,
+  rotateManagerToken: field.flag,
+} as const;
+type Body = FieldsOf<typeof updateFields>;
 
 /** Join tokens have the digest of the root that new nodes see: the old one until a rotation has ended. */
 function withTokens(cluster: Cluster, body: Body, ctx: CommandContext): Cluster {
-  const worker = body.flag('rotateWorkerToken');
-  const manager = body.flag('rotateManagerToken');
+  const worker = body.rotateWorkerToken;
+  const manager = body.rotateManagerToken;
   if (!worker && !manager) return cluster;
   const { certPem, tokens } = cluster.rootCa;
   const rootCa = {
@@ -51,28 +61,25 @@ function caFields(
 }
 
 /**
- * `{version, spec, rotateWorkerToken?, rotateManagerToken?, rotateManagerUnlockKey?}` → `{}`; the spec replaces the
+ * The spec replaces the
  * old one. Its CA settings may begin, replace or cancel a rotation of the root. Without autolock, rotating the unlock key has
  * no effect, as in Swarm.
  */
-export const clusterUpdate: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('cluster.update', input);
-    const cluster = view.cluster();
-    if (cluster === undefined) throw objectNotFound('cluster', 'default');
-    const { spec, ca } = clusterSpecForUpdate(body.raw('spec'));
-    checkLabelNames('cluster', spec.Labels, cluster.spec.Labels);
-    const rotate = body.flag('rotateManagerUnlockKey');
-    const unlockKey = unlockKeyAfter(cluster, spec.EncryptionConfig.AutoLockManagers, rotate, ctx);
-    const fields = {
-      spec,
-      ...(unlockKey !== cluster.unlockKey && { unlockKey }),
-      ...caFields(cluster, withTokens(cluster, body, ctx), ca, ctx),
-    };
-    checkSpecVersion(cluster, body.version());
-    return {
-      changes: [{ op: 'patch', kind: 'cluster', id: cluster.id, fields }],
-      result: {},
-    };
-  },
-};
+export const clusterUpdate: Command = command('cluster.update', updateFields, (view, ctx, body) => {
+  const cluster = view.cluster();
+  if (cluster === undefined) throw objectNotFound('cluster', 'default');
+  const { spec, ca } = clusterSpecForUpdate(body.spec);
+  checkLabelNames('cluster', spec.Labels, cluster.spec.Labels);
+  const rotate = body.rotateManagerUnlockKey;
+  const unlockKey = unlockKeyAfter(cluster, spec.EncryptionConfig.AutoLockManagers, rotate, ctx);
+  const fields = {
+    spec,
+    ...(unlockKey !== cluster.unlockKey && { unlockKey }),
+    ...caFields(cluster, withTokens(cluster, body, ctx), ca, ctx),
+  };
+  checkSpecVersion(cluster, body.version);
+  return {
+    changes: [{ op: 'patch', kind: 'cluster', id: cluster.id, fields }],
+    result: {},
+  };
+});

@@ -39,5 +39,7 @@ export interface Decision {
  * API or from a client of the bus, and throws a `Fault` with Docker's text.
  */
 export interface Command {
+  /** The end of its subject, such as `service.create`. */
+  readonly name: string;
   decide(view: View, ctx: CommandContext, body: unknown): Decision;
 }

@@ -8,16 +8,14 @@ import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { backupSecretNote, withNote } from '../volumes/consequences.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field, specFields } from './define.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
-/** `{spec, apiVersion?}` → `{id}` */
-export const createOf = (kind: DependencyKind): Command => ({
-  decide(view, ctx, input) {
-    const body = new Body(`${kind}.create`, input);
-    const spec = dependencySpecFrom(kind, body.raw('spec'), body.text('apiVersion'));
+export const createOf = (kind: DependencyKind): Command =>
+  command(`${kind}.create`, specFields, (view, ctx, body) => {
+    const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
     checkData(kind, spec);
     requireFeature(view, dependenciesLevel, `${kind}s`);
     if (spec.Driver !== undefined) requireFeature(view, pluginsLevel, 'secrets from drivers');
@@ -26,28 +24,28 @@ export const createOf = (kind: DependencyKind): Command => ({
     const object = { id: ctx.newId(), spec };
     const change: Change = { op: 'put', kind, object };
     return { changes: [change], result: { id: object.id } };
-  },
-});
+  });
 
-/** `{id, version, spec, apiVersion?}` → `{}`. The spec may omit the data, but not change it. */
-export const updateOf = (kind: DependencyKind): Command => ({
-  decide(view, _ctx, input) {
-    const body = new Body(`${kind}.update`, input);
-    const spec = dependencySpecFrom(kind, body.raw('spec'), body.text('apiVersion'));
-    const known = mustGet(view, kind, body.id());
-    if (spec.Name !== known.spec.Name || (spec.Data !== '' && spec.Data !== known.spec.Data))
-      throw invalid('only updates to Labels are allowed');
-    checkSpecVersion(known, body.version());
-    const fields = { spec: { ...known.spec, Labels: spec.Labels } };
-    const change: Change = { op: 'patch', kind, id: known.id, fields };
-    return { changes: [change], result: {} };
-  },
-});
+/** The spec may omit the data, but not change it. */
+export const updateOf = (kind: DependencyKind): Command =>
+  command(
+    `${kind}.update`,
+    { id: field.id, version: field.whole, ...specFields },
+    (view, _ctx, body) => {
+      const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
+      const known = mustGet(view, kind, body.id);
+      if (spec.Name !== known.spec.Name || (spec.Data !== '' && spec.Data !== known.spec.Data))
+        throw invalid('only updates to Labels are allowed');
+      checkSpecVersion(known, body.version);
+      const fields = { spec: { ...known.spec, Labels: spec.Labels } };
+      const change: Change = { op: 'patch', kind, id: known.id, fields };
+      return { changes: [change], result: {} };
+    },
+  );
 
-/** `{id}` → `{}` */
-export const removeOf = (kind: DependencyKind): Command => ({
-  decide(view, _ctx, input) {
-    const found = mustGet(view, kind, new Body(`${kind}.remove`, input).id());
+export const removeOf = (kind: DependencyKind): Command =>
+  command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
+    const found = mustGet(view, kind, body.id);
     const { spec } = found;
     // removing the newest version removes all
     const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
@@ -63,8 +61,7 @@ export const removeOf = (kind: DependencyKind): Command => ({
       throw invalid(withNote(refusal, kind === 'secret' ? backupSecretNote(users) : ''));
     }
     return { changes: versions.map(({ id }) => ({ op: 'delete', kind, id })), result: {} };
-  },
-});
+  });
 
 /** All versions, with the newest one. */
 export const versionsOf = (

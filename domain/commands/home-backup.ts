@@ -7,47 +7,58 @@ import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
 import { putHome } from '../volumes/copies.ts';
-import { Body } from './body.ts';
+import type { FieldsOf } from '../read-fields.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { requireFeature } from './feature.ts';
 import { requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
 import { serviceCreate, serviceUpdate } from './service.ts';
 
+const backupFields = {
+  id: field.id,
+  maxDowntime: field.text,
+  newHistory: field.flag,
+  schedule: field.text,
+  secret: field.text,
+  method: field.text,
+  command: field.text,
+  service: field.text,
+  keep: field.text,
+} as const;
+type Body = FieldsOf<typeof backupFields>;
+
 /**
- * `{id, secret?, schedule?, method?, command?, service?, keep?, maxDowntime?, newHistory?}` → `{id}` of the job. Creates or changes the
+ * Returns `{id}` of the job. Creates or changes the
  * volume's backup job; absent settings stay. Without `schedule`, it also runs the job now.
  */
-export const homeBackup: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('home.backup', input);
-    const { nodeId } = requireLiveCopy(view, body.id());
-    if (body.text('maxDowntime')) requireStorageNode(view, nodeId, copiesLevel);
-    const history = body.flag('newHistory') ? [newHistory(view, body.id(), ctx.now)] : [];
-    const job = backupJobOf(view, body.id());
-    const spec = withSettings(view, job?.spec ?? newJob(view, body.id(), ctx), body);
-    if (job !== undefined) {
-      const { changes } = serviceUpdate.decide(view, ctx, {
-        id: job.id,
-        version: job.meta.version,
-        spec,
-      });
-      return {
-        changes: [...history, ...changes],
-        result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
-      };
-    }
-    const id = ctx.newId();
-    const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
-    const run: Change = {
-      op: 'patch',
-      kind: 'service',
-      id,
-      fields: { runVersion: 1, executedAt: ctx.now },
+export const homeBackup: Command = command('home.backup', backupFields, (view, ctx, body) => {
+  const { nodeId } = requireLiveCopy(view, body.id);
+  if (body.maxDowntime) requireStorageNode(view, nodeId, copiesLevel);
+  const history = body.newHistory ? [newHistory(view, body.id, ctx.now)] : [];
+  const job = backupJobOf(view, body.id);
+  const spec = withSettings(view, job?.spec ?? newJob(view, body.id, ctx), body);
+  if (job !== undefined) {
+    const { changes } = serviceUpdate.decide(view, ctx, {
+      id: job.id,
+      version: job.meta.version,
+      spec,
+    });
+    return {
+      changes: [...history, ...changes],
+      result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
     };
-    const runs = body.text('schedule') ? [] : [run];
-    return { changes: [...history, ...changes, ...runs], result: { id } };
-  },
-};
+  }
+  const id = ctx.newId();
+  const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
+  const run: Change = {
+    op: 'patch',
+    kind: 'service',
+    id,
+    fields: { runVersion: 1, executedAt: ctx.now },
+  };
+  const runs = body.schedule ? [] : [run];
+  return { changes: [...history, ...changes, ...runs], result: { id } };
+});
 
 function changeWarnings(before: ServiceSpec, after: ServiceSpec): readonly string[] {
   const [old, next] = [before, after].map(({ TaskTemplate }) => {
@@ -91,21 +102,18 @@ function newJob(view: View, volume: string, ctx: Context): ServiceSpec {
 function withSettings(view: View, spec: ServiceSpec, body: Body): ServiceSpec {
   const { TaskTemplate: task } = spec;
   const before = backupPlanOf(task);
-  const [schedule, command, method] = [
-    body.text('schedule'),
-    body.text('command'),
-    body.text('method'),
-  ];
-  const secretName = body.text('secret') || before?.secret;
+  const { schedule, command: dump, method } = body;
+  const secretName = body.secret || before?.secret;
   if (!secretName || !(method || before))
     throw daemonFault(
       'InvalidArgument',
       'the first backup of a volume needs a secret (--secret) and a method (--stop, --dump or --dump-tar)',
     );
   const secret = repositorySecret(view, secretName);
-  const labels = Object.entries(backupLabels).flatMap(([field, label]) =>
-    body.text(field) ? [[label, body.text(field)] as const] : [],
-  );
+  const labels = Object.entries(backupLabels).flatMap(([name, label]) => {
+    const value = body[name as keyof typeof backupLabels];
+    return value ? [[label, value] as const] : [];
+  });
   const ContainerSpec = {
     ...task.ContainerSpec,
     Labels: { ...task.ContainerSpec.Labels, ...Object.fromEntries(labels) },
@@ -116,7 +124,7 @@ function withSettings(view: View, spec: ServiceSpec, body: Body): ServiceSpec {
         File: { Name: 'restic', UID: '0', GID: '0', Mode: 0o400 },
       },
     ],
-    ...((method || command) && { Args: command ? ['sh', '-c', command] : [] }),
+    ...((method || dump) && { Args: dump ? ['sh', '-c', dump] : [] }),
   };
   return {
     ...spec,

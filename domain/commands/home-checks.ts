@@ -10,8 +10,9 @@ import { listed } from '../troubles/trouble.ts';
 import { slotsMounting } from '../volumes/claims.ts';
 import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
 import { homeProblem } from '../volumes/outage.ts';
-import { Body } from './body.ts';
+import type { FieldSchemas, FieldsOf } from '../read-fields.ts';
 import type { Command, Decision } from './command.ts';
+import { field, readBody } from './define.ts';
 import { requireFeature } from './feature.ts';
 
 /** What the commands for local volumes share. `id` is the volume's name; nodes are given by ID. */
@@ -19,13 +20,15 @@ import { requireFeature } from './feature.ts';
 export const refuse = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
 /** A command on one volume that is not being transferred. */
-export const onVolume = (
-  command: string,
-  decide: (view: View, home: Home, body: Body, ctx: Context) => Decision,
+export const onVolume = <Schemas extends FieldSchemas>(
+  name: string,
+  schemas: Schemas,
+  decide: (view: View, home: Home, body: FieldsOf<Schemas>, ctx: Context) => Decision,
 ): Command => ({
+  name,
   decide(view, ctx, input) {
-    const body = new Body(command, input);
-    const id = body.id();
+    const { id } = readBody(name, { id: field.id }, input);
+    const body = readBody(name, schemas, input);
     requireFeature(view, homesLevel, 'operations on local volumes');
     if (!isVolumeName(id))
       throw daemonFault('InvalidArgument', `invalid volume name ${quote(id.slice(0, 300))}`);

@@ -19,8 +19,9 @@ import {
 } from '../volumes/copies.ts';
 import { staging } from '../volumes/lifecycle.ts';
 import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
-import { Body } from './body.ts';
+import type { FieldsOf } from '../read-fields.ts';
 import type { Command, Decision } from './command.ts';
+import { command, field } from './define.ts';
 import {
   oneNode,
   onVolume,
@@ -34,7 +35,10 @@ import { groupOf, requireFit, requireRehoming } from './home-fit.ts';
 
 /** Commands that bring data to a node. */
 
-const targetIn = (body: Body): string => oneNode(body.text('node'), body.text('to'));
+const target = { node: field.text, to: field.text, overwrite: field.flag } as const;
+type Target = FieldsOf<typeof target>;
+
+const targetIn = (body: Target): string => oneNode(body.node, body.to);
 
 /** Refuses to replace a volume that is about to be erased, or the other way round. */
 export function requireUnpruned(view: View, home: Home, nodeId: string): void {
@@ -73,31 +77,35 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
   return putHome({ ...staged, transfer: { ...transfer, spare } });
 }
 
-/** `{id, node, from?, overwrite?}` → `{id}` of the transfer. */
-export const homeMove = onVolume('home.move', (view, { id: name }, body, ctx) => {
-  const { nodeId: from } = requireLiveCopy(view, name, body.text('from'));
-  requireStorageNode(view, from);
-  const { homes, users } = groupOf(view, name, from);
-  const transfer = {
-    id: ctx.newId(),
-    to: targetIn(body),
-    source: { kind: 'move', from },
-    mayOverwrite: body.flag('overwrite'),
-  } as const;
-  const changes = homes.map((home) => beginTransfer(view, home, transfer));
-  requireFit(view, users, transfer.to, ctx.now);
-  return { changes, result: { id: transfer.id } };
-});
+/** Returns `{id}` of the transfer. */
+export const homeMove = onVolume(
+  'home.move',
+  { ...target, from: field.text },
+  (view, { id: name }, body, ctx) => {
+    const { nodeId: from } = requireLiveCopy(view, name, body.from);
+    requireStorageNode(view, from);
+    const { homes, users } = groupOf(view, name, from);
+    const transfer = {
+      id: ctx.newId(),
+      to: targetIn(body),
+      source: { kind: 'move', from },
+      mayOverwrite: body.overwrite,
+    } as const;
+    const changes = homes.map((home) => beginTransfer(view, home, transfer));
+    requireFit(view, users, transfer.to, ctx.now);
+    return { changes, result: { id: transfer.id } };
+  },
+);
 
 function replaceData(
   view: View,
   home: Home,
-  body: Body,
+  body: Target,
   ctx: Context,
   source: TransferSource,
 ): Decision {
   const [old, other] = homesOf(home);
-  const mayOverwrite = body.flag('overwrite');
+  const mayOverwrite = body.overwrite;
   if (other !== undefined)
     throw refuse(`volume ${home.id} is split: choose one copy with "natswarm volume adopt" first`);
   if (old?.state === 'live' && !isDown(view.node(old.nodeId)) && !mayOverwrite)
@@ -117,37 +125,36 @@ function replaceData(
   return { changes: [change], result: { id, warnings } };
 }
 
-/** `{id, node?, overwrite?}` → `{id, warnings}` of the transfer, whose target then waits for the archive. */
-export const homeImport = onVolume('home.import', (view, home, body, ctx) =>
+/** Returns `{id, warnings}` of the transfer, whose target then waits for the archive. */
+export const homeImport = onVolume('home.import', target, (view, home, body, ctx) =>
   replaceData(view, home, body, ctx, { kind: 'import' }),
 );
 
-/** `{id, node?, source?, secret?, snapshot?, overwrite?}` → `{id, warnings}` of the transfer. */
-export const homeRestore = onVolume('home.restore', (view, home, body, ctx) => {
-  const [volume, snapshot] = [
-    body.text('source') || home.id,
-    body.text('snapshot').replace(/^latest$/, ''),
-  ];
-  if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))
-    throw daemonFault(
-      'InvalidArgument',
-      'the source must be the name of a volume, and the snapshot an ID from "natswarm volume snapshots"',
-    );
-  const secret = secretOfBackups(view, volume, body.text('secret'));
-  repositorySecret(view, secret);
-  return replaceData(view, home, body, ctx, { kind: 'restore', volume, secret, snapshot });
-});
-
-/** `{id}` → `{}`. Cancels the volume's transfer, or else the present run of its backup. */
-export const homeCancel: Command = {
-  decide(view, _ctx, input) {
-    const { id, transfer } = requireHome(view, new Body('home.cancel', input).id());
-    if (transfer && isPastReturn(view, transfer))
-      throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
-    if (transfer) return { changes: transferFailed(view, transfer.id, 'cancelled'), result: {} };
-    const task = activeBackupOf(view, id);
-    if (task === undefined) throw refuse(`volume ${id} is not being transferred or backed up`);
-    const fields = { desired: 'shutdown', isCancelled: true } as const;
-    return { changes: [{ op: 'patch', kind: 'task', id: task.id, fields }], result: {} };
+/** Returns `{id, warnings}` of the transfer. */
+export const homeRestore = onVolume(
+  'home.restore',
+  { ...target, source: field.text, secret: field.text, snapshot: field.text },
+  (view, home, body, ctx) => {
+    const [volume, snapshot] = [body.source || home.id, body.snapshot.replace(/^latest$/, '')];
+    if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))
+      throw daemonFault(
+        'InvalidArgument',
+        'the source must be the name of a volume, and the snapshot an ID from "natswarm volume snapshots"',
+      );
+    const secret = secretOfBackups(view, volume, body.secret);
+    repositorySecret(view, secret);
+    return replaceData(view, home, body, ctx, { kind: 'restore', volume, secret, snapshot });
   },
-};
+);
+
+/** Cancels the volume's transfer, or else the present run of its backup. */
+export const homeCancel: Command = command('home.cancel', { id: field.id }, (view, _ctx, body) => {
+  const { id, transfer } = requireHome(view, body.id);
+  if (transfer && isPastReturn(view, transfer))
+    throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
+  if (transfer) return { changes: transferFailed(view, transfer.id, 'cancelled'), result: {} };
+  const task = activeBackupOf(view, id);
+  if (task === undefined) throw refuse(`volume ${id} is not being transferred or backed up`);
+  const fields = { desired: 'shutdown', isCancelled: true } as const;
+  return { changes: [{ op: 'patch', kind: 'task', id: task.id, fields }], result: {} };
+});

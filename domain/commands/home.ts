@@ -18,6 +18,7 @@ import {
 import { homeAbsence } from '../volumes/erasure.ts';
 import { adopted, contendersOf, pruned, released, staging } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
+import { field } from './define.ts';
 import {
   onVolume,
   refuse,
@@ -28,6 +29,8 @@ import {
 import { requireUnpruned } from './home-transfer.ts';
 
 /** Commands that choose among the copies of a local volume. `copy` is the engine's name for one of them. */
+
+const chosenCopy = { node: field.text, copy: field.text } as const;
 
 const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): readonly Task[] =>
   copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
@@ -75,13 +78,13 @@ function adoptionWarnings(
 }
 
 /**
- * `{id, node, copy?}` → `{id?, warnings}`. Makes a copy on that node the only home. The caller checks that it exists. A spare is
+ * Returns `{id?, warnings}`. Makes a copy on that node the only home. The caller checks that it exists. A spare is
  * exchanged with the node's volume in a transfer, whose ID is the result.
  */
-export const homeAdopt = onVolume('home.adopt', (view, home, body, ctx) => {
-  const to = body.text('node');
+export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {
+  const to = body.node;
   requireStorageNode(view, to);
-  const copy = copyToAdopt(view, home, to, body.text('copy'));
+  const copy = copyToAdopt(view, home, to, body.copy);
   if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
     throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);
   const warnings = adoptionWarnings(view, home, to, copy);
@@ -106,10 +109,10 @@ export const homeAdopt = onVolume('home.adopt', (view, home, body, ctx) => {
   };
 });
 
-/** `{id, node?}` → `{}`. Lets the volume's users start on an empty volume. Deletes nothing. */
-export const homeRelease = onVolume('home.release', (view, { id }, body) => {
+/** Lets the volume's users start on an empty volume. Deletes nothing. */
+export const homeRelease = onVolume('home.release', { node: field.text }, (view, { id }, body) => {
   const home = requireHome(view, id);
-  const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.text('node'))] : [];
+  const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
   const users = usersOf(view, home, homes);
   const running = users.find(
     ({ nodeId, status }) => status.state === 'running' && !isDown(view.node(nodeId)),
@@ -118,27 +121,32 @@ export const homeRelease = onVolume('home.release', (view, { id }, body) => {
   return { changes: [putHome(released(home, homes)), ...evictions(users)], result: {} };
 });
 
-/** `{id, node?, copy?, expect?}` → `{}`. Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
-export const homePrune = onVolume('home.prune', (view, { id }, body) => {
-  const home = requireHome(view, id);
-  const isGivenUp = isOrphanedVolume(view, home) || home.isReleased === true;
-  const absence = isGivenUp ? undefined : homeAbsence(view, home);
-  if (absence !== undefined)
-    throw refuse(
-      `${absence}, so a leftover copy may be the only one. First ${waysToReplace(view, id)}`,
+/** Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
+export const homePrune = onVolume(
+  'home.prune',
+  { ...chosenCopy, expect: field.text },
+  (view, { id }, body) => {
+    const home = requireHome(view, id);
+    const isGivenUp = isOrphanedVolume(view, home) || home.isReleased === true;
+    const absence = isGivenUp ? undefined : homeAbsence(view, home);
+    if (absence !== undefined)
+      throw refuse(
+        `${absence}, so a leftover copy may be the only one. First ${waysToReplace(view, id)}`,
+      );
+    const { node, copy: name, expect: expected } = body;
+    const chosen = home.copies.filter(
+      (copy) => ['', copy.nodeId].includes(node) && ['', volumeOfCopy(home, copy)].includes(name),
     );
-  const [node, name] = [body.text('node'), body.text('copy')];
-  const chosen = home.copies.filter(
-    (copy) => ['', copy.nodeId].includes(node) && ['', volumeOfCopy(home, copy)].includes(name),
-  );
-  if (name !== '' && chosen.length === 0)
-    throw refuse(`volume ${id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`);
-  const expected = body.text('expect');
-  const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
-  if (changed)
-    throw refuse(
-      `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
-    );
-  const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
-  return { changes: [putHome(next)], result: {} };
-});
+    if (name !== '' && chosen.length === 0)
+      throw refuse(
+        `volume ${id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`,
+      );
+    const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
+    if (changed)
+      throw refuse(
+        `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
+      );
+    const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
+    return { changes: [putHome(next)], result: {} };
+  },
+);

@@ -7,8 +7,8 @@ import { parseAddress } from '../schedule/address.ts';
 import { nodesMax } from '../spec/cluster-labels.ts';
 import { availabilityFrom, nodeLabelsFrom } from '../spec/node.ts';
 import { patchNode } from '../store/changes.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { keyFrom, pinFields, pinFrom } from './keys.ts';
 
@@ -45,22 +45,31 @@ function requireRoom(nodes: number, max: number | undefined): void {
 }
 
 /**
- * `{nodeId, token, pin, key?, availability?, addr?, labels?}` → `{role}`: adds a node. Its ID is derived from the key of the request,
+ * Returns `{role}`: adds a node. Its ID is derived from the key of the request,
  * so a repeated request, after a lost response, does not add another node. It is refused if the node has a newer key.
  */
-export const nodeJoin: Command = {
-  decide(view, { now }, input) {
-    const body = new Body('node.join', input);
+export const nodeJoin: Command = command(
+  'node.join',
+  {
+    nodeId: field.text,
+    token: field.text,
+    pin: field.text,
+    key: field.text,
+    availability: field.text,
+    addr: field.text,
+    labels: field.raw,
+  },
+  (view, { now }, body) => {
     const cluster = view.cluster();
     if (cluster === undefined) throw objectNotFound('cluster', 'default');
-    const id = body.text('nodeId');
+    const id = body.nodeId;
     if (!isId(id)) throw new Fault('InvalidArgument', 'node.join: "nodeId" must be an ID');
-    const role = roleOfToken(cluster, body.text('token'));
-    const pin = pinFrom(body.text('pin'));
-    const key = keyFrom(body.text('key'));
-    const availability = availabilityFrom(body.text('availability') || 'active');
-    const addr = addressFrom(body.text('addr'));
-    const Labels = nodeLabelsFrom(body.raw('labels'));
+    const role = roleOfToken(cluster, body.token);
+    const pin = pinFrom(body.pin);
+    const key = keyFrom(body.key);
+    const availability = availabilityFrom(body.availability || 'active');
+    const addr = addressFrom(body.addr);
+    const Labels = nodeLabelsFrom(body.labels);
     const known = view.node(id);
     if (known !== undefined) {
       if (known.role !== role)
@@ -87,20 +96,28 @@ export const nodeJoin: Command = {
       result: { role },
     };
   },
-};
+);
 
 /**
- * `{nodeId, token, key, heldKey, pin, held}` → `{role}`: readmits a node that is down, which has proved to own `heldKey`, for a
+ * Returns `{role}`: readmits a node that is down, which has proved to own `heldKey`, for a
  * certificate for `key`. Only the join listener sends this and `node.join`.
  */
-export const nodeRejoin: Command = {
-  decide(view, { now }, input) {
-    const body = new Body('node.rejoin', input);
+export const nodeRejoin: Command = command(
+  'node.rejoin',
+  {
+    nodeId: field.text,
+    token: field.text,
+    key: field.text,
+    heldKey: field.text,
+    pin: field.text,
+    held: field.text,
+  },
+  (view, { now }, body) => {
     const cluster = view.cluster();
     if (cluster === undefined) throw objectNotFound('cluster', 'default');
-    const id = body.text('nodeId');
-    const asked = roleOfToken(cluster, body.text('token'));
-    const [key, held] = [keyFrom(body.text('key')), keyFrom(body.text('heldKey'))];
+    const id = body.nodeId;
+    const asked = roleOfToken(cluster, body.token);
+    const [key, held] = [keyFrom(body.key), keyFrom(body.heldKey)];
     const node = view.node(id);
     if (node === undefined || key === undefined || held === undefined) throw unknownKey();
     const keys = keysAfterReturn(node, key, held, now);
@@ -113,4 +130,4 @@ export const nodeRejoin: Command = {
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: { role } };
   },
-};
+);

@@ -4,8 +4,8 @@ import { limits } from '../limits.ts';
 import { pinsAfter } from '../members/pins.ts';
 import type { Node } from '../model/objects.ts';
 import { patchNode } from '../store/changes.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 
 const pin = /^[0-9a-f]{64}$/;
@@ -25,32 +25,36 @@ export function keyFrom(text: string): string | undefined {
 }
 
 /** The servers of other managers must know a manager's key before it is used. Workers have no server. */
-export function pinFields(node: Node, body: Body, now: number) {
-  const text = body.text('pin');
-  if (text === '' || node.role !== 'manager') return undefined;
-  const held = body.text('held');
-  return pinsAfter(node, pinFrom(text), held === '' ? undefined : pinFrom(held), now);
+export function pinFields(node: Node, body: Readonly<Record<'pin' | 'held', string>>, now: number) {
+  if (body.pin === '' || node.role !== 'manager') return undefined;
+  return pinsAfter(node, pinFrom(body.pin), body.held === '' ? undefined : pinFrom(body.held), now);
 }
 
 /**
- * `{nodeId, key?, heldKey?, pin?, held?}` → `{}`: records the key for which the node gets a certificate, and its present one, which it
+ * Records the key for which the node gets a certificate, and its present one, which it
  * has proved to own. `pin` and `held` are their digests (SHA-256, hex), for the servers of other managers. With `isSeen` the key
  * comes from a connection, and is recorded only if no other key is known.
  */
-export const nodePin: Command = {
-  decide(view, { now }, input) {
-    const body = new Body('node.pin', input);
-    const id = body.text('nodeId');
+export const nodePin: Command = command(
+  'node.pin',
+  {
+    nodeId: field.text,
+    key: field.text,
+    pin: field.text,
+    isSeen: field.flag,
+    heldKey: field.text,
+    held: field.text,
+  },
+  (view, { now }, body) => {
+    const id = body.nodeId;
     const node = view.node(id);
     if (node === undefined) throw objectNotFound('node', id);
-    const key = keyFrom(body.text('key'));
-    if (key === undefined) pinFrom(body.text('pin'));
-    const isNews = key !== undefined && (!body.flag('isSeen') || isKeyUnknown(node));
-    const keys = isNews
-      ? keysAfterRenewal(node, key, keyFrom(body.text('heldKey')), now)
-      : undefined;
+    const key = keyFrom(body.key);
+    if (key === undefined) pinFrom(body.pin);
+    const isNews = key !== undefined && (!body.isSeen || isKeyUnknown(node));
+    const keys = isNews ? keysAfterRenewal(node, key, keyFrom(body.heldKey), now) : undefined;
     const fields = { ...pinFields(node, body, now), ...(keys !== undefined && { keys }) };
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: {} };
   },
-};
+);

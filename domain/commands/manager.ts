@@ -5,8 +5,8 @@ import { isStart } from '../members/starts.ts';
 import type { ManagerPlace, Node } from '../model/objects.ts';
 import { patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 
 /** `host:port`; IPv6 in brackets. */
@@ -21,20 +21,25 @@ function managerOf(view: View, id: string): Node {
 }
 
 /**
- * `{nodeId, addr, bus, route, featureLevel?}` → `{}`: a manager reports its addresses and the level that it supports. A new one
+ * A manager reports its addresses and the level that it supports. A new one
  * does not vote until `manager.seated`.
  */
-export const managerEnroll: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('manager.enroll', input);
-    const node = managerOf(view, body.text('nodeId'));
-    const [addr, bus, route] = ['addr', 'bus', 'route'].map((name) => {
-      const text = body.text(name);
-      if (!endpoint.test(text))
+export const managerEnroll: Command = command(
+  'manager.enroll',
+  {
+    nodeId: field.text,
+    featureLevel: field.raw,
+    addr: field.text,
+    bus: field.text,
+    route: field.text,
+  },
+  (view, _ctx, body) => {
+    const node = managerOf(view, body.nodeId);
+    const { addr, bus, route } = body;
+    for (const name of ['addr', 'bus', 'route'] as const)
+      if (!endpoint.test(body[name]))
         throw new Fault('InvalidArgument', `manager.enroll: "${name}" must be host:port`);
-      return text;
-    }) as [string, string, string];
-    const featureLevel = levelTold(view, body.raw('featureLevel'));
+    const featureLevel = levelTold(view, body.featureLevel);
     const had = node.manager;
     const isKnown = had?.addr === addr && had.bus === bus && had.route === route;
     if (isKnown && levelOf(had) === featureLevel) return { changes: [], result: {} };
@@ -45,7 +50,7 @@ export const managerEnroll: Command = {
         : { ...withoutLevel(had), ...told };
     return { changes: [patchNode(node.id, { manager: place })], result: {} };
   },
-};
+);
 
 /** Refuses a manager that does not support the cluster's level, and so could not read the log. */
 function levelTold(view: View, given: unknown = levelBefore): number {
@@ -63,10 +68,12 @@ function withoutLevel(had: ManagerPlace): ManagerPlace {
   return place;
 }
 
-/** `{nodeId}` → `{}`: the manager has the state and follows the log, and votes from now on. */
-export const managerSeated: Command = {
-  decide(view, _ctx, input) {
-    const node = managerOf(view, new Body('manager.seated', input).text('nodeId'));
+/** The manager has the state and follows the log, and votes from now on. */
+export const managerSeated: Command = command(
+  'manager.seated',
+  { nodeId: field.text },
+  (view, _ctx, body) => {
+    const node = managerOf(view, body.nodeId);
     const { manager } = node;
     if (manager === undefined)
       throw new Fault('FailedPrecondition', `node ${node.id} has not reported its address`);
@@ -77,19 +84,20 @@ export const managerSeated: Command = {
       result: {},
     };
   },
-};
+);
 
 /**
- * `{nodeId, number, id, notice?}` → `{}`: a manager reports the `number`th start of its server, with an optional notice for operators.
+ * A manager reports the `number`th start of its server, with an optional notice for operators.
  */
-export const managerStarted: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('manager.started', input);
-    const node = managerOf(view, body.text('nodeId'));
-    const start = { number: body.raw('number') as number, id: body.text('id') };
+export const managerStarted: Command = command(
+  'manager.started',
+  { nodeId: field.text, number: field.raw, id: field.text, notice: field.text },
+  (view, _ctx, body) => {
+    const node = managerOf(view, body.nodeId);
+    const start = { number: body.number as number, id: body.id };
     if (!isStart(start))
       throw new Fault('InvalidArgument', 'manager.started: "number" and "id" must name a start');
-    const notice = body.text('notice').slice(0, limits.statusTextLengthMax);
+    const notice = body.notice.slice(0, limits.statusTextLengthMax);
     const { manager } = node;
     if (manager === undefined)
       throw new Fault('FailedPrecondition', `node ${node.id} has not reported its address`);
@@ -99,4 +107,4 @@ export const managerStarted: Command = {
     const place = { ...rest, start, ...(notice !== '' && { notice }) };
     return { changes: [patchNode(node.id, { manager: place })], result: {} };
   },
-};
+);

@@ -10,55 +10,54 @@ import { existsFault, networkPluginIn, networkSpecFrom } from '../spec/network.t
 import { clusterNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field, specFields } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { requireNetworks } from './service-networks.ts';
 
 /**
- * `{spec, apiVersion?}` → `{id, warning}`; the spec is the body of Docker's `POST /networks/create`. The ID is '' for a network that a
+ * Returns `{id, warning}`; the spec is the body of Docker's `POST /networks/create`. The ID is '' for a network that a
  * plugin makes for one node.
  */
-export const networkCreate: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('network.create', input);
-    const { networkPlugin } = ctx;
-    const given = [body.raw('spec'), body.text('apiVersion')] as const;
-    const spec = networkSpecFrom(...given, networkPlugin?.name);
-    if (networkPlugin?.isGlobal === false && networkPluginIn(...given)?.isForSwarm === false)
-      return { changes: [], result: { id: '', warning: '' } };
-    checkLabelNames('network', spec.Labels);
-    requireNetworks(view);
-    const [same] = view.where('network', 'name', spec.Name);
-    if (same !== undefined) throw existsFault(spec.Name);
-    const [ingress] = spec.Ingress ? view.where('network', 'ingress', 'ingress') : [];
-    if (ingress !== undefined)
-      throw new Fault('AlreadyExists', `ingress network (${ingress.id}) is already present`);
-    const object = {
-      id: ctx.newId(),
-      spec,
-      ...(isOverlay(spec) && { overlay: overlayFor(view, spec) }),
-      ...(networkPlugin?.isGlobal === true && { plugin: { ranges: rangesFor(view, spec) } }),
-    };
-    requireFeature(view, levelFor(object), `networks with ${levelReason(spec)}`);
-    return {
-      changes: [{ op: 'put', kind: 'network', object }],
-      result: { id: object.id, warning: '' },
-    };
-  },
-};
+export const networkCreate: Command = command('network.create', specFields, (view, ctx, body) => {
+  const { networkPlugin } = ctx;
+  const given = [body.spec, body.apiVersion] as const;
+  const spec = networkSpecFrom(...given, networkPlugin?.name);
+  if (networkPlugin?.isGlobal === false && networkPluginIn(...given)?.isForSwarm === false)
+    return { changes: [], result: { id: '', warning: '' } };
+  checkLabelNames('network', spec.Labels);
+  requireNetworks(view);
+  const [same] = view.where('network', 'name', spec.Name);
+  if (same !== undefined) throw existsFault(spec.Name);
+  const [ingress] = spec.Ingress ? view.where('network', 'ingress', 'ingress') : [];
+  if (ingress !== undefined)
+    throw new Fault('AlreadyExists', `ingress network (${ingress.id}) is already present`);
+  const object = {
+    id: ctx.newId(),
+    spec,
+    ...(isOverlay(spec) && { overlay: overlayFor(view, spec) }),
+    ...(networkPlugin?.isGlobal === true && { plugin: { ranges: rangesFor(view, spec) } }),
+  };
+  requireFeature(view, levelFor(object), `networks with ${levelReason(spec)}`);
+  return {
+    changes: [{ op: 'put', kind: 'network', object }],
+    result: { id: object.id, warning: '' },
+  };
+});
 
-/** `{id}` → `{}`. Containers that are still stopping keep the network on their nodes until then. */
-export const networkRemove: Command = {
-  decide(view, _ctx, input) {
-    const id = new Body('network.remove', input).id();
+/** Containers that are still stopping keep the network on their nodes until then. */
+export const networkRemove: Command = command(
+  'network.remove',
+  { id: field.id },
+  (view, _ctx, body) => {
+    const id = body.id;
     const network = view.get('network', id);
     if (network === undefined) throw objectNotFound('network', id);
     requireUnused(view, network);
     return { changes: [{ op: 'delete', kind: 'network', id }], result: {} };
   },
-};
+);
 
 function requireUnused(view: View, { id, spec }: Network): void {
   const refuse = (text: string): never => {

@@ -10,61 +10,63 @@ import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { versionsOf } from './dependency.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withSpec } from './service.ts';
 
 /**
- * `{spec, noRoll?, keep?, restore?}` → `{id, services}`: adds a new version of a secret or config under its name. Services that use it are updated by
+ * Returns `{id, services}`: adds a new version of a secret or config under its name. Services that use it are updated by
  * their own rules, so `docker service rollback` restores the previous version. Jobs without a schedule are not updated, because that
  * would run them. Unused versions are deleted. Only name and data of the spec are used.
  * `keep` retains the replaced version even if it is unused. `restore` is the ID of a retained version that gets the name back.
  */
-export const renewOf = (kind: DependencyKind): Command => ({
-  decide(view, ctx, input) {
-    const body = new Body(`${kind}.renew`, input);
-    const { Name, Data } = dependencySpecFrom(kind, body.raw('spec'), '');
-    const restore = body.text('restore');
-    if (restore === '') checkData(kind, { Data });
-    requireFeature(view, versionsLevel, `versioned ${kind}s`);
-    const [known] = view.where(kind, 'name', Name.toLowerCase());
-    if (known === undefined) throw objectNotFound(kind, Name);
-    const { Driver } = known.spec;
-    if (Driver !== undefined)
-      throw invalid(
-        `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
-      );
-    const versions = versionsOf(view, kind, known);
-    if (restore !== '' && !versions.some((version) => version.id === restore))
-      throw objectNotFound(kind, restore);
-    const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
-    const users = body.flag('noRoll')
-      ? []
-      : [...view.list('service')].filter(
-          (service) =>
-            (!isJob(service) || scheduleOf(service.spec) !== undefined) &&
-            usesOther(service.spec, kind, known.spec.Name, id),
+export const renewOf = (kind: DependencyKind): Command =>
+  command(
+    `${kind}.renew`,
+    { spec: field.raw, restore: field.text, noRoll: field.flag, keep: field.flag },
+    (view, ctx, body) => {
+      const { Name, Data } = dependencySpecFrom(kind, body.spec, '');
+      const restore = body.restore;
+      if (restore === '') checkData(kind, { Data });
+      requireFeature(view, versionsLevel, `versioned ${kind}s`);
+      const [known] = view.where(kind, 'name', Name.toLowerCase());
+      if (known === undefined) throw objectNotFound(kind, Name);
+      const { Driver } = known.spec;
+      if (Driver !== undefined)
+        throw invalid(
+          `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
         );
-    const made: Change = restore
-      ? { op: 'patch', kind, id, fields: { replacedBy: undefined } }
-      : { op: 'put', kind, object: { id, spec: { ...known.spec, Data } } };
-    const updates = users.map((service) =>
-      withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
-    );
-    const old = versions.filter((version) => version.id !== id);
-    return {
-      changes: [
-        ...(id === known.id ? [] : [made]),
-        ...updates,
-        ...retire(view, kind, old, id, new Set(users), body.flag('keep') ? known : undefined),
-      ],
-      result: { id, services: users.map(({ spec }) => spec.Name) },
-    };
-  },
-});
+      const versions = versionsOf(view, kind, known);
+      if (restore !== '' && !versions.some((version) => version.id === restore))
+        throw objectNotFound(kind, restore);
+      const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
+      const users = body.noRoll
+        ? []
+        : [...view.list('service')].filter(
+            (service) =>
+              (!isJob(service) || scheduleOf(service.spec) !== undefined) &&
+              usesOther(service.spec, kind, known.spec.Name, id),
+          );
+      const made: Change = restore
+        ? { op: 'patch', kind, id, fields: { replacedBy: undefined } }
+        : { op: 'put', kind, object: { id, spec: { ...known.spec, Data } } };
+      const updates = users.map((service) =>
+        withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
+      );
+      const old = versions.filter((version) => version.id !== id);
+      return {
+        changes: [
+          ...(id === known.id ? [] : [made]),
+          ...updates,
+          ...retire(view, kind, old, id, new Set(users), body.keep ? known : undefined),
+        ],
+        result: { id, services: users.map(({ spec }) => spec.Name) },
+      };
+    },
+  );
 
 /** Keeps older versions, without their name, while a service can roll back to them or a task has them. */
 function retire(

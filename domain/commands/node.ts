@@ -10,8 +10,8 @@ import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { nodeLossNote, nodeWarnings, withNote } from '../volumes/consequences.ts';
 import { conditionOf } from '../volumes/notices.ts';
-import { Body } from './body.ts';
 import type { Command, CommandContext } from './command.ts';
+import { command, field } from './define.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
 
 function nodeOf(view: View, id: string): Node {
@@ -47,22 +47,23 @@ function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   return { role: stays ? node.role : spec.Role };
 }
 
-/** `{id, version, spec}` → `{warnings?}`; the spec replaces the old one. */
-export const nodeUpdate: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('node.update', input);
-    const spec = nodeSpecFrom(body.raw('spec'));
-    const node = nodeOf(view, body.id());
+/** Returns `{warnings?}`; the spec replaces the old one. */
+export const nodeUpdate: Command = command(
+  'node.update',
+  { id: field.id, spec: field.raw, version: field.whole },
+  (view, _ctx, body) => {
+    const spec = nodeSpecFrom(body.spec);
+    const node = nodeOf(view, body.id);
     checkLabelNames('node', spec.Labels, node.spec.Labels);
     if (node.spec.Role === 'manager' && spec.Role === 'worker') checkDemotion(view, node);
-    checkSpecVersion(node, body.version());
+    checkSpecVersion(node, body.version);
     const fields = { spec, ...roleAfter(node, spec) };
     const isChanged = spec.Availability !== node.spec.Availability;
     const isWithdrawn = isChanged && spec.Availability !== 'active';
     const result = isWithdrawn ? nodeWarnings(view, node.id, conditionOf({ ...node, spec })) : {};
     return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result };
   },
-};
+);
 
 const orphaned = ({ id }: Task, { now }: CommandContext): Change => ({
   op: 'patch',
@@ -90,18 +91,19 @@ function orphans(view: View, nodeId: string, ctx: CommandContext): Change[] {
   return changes;
 }
 
-/** `{id, force?}` → `{warnings?}` */
-export const nodeRemove: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('node.remove', input);
-    const { id, spec, role, status } = nodeOf(view, body.id());
+/** Returns `{warnings?}` */
+export const nodeRemove: Command = command(
+  'node.remove',
+  { id: field.id, force: field.flag },
+  (view, ctx, body) => {
+    const { id, spec, role, status } = nodeOf(view, body.id);
     const refuse = (text: string): Fault =>
       new Fault('FailedPrecondition', withNote(text, nodeLossNote(view, id)));
     if (spec.Role === 'manager')
       throw refuse(
         `node ${id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
       );
-    if (!body.flag('force') && status.state === 'ready')
+    if (!body.force && status.state === 'ready')
       throw refuse(`node ${id} is not down and can't be removed`);
     // the log's group would keep a server that can no longer connect, and a group of two would lose its majority
     if (role === 'manager')
@@ -114,4 +116,4 @@ export const nodeRemove: Command = {
       result: nodeWarnings(view, id, 'removed'),
     };
   },
-};
+);

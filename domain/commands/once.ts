@@ -3,23 +3,21 @@ import { clientsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { Body } from './body.ts';
 import type { Command, CommandContext, Decision } from './command.ts';
+import { field, readBody } from './define.ts';
 import { requireFeature } from './feature.ts';
 
 /**
  * Decides a command once for each `idempotencyKey` in its body. Repetitions throw `AlreadyExists`, and the state has the first request.
- * @param name for error messages
  */
 export function decideOnce(
   command: Command,
-  name: string,
   view: View,
   ctx: CommandContext,
   input: unknown,
 ): Decision {
-  const body = new Body(name, input);
-  const key = body.text('idempotencyKey');
+  const { name } = command;
+  const { idempotencyKey: key } = readBody(name, { idempotencyKey: field.text }, input);
   if (key === '') return command.decide(view, ctx, input);
   if (key.length > limits.idempotencyKeyLengthMax)
     throw new Fault(
@@ -30,7 +28,7 @@ export function decideOnce(
   if (view.get('request', key) !== undefined)
     throw new Fault('AlreadyExists', 'this request has been carried out');
   const { changes, result } = command.decide(view, ctx, input);
-  const { id = body.text('id') } = result as { readonly id?: string };
+  const { id = readBody(name, { id: field.text }, input).id } = result as { readonly id?: string };
   const done: Change = { op: 'put', kind: 'request', object: { id: key, objectId: id } };
   return { changes: [...changes, done, ...forgotten(view, ctx.now)], result };
 }

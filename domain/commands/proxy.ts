@@ -16,8 +16,9 @@ import { invalid } from '../spec/faults.ts';
 import { existsFault } from '../spec/network.ts';
 import type { Change } from '../store/changes.ts';
 import { Store } from '../store/store.ts';
-import { Body, requireBody } from './body.ts';
+import type { FieldsOf } from '../read-fields.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { serviceCreate, serviceUpdate } from './service.ts';
@@ -28,53 +29,60 @@ const letsEncrypt: AcmeSettings = {
   Roots: '',
 };
 
-/** `{email?, directory?, roots?, image?, constraints?, publishLabels?}` → `{id}` of the proxy's service. Absent settings stay. */
-export const proxyEnable: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('proxy.enable', input);
-    requireFeature(view, proxyLevel, 'HTTPS routes');
-    const [before, service] = [view.get('proxy', proxyId), proxyServiceOf(view)];
-    const id = service?.id ?? ctx.newId();
-    const draft = Store.copyOf(view);
-    const changes: Change[] = [];
-    const add = (...more: readonly Change[]): void => {
-      changes.push(...more);
-      draft.extend({ index: draft.index, at: ctx.now, changes: more });
-    };
-    const fields = { serviceId: id, spec: acmeSettings(before?.spec ?? letsEncrypt, body) };
-    add(
-      before
-        ? { op: 'patch', kind: 'proxy', id: proxyId, fields }
-        : { op: 'put', kind: 'proxy', object: { id: proxyId, ...fields } },
-    );
-    for (const spec of Object.values(proxyNetworkNames).map(proxyNetworkSpec)) {
-      const [existing] = view.where('network', 'name', spec.Name);
-      if (existing?.isProxied) continue;
-      if (existing) throw existsFault(spec.Name);
-      add({
-        op: 'put',
-        kind: 'network',
-        object: {
-          id: ctx.newId(),
-          spec,
-          isProxied: true,
-          overlay: overlayFor(draft, spec, 'proxy'),
-        },
-      });
-    }
-    const spec = serviceSpec(service?.spec ?? defaultProxySpec, body);
-    if (service === undefined)
-      add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
-    else if (!sameData(spec, service.spec))
-      add(...serviceUpdate.decide(draft, ctx, { id, version: service.meta.version, spec }).changes);
-    return { changes, result: { id } };
-  },
-};
+const enableFields = {
+  email: field.text,
+  directory: field.text,
+  roots: field.text,
+  image: field.text,
+  constraints: field.texts,
+  publishLabels: field.texts,
+} as const;
+type Body = FieldsOf<typeof enableFields>;
+
+/** Returns `{id}` of the proxy's service. Absent settings stay. */
+export const proxyEnable: Command = command('proxy.enable', enableFields, (view, ctx, body) => {
+  requireFeature(view, proxyLevel, 'HTTPS routes');
+  const [before, service] = [view.get('proxy', proxyId), proxyServiceOf(view)];
+  const id = service?.id ?? ctx.newId();
+  const draft = Store.copyOf(view);
+  const changes: Change[] = [];
+  const add = (...more: readonly Change[]): void => {
+    changes.push(...more);
+    draft.extend({ index: draft.index, at: ctx.now, changes: more });
+  };
+  const fields = { serviceId: id, spec: acmeSettings(before?.spec ?? letsEncrypt, body) };
+  add(
+    before
+      ? { op: 'patch', kind: 'proxy', id: proxyId, fields }
+      : { op: 'put', kind: 'proxy', object: { id: proxyId, ...fields } },
+  );
+  for (const spec of Object.values(proxyNetworkNames).map(proxyNetworkSpec)) {
+    const [existing] = view.where('network', 'name', spec.Name);
+    if (existing?.isProxied) continue;
+    if (existing) throw existsFault(spec.Name);
+    add({
+      op: 'put',
+      kind: 'network',
+      object: {
+        id: ctx.newId(),
+        spec,
+        isProxied: true,
+        overlay: overlayFor(draft, spec, 'proxy'),
+      },
+    });
+  }
+  const spec = serviceSpec(service?.spec ?? defaultProxySpec, body);
+  if (service === undefined)
+    add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
+  else if (!sameData(spec, service.spec))
+    add(...serviceUpdate.decide(draft, ctx, { id, version: service.meta.version, spec }).changes);
+  return { changes, result: { id } };
+});
 
 function acmeSettings(before: AcmeSettings, body: Body): AcmeSettings {
-  const Email = body.text('email') || before.Email;
-  const Directory = body.text('directory') || before.Directory;
-  const Roots = body.text('roots') || (Directory === before.Directory ? before.Roots : '');
+  const Email = body.email || before.Email;
+  const Directory = body.directory || before.Directory;
+  const Roots = body.roots || (Directory === before.Directory ? before.Roots : '');
   if (!/^[\w.+'-]{1,64}@[\w.-]{1,253}$/.test(Email))
     throw invalid('the certificate authority needs a valid contact address: set --email');
   if (!/^https:\/\/[!-~]{1,500}$/.test(Directory) || !URL.canParse(Directory))
@@ -95,12 +103,12 @@ function publishLabel(text: string): readonly [name: string, value: string] {
 
 function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
   const { TaskTemplate: task } = spec;
-  const [Image, Constraints] = [body.text('image'), body.texts('constraints')];
+  const { image: Image, constraints: Constraints } = body;
   return {
     ...spec,
     Labels: {
       ...spec.Labels,
-      ...Object.fromEntries(body.texts('publishLabels').map(publishLabel)),
+      ...Object.fromEntries(body.publishLabels.map(publishLabel)),
     },
     TaskTemplate: {
       ...task,
@@ -110,20 +118,19 @@ function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
   };
 }
 
-/** `{}` → `{id}` of the removed service. Settings, certificates and networks stay. */
-export const proxyDisable: Command = {
-  decide(view, _ctx, input) {
-    requireBody('proxy.disable', input);
-    const { id } = proxyServiceOf(view) ?? {};
-    if (id === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
-    return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };
-  },
-};
+/** Returns `{id}` of the removed service. Settings, certificates and networks stay. */
+export const proxyDisable: Command = command('proxy.disable', {}, (view) => {
+  const { id } = proxyServiceOf(view) ?? {};
+  if (id === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
+  return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };
+});
 
-/** `{id}` → `{id}`: repeats the failed order of a hostname now, unless the CA has asked for a pause. */
-export const proxyRetry: Command = {
-  decide(view, { now }, input) {
-    const id = new Body('proxy.retry', input).id().toLowerCase();
+/** Returns `{id}`: repeats the failed order of a hostname now, unless the CA has asked for a pause. */
+export const proxyRetry: Command = command(
+  'proxy.retry',
+  { id: field.id },
+  (view, { now }, body) => {
+    const id = body.id.toLowerCase();
     const routes = routesOf(view).get(id);
     if (routes === undefined) throw objectNotFound('domain', id);
     const order = orderFor(view, id, routes);
@@ -138,4 +145,4 @@ export const proxyRetry: Command = {
     const fields = { attempts: { source, count, retryAt: now } };
     return { changes: [{ op: 'patch', kind: 'domain', id, fields }], result: { id } };
   },
-};
+);

@@ -3,17 +3,18 @@ import { proxyLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { invalid } from '../spec/faults.ts';
 import { registryHostFrom } from '../spec/image.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field } from './define.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
-/** `{id, username, auth}` → `{id}`: stores or replaces the credential for a registry. No service changes. */
-export const registryLogin: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('registry.login', input);
-    const id = registryHostFrom(body.id());
-    const [username, auth] = [body.text('username'), body.text('auth')];
+/** Returns `{id}`: stores or replaces the credential for a registry. No service changes. */
+export const registryLogin: Command = command(
+  'registry.login',
+  { id: field.id, username: field.text, auth: field.text },
+  (view, _ctx, body) => {
+    const id = registryHostFrom(body.id);
+    const { username, auth } = body;
     requireFeature(view, proxyLevel, 'registry logins');
     if (!/^[ -~]{1,255}$/.test(username) || !/^[\w=-]{1,16384}$/.test(auth))
       throw invalid('the username or the password is malformed or too long');
@@ -30,13 +31,14 @@ export const registryLogin: Command = {
       result: { id },
     };
   },
-};
+);
 
-/** `{id}` → `{id}` */
-export const registryLogout: Command = {
-  decide(view, _ctx, input) {
-    const id = registryHostFrom(new Body('registry.logout', input).id());
+export const registryLogout: Command = command(
+  'registry.logout',
+  { id: field.id },
+  (view, _ctx, body) => {
+    const id = registryHostFrom(body.id);
     if (view.get('registry', id) === undefined) throw objectNotFound('registry', id);
     return { changes: [{ op: 'delete', kind: 'registry', id }], result: { id } };
   },
-};
+);

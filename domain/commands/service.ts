@@ -37,8 +37,9 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceRemovalWarnings } from '../volumes/consequences.ts';
 import { startFirstWarnings } from '../volumes/warnings.ts';
-import { Body } from './body.ts';
+import type { FieldsOf } from '../read-fields.ts';
 import type { Command } from './command.ts';
+import { command, field, specFields } from './define.ts';
 import { checkDependencies } from './dependency.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
@@ -100,19 +101,20 @@ function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readon
 const scaledReplicas = (service: Service | undefined): number | undefined =>
   service && scaleRuleOf(service.spec) && service.spec.Mode.Replicated?.Replicas;
 
-/** `{spec, registryAuth?, apiVersion?}` → `{id, warnings}` */
-export const serviceCreate: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('service.create', input);
+/** Returns `{id, warnings}` */
+export const serviceCreate: Command = command(
+  'service.create',
+  { registryAuth: field.text, images: field.raw, ...specFields },
+  (view, ctx, body) => {
     const isTaken = (name: string): boolean => view.serviceByName(name) !== undefined;
-    const bare = convertServiceSpec(body.raw('spec'), {
-      apiVersion: body.text('apiVersion'),
+    const bare = convertServiceSpec(body.spec, {
+      apiVersion: body.apiVersion,
       newName: () => newServiceName(ctx.random, isTaken),
       networkId: (word) => networkIdOf(view, word),
     });
     const id = ctx.newId();
-    const whole = withAuth(withProxyNetwork(view, id, bare), body.text('registryAuth'));
-    const spec = withLocalImages(view, whole, undefined, body.raw('images'));
+    const whole = withAuth(withProxyNetwork(view, id, bare), body.registryAuth);
+    const spec = withLocalImages(view, whole, undefined, body.images);
     checkServiceSpec(spec);
     checkServiceLabelNames(spec);
     checkConnections(view, spec, undefined);
@@ -131,13 +133,24 @@ export const serviceCreate: Command = {
     const change: Change = { op: 'put', kind: 'service', object };
     return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
   },
-};
+);
+
+const updateFields = {
+  id: field.id,
+  images: field.raw,
+  version: field.whole,
+  rollback: field.text,
+  registryAuth: field.text,
+  registryAuthFrom: field.text,
+  ...specFields,
+} as const;
+type Body = FieldsOf<typeof updateFields>;
 
 /** The credential of an update: a new one, or the newest for its image's registry, whichever spec `registryAuthFrom` names. */
 function authFor(service: Service, spec: ServiceSpec, body: Body): string | undefined {
-  const given = body.text('registryAuth');
+  const given = body.registryAuth;
   if (given !== '') return given;
-  const from = body.text('registryAuthFrom');
+  const from = body.registryAuthFrom;
   if (!['', 'spec', 'previous-spec'].includes(from))
     throw daemonFault('Unknown', 'unsupported registryAuthFrom value');
   if (from === 'previous-spec' && service.previousSpec === undefined)
@@ -146,7 +159,7 @@ function authFor(service: Service, spec: ServiceSpec, body: Body): string | unde
 }
 
 function isRollback(body: Body): boolean {
-  const option = body.text('rollback');
+  const option = body.rollback;
   if (option !== '' && option !== 'none' && option !== 'previous')
     throw daemonFault('Unknown', `unrecognized rollback option ${option}`);
   return option === 'previous';
@@ -207,50 +220,48 @@ export const withSpec = (service: Service, spec: ServiceSpec, now: number): Chan
   withFields(service, updatedTo(service, spec), now);
 
 /**
- * `{id, version, spec, rollback?, registryAuth?, registryAuthFrom?, apiVersion?}` → `{warnings}`. The object is
+ * Returns `{warnings}`. The object is
  * written even when nothing changes, as in Swarm: its version moves. A rollback checks the spec and then ignores it.
  */
-export const serviceUpdate: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('service.update', input);
-    const bare = convertServiceSpec(body.raw('spec'), {
-      apiVersion: body.text('apiVersion'),
-      // An update without a name is refused as a renaming, as in Swarm.
-      newName: () => 'unnamed',
-      networkId: (word) => networkIdOf(view, word),
-      replicas: () => scaledReplicas(view.service(body.id())) ?? 1,
-    });
-    const id = body.id();
-    const service = view.service(id);
-    if (service === undefined) throw objectNotFound('service', id);
-    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
-    const spec = withLocalImages(view, whole, service.spec, body.raw('images'));
-    const rollback = isRollback(body);
-    checkServiceSpec(spec, service.spec);
-    checkServiceLabelNames(spec, service.spec, service.previousSpec);
-    checkConnections(view, spec, service);
-    checkRoutes(view, spec, service.spec);
-    checkDependencies(view, spec);
-    checkFeatures(view, spec);
-    checkSchedule(spec, ctx.now, ctx.nextRun);
-    checkUpdateWindows(spec, ctx.now, ctx.nextRun);
-    checkFixed(service, spec);
-    const next = rollback ? rolledBack(view, service, spec, ctx.now) : updatedTo(service, spec);
-    checkSpecVersion(service, body.version());
-    const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
-    const change: Change = scaled
-      ? { op: 'patch', kind: 'service', id, fields: scaled }
-      : withFields(service, next, ctx.now);
-    return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
-  },
-};
+export const serviceUpdate: Command = command('service.update', updateFields, (view, ctx, body) => {
+  const bare = convertServiceSpec(body.spec, {
+    apiVersion: body.apiVersion,
+    // An update without a name is refused as a renaming, as in Swarm.
+    newName: () => 'unnamed',
+    networkId: (word) => networkIdOf(view, word),
+    replicas: () => scaledReplicas(view.service(body.id)) ?? 1,
+  });
+  const id = body.id;
+  const service = view.service(id);
+  if (service === undefined) throw objectNotFound('service', id);
+  const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
+  const spec = withLocalImages(view, whole, service.spec, body.images);
+  const rollback = isRollback(body);
+  checkServiceSpec(spec, service.spec);
+  checkServiceLabelNames(spec, service.spec, service.previousSpec);
+  checkConnections(view, spec, service);
+  checkRoutes(view, spec, service.spec);
+  checkDependencies(view, spec);
+  checkFeatures(view, spec);
+  checkSchedule(spec, ctx.now, ctx.nextRun);
+  checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+  checkFixed(service, spec);
+  const next = rollback ? rolledBack(view, service, spec, ctx.now) : updatedTo(service, spec);
+  checkSpecVersion(service, body.version);
+  const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
+  const change: Change = scaled
+    ? { op: 'patch', kind: 'service', id, fields: scaled }
+    : withFields(service, next, ctx.now);
+  return { changes: [change], result: { warnings: warningsOf(view, spec, service.spec) } };
+});
 
-/** `{id, tasks}` → `{}`: replaces these tasks by the service's update rules, so that they are scheduled again. */
-export const serviceMove: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('service.move', input);
-    const id = body.id();
-    const moving = body.texts('tasks');
+/** Replaces these tasks by the service's update rules, so that they are scheduled again. */
+export const serviceMove: Command = command(
+  'service.move',
+  { id: field.id, tasks: field.texts },
+  (view, ctx, body) => {
+    const id = body.id;
+    const moving = body.tasks;
     const service = view.service(id);
     if (service === undefined) throw objectNotFound('service', id);
     requireFeature(view, movesLevel, 'moves of tasks');
@@ -265,29 +276,32 @@ export const serviceMove: Command = {
     const fields = { moving, updateStatus: undefined, scaled: service.scaled };
     return { changes: [withFields(service, fields, ctx.now)], result: {} };
   },
-};
+);
 
-/** `{id}` → `{warnings?}`. The service's reconciler stops its tasks afterwards. */
-export const serviceRemove: Command = {
-  decide(view, _ctx, input) {
-    const id = new Body('service.remove', input).id();
+/** Returns `{warnings?}`. The service's reconciler stops its tasks afterwards. */
+export const serviceRemove: Command = command(
+  'service.remove',
+  { id: field.id },
+  (view, _ctx, body) => {
+    const id = body.id;
     const service = view.service(id);
     if (service === undefined) throw objectNotFound('service', id);
     const result = serviceRemovalWarnings(view, service);
     return { changes: [{ op: 'delete', kind: 'service', id }], result };
   },
-};
+);
 
 export interface SentLoad {
   readonly id: string;
   readonly load: number;
 }
 
-/** `{id, load}` → `SentLoad`. Changes nothing: the leader keeps loads in memory. */
-export const serviceLoad: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('service.load', input);
-    const result: SentLoad = { id: body.id(), load: body.figure('load') };
+/** Returns `SentLoad`. Changes nothing: the leader keeps loads in memory. */
+export const serviceLoad: Command = command(
+  'service.load',
+  { id: field.id, load: field.figure },
+  (view, _ctx, body) => {
+    const result: SentLoad = { id: body.id, load: body.load };
     const { spec } = view.service(result.id) ?? {};
     if (spec === undefined) throw objectNotFound('service', result.id);
     if (!takesSentLoad(spec.Labels))
@@ -297,4 +311,4 @@ export const serviceLoad: Command = {
       );
     return { changes: [], result };
   },
-};
+);

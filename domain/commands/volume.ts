@@ -5,57 +5,56 @@ import type { ClusterVolume } from '../model/volume.ts';
 import { invalid } from '../spec/faults.ts';
 import { adoptedVolumeFrom, volumeAvailabilityFrom, volumeSpecFrom } from '../spec/volume.ts';
 import type { View } from '../store/view.ts';
-import { Body } from './body.ts';
 import type { Command } from './command.ts';
+import { command, field, specFields } from './define.ts';
 import { checkSpecVersion, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
-/** `{spec, apiVersion?}` → `{id}`; the spec is the body of Docker's `POST /volumes/create`, with `ClusterVolume` to take one over. */
-export const volumeCreate: Command = {
-  decide(view, ctx, input) {
-    const body = new Body('volume.create', input);
-    const spec = volumeSpecFrom(body.raw('spec'), body.text('apiVersion'));
-    requireFeature(view, volumesLevel, 'cluster volumes');
-    const missing = (spec.Secrets ?? []).flatMap(({ Secret }) =>
-      view.get('secret', Secret) === undefined ? [Secret] : [],
-    );
-    if (missing.length > 0)
-      throw invalid(`secret${missing.length > 1 ? 's' : ''} not found: ${missing.join(', ')}`);
-    const [same] = view.where('volume', 'name', spec.Name);
-    if (same !== undefined) throw new Fault('Unknown', 'name conflicts with an existing object');
-    const adopted = adoptedVolumeFrom(body.raw('spec'), body.text('apiVersion'));
-    if (adopted !== undefined && view.get('volume', adopted.id) !== undefined)
-      throw new Fault('AlreadyExists', `volume ${adopted.id} already exists`);
-    for (const { nodeId } of adopted?.publications ?? [])
-      if (view.node(nodeId) === undefined) throw objectNotFound('node', nodeId);
-    const object = { id: ctx.newId(), publications: [], ...adopted, spec };
-    return { changes: [{ op: 'put', kind: 'volume', object }], result: { id: object.id } };
-  },
-};
+/** Returns `{id}`; the spec is the body of Docker's `POST /volumes/create`, with `ClusterVolume` to take one over. */
+export const volumeCreate: Command = command('volume.create', specFields, (view, ctx, body) => {
+  const spec = volumeSpecFrom(body.spec, body.apiVersion);
+  requireFeature(view, volumesLevel, 'cluster volumes');
+  const missing = (spec.Secrets ?? []).flatMap(({ Secret }) =>
+    view.get('secret', Secret) === undefined ? [Secret] : [],
+  );
+  if (missing.length > 0)
+    throw invalid(`secret${missing.length > 1 ? 's' : ''} not found: ${missing.join(', ')}`);
+  const [same] = view.where('volume', 'name', spec.Name);
+  if (same !== undefined) throw new Fault('Unknown', 'name conflicts with an existing object');
+  const adopted = adoptedVolumeFrom(body.spec, body.apiVersion);
+  if (adopted !== undefined && view.get('volume', adopted.id) !== undefined)
+    throw new Fault('AlreadyExists', `volume ${adopted.id} already exists`);
+  for (const { nodeId } of adopted?.publications ?? [])
+    if (view.node(nodeId) === undefined) throw objectNotFound('node', nodeId);
+  const object = { id: ctx.newId(), publications: [], ...adopted, spec };
+  return { changes: [{ op: 'put', kind: 'volume', object }], result: { id: object.id } };
+});
 
-/** `{id, version, spec, apiVersion?}` → `{}`; the spec is the body of Docker's `PUT /volumes/{name}`. */
-export const volumeUpdate: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('volume.update', input);
-    const known = mustGet(view, body.id());
-    const Availability = volumeAvailabilityFrom(body.raw('spec'), body.text('apiVersion'));
-    checkSpecVersion(known, body.version());
+/** The spec is the body of Docker's `PUT /volumes/{name}`. */
+export const volumeUpdate: Command = command(
+  'volume.update',
+  { id: field.id, version: field.whole, ...specFields },
+  (view, _ctx, body) => {
+    const known = mustGet(view, body.id);
+    const Availability = volumeAvailabilityFrom(body.spec, body.apiVersion);
+    checkSpecVersion(known, body.version);
     const fields = {
       spec: { ...known.spec, Availability: Availability ?? known.spec.Availability },
     };
     return { changes: [{ op: 'patch', kind: 'volume', id: known.id, fields }], result: {} };
   },
-};
+);
 
 /**
- * `{id, force?}` → `{}`. The plugin removes the volume afterwards; with `force` the cluster forgets it without its plugin. Not while a
+ * The plugin removes the volume afterwards; with `force` the cluster forgets it without its plugin. Not while a
  * task writes to it: a new volume of that name would be the same one, on another node.
  */
-export const volumeRemove: Command = {
-  decide(view, _ctx, input) {
-    const body = new Body('volume.remove', input);
-    const { id, spec, publications } = mustGet(view, body.id());
-    if (body.flag('force')) {
+export const volumeRemove: Command = command(
+  'volume.remove',
+  { id: field.id, force: field.flag },
+  (view, _ctx, body) => {
+    const { id, spec, publications } = mustGet(view, body.id);
+    if (body.force) {
       const user = [...view.where('task', 'volume', id)].find((task) => mayReport(view, task));
       if (user !== undefined)
         throw new Fault(
@@ -70,7 +69,7 @@ export const volumeRemove: Command = {
       result: {},
     };
   },
-};
+);
 
 const mayReport = (view: View, { nodeId }: Task): boolean =>
   (view.node(nodeId)?.status.state ?? 'down') !== 'down';

@@ -2,8 +2,8 @@ import type { Cause } from '../../../bus/log-entry.ts';
 import type { BusMessage, Unsubscribe } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { respond } from '../../../bus/wire-fault.ts';
-import { Body } from '../../../domain/commands/body.ts';
 import type { CommandContext } from '../../../domain/commands/command.ts';
+import { readBody, specFields } from '../../../domain/commands/define.ts';
 import { commands } from '../../../domain/commands/mod.ts';
 import { decideOnce } from '../../../domain/commands/once.ts';
 import type { SentLoad } from '../../../domain/commands/service.ts';
@@ -74,7 +74,7 @@ export class LeaderCommands {
     const sender = senderIn(body);
     const cause = sender && { command: name, ...sender };
     const decide: Decide<unknown> = (view, ctx) =>
-      decideOnce(command, name, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
+      decideOnce(command, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent }),
     );
@@ -103,14 +103,14 @@ export class LeaderCommands {
 
   /** Swarm refuses a secret whose driver the leader does not find. */
   async #findDriver(input: unknown): Promise<void> {
-    const body = new Body('secret.create', input);
-    const { Driver } = dependencySpecFrom('secret', body.raw('spec'), body.text('apiVersion'));
+    const { spec, apiVersion } = readBody('secret.create', specFields, input);
+    const { Driver } = dependencySpecFrom('secret', spec, apiVersion);
     if (Driver !== undefined) await this.#ports.secretDrivers?.check(Driver.Name);
   }
 
   async #networkPlugin(input: unknown): Promise<CommandContext['networkPlugin']> {
-    const body = new Body('network.create', input);
-    const plugin = networkPluginIn(body.raw('spec'), body.text('apiVersion'));
+    const { spec, apiVersion } = readBody('network.create', specFields, input);
+    const plugin = networkPluginIn(spec, apiVersion);
     return plugin === undefined ? undefined : this.#ports.networkDrivers?.find(plugin.driver);
   }
 

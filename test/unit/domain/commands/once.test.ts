@@ -10,7 +10,7 @@ function build(featureLevel = clusterDraft.featureLevel) {
   const run = (name: string, body: object): { readonly id: string } => {
     const command = commands[name];
     if (command === undefined) throw new Error(`no command ${name}`);
-    const { changes, result } = decideOnce(command, name, world.store, world.ctx, body);
+    const { changes, result } = decideOnce(command, world.store, world.ctx, body);
     world.apply(changes);
     return result as { readonly id: string };
   };
