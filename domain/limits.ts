@@ -222,6 +222,8 @@ export const limits = {
   /** Nodes that the leader asks for one image at the same time, and that it names to one node. */
   imageNodesAskedMax: 64,
   imageSourcesMax: 16,
+  /** Platforms of one image that nodes exchange. */
+  imagePlatformsMax: 16,
   /** How long the answer of all nodes may take, and for how long other nodes get the same one, ms. */
   imageSearchMs: 4_000,
   imageSourcesKnownMs: 2_000,

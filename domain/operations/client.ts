@@ -1,0 +1,122 @@
+import * as v from 'valibot';
+import {
+  type Definitions,
+  id,
+  needs,
+  objectOf,
+  released,
+  takes,
+  text,
+  whole,
+} from './definition.ts';
+import { since } from './objects.ts';
+
+const strings = v.array(v.string());
+const spec = v.object({
+  Name: v.string(),
+  Labels: v.record(v.string(), v.string()),
+  Allow: strings,
+});
+const client = v.object({ ID: v.string(), CreatedAt: v.string(), Spec: spec });
+const grant = v.object({
+  ID: v.string(),
+  Certificate: v.string(),
+  Roots: v.string(),
+  Servers: strings,
+});
+const keyRequest = 'a certificate request (PKCS#10, PEM) for its key';
+const onSocket = { ...released, permission: 'socket' } as const;
+const own = { ...released, permission: 'any', effect: 'read' } as const;
+
+/** The management of bus clients, and what each client may ask about itself. */
+export const clientOperations = {
+  'client.list': {
+    ...onSocket,
+    summary: 'all bus clients',
+    effect: 'read',
+    http: { route: 'GET /natswarm/clients' },
+    request: {},
+    response: v.array(client),
+  },
+  'client.get': {
+    ...onSocket,
+    summary: 'one bus client, with the subjects of its `Events`',
+    effect: 'read',
+    http: { route: 'GET /natswarm/clients/{id}' },
+    request: { id },
+    response: v.object({ ...client.entries, Events: strings }),
+  },
+  'client.create': {
+    ...onSocket,
+    summary:
+      'create a bus client from `{Name, Labels, Allow, Request}`, where `Request` is a PKCS#10 CSR. Returns `{ID, Certificate, Roots, Servers}`',
+    effect: 'change',
+    http: { route: 'POST /natswarm/clients/create', body: 'spec', status: 201 },
+    request: { spec: needs(objectOf<Record<string, unknown>>(), 'the client') },
+    response: grant,
+  },
+  'client.certify': {
+    ...onSocket,
+    summary: 'renew the certificate of a bus client',
+    effect: 'change',
+    http: { route: 'POST /natswarm/clients/{id}/renew', isCapitalized: true },
+    request: { id, request: needs(text, keyRequest) },
+    response: grant,
+  },
+  'client.remove': {
+    ...onSocket,
+    summary: 'revoke the access of a bus client',
+    effect: 'destroy',
+    http: { route: 'DELETE /natswarm/clients/{id}', status: 204 },
+    request: { id },
+    response: v.object({}),
+  },
+  'client.self': {
+    ...own,
+    summary: 'the client’s own permissions, and the subjects that it may subscribe to',
+    request: {},
+    response: v.object({ ...spec.entries, Events: strings }),
+  },
+  'client.renew': {
+    ...own,
+    summary:
+      'a new `Certificate` for the client itself; without `request` only the managers’ `Roots` and `Servers`',
+    effect: 'change',
+    request: { request: takes(text, keyRequest) },
+    response: v.partial(grant),
+  },
+  'event.missed': {
+    ...own,
+    summary: 'events after a log position or a time, oldest first',
+    request: {
+      after: takes(whole, 'the index of a response, or the last event’s'),
+      part: takes(whole, 'the last number of that event’s ID'),
+      since,
+    },
+    response: v.object({
+      events: v.array(objectOf()),
+      next: objectOf(),
+      isMore: v.boolean(),
+      isWhole: v.boolean(),
+    }),
+  },
+  'actor.keep': {
+    ...own,
+    summary: 'store the state of an actor that the client runs; without `state`, remove it',
+    effect: 'change',
+    request: { id, state: takes(objectOf(), 'the actor’s state') },
+    response: v.object({}),
+  },
+  'actor.kept': {
+    ...own,
+    summary: 'the stored state of this actor; null for none',
+    request: { id },
+    response: v.nullable(objectOf()),
+  },
+  'api.describe': {
+    ...own,
+    summary: 'this description: an AsyncAPI document',
+    request: {},
+    response: objectOf(),
+  },
+} satisfies Definitions;

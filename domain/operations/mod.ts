@@ -1,0 +1,47 @@
+import type * as v from 'valibot';
+import type { FieldsOf } from '../read-fields.ts';
+import { clientOperations } from './client.ts';
+import type { Definition } from './definition.ts';
+import { imageOperations } from './image.ts';
+import { objectOperations } from './objects.ts';
+import { proxyOperations } from './proxy.ts';
+import { volumeOperations } from './volume.ts';
+
+/** natswarm's operations, by the end of their subject (docs/internals/contributing.md#an-operation). */
+export const operations = {
+  ...objectOperations,
+  ...volumeOperations,
+  ...proxyOperations,
+  ...imageOperations,
+  ...clientOperations,
+} as const;
+
+type Operations = typeof operations;
+export type OperationName = keyof Operations;
+/** The operations whose definitions have these properties. */
+export type OperationWith<Properties> = {
+  [Name in OperationName]: Operations[Name] extends Properties ? Name : never;
+}[OperationName];
+export type BusOperation = Exclude<OperationName, OperationWith<{ permission: 'socket' }>>;
+export type HttpOperation = OperationWith<{ http: object }>;
+
+type Frozen<T> = T extends object ? FrozenObject<T> : T;
+type FrozenObject<T> = keyof T extends never ? T : { readonly [Key in keyof T]: Frozen<T[Key]> };
+export type RequestOf<Name extends OperationName> = Frozen<FieldsOf<Operations[Name]['request']>>;
+export type ResponseOf<Name extends OperationName> = Frozen<
+  v.InferOutput<Operations[Name]['response']>
+>;
+
+/** Sends an operation, and resolves with its response. */
+export type Call<Names extends OperationName> = <Name extends Names>(
+  name: Name,
+  request: RequestOf<Name>,
+) => Promise<ResponseOf<Name>>;
+
+export const definitionOf = (name: OperationName): Definition => operations[name];
+export const operationNames = Object.keys(operations) as readonly OperationName[];
+
+/** A map, because clients send the names. */
+export const busOperations: ReadonlyMap<string, Definition> = new Map(
+  Object.entries<Definition>(operations).filter(([, { permission }]) => permission !== 'socket'),
+);

@@ -1,0 +1,180 @@
+import * as v from 'valibot';
+import type { DependencyKind } from '../model/dependency.ts';
+import {
+  changed,
+  type Definitions,
+  dockerObject,
+  flag,
+  id,
+  list,
+  needs,
+  objectOf,
+  released,
+  takes,
+  text,
+  texts,
+  time,
+  unpagedList,
+  whole,
+} from './definition.ts';
+
+/** Operations on the objects of Docker's API. */
+
+const spec = needs(objectOf(), 'Docker’s spec of the object');
+const version = needs(whole, 'of the object, as it was when the client looked at it');
+/** Docker's response, which may be empty. */
+const done = v.looseObject({ Warnings: v.exactOptional(v.nullable(v.array(v.string()))) });
+const network = v.looseObject({ Id: v.string() });
+const forAdmin = { ...released, permission: 'admin' } as const;
+const forReaders = { ...released, permission: 'read' } as const;
+const forService = { ...released, permission: 'service' } as const;
+const serviceChange = { ...forService, effect: 'change', response: changed } as const;
+
+const get = (noun: string) =>
+  ({
+    summary: `one ${noun}, as Docker’s API shows it`,
+    effect: 'read',
+    request: { id },
+    response: dockerObject,
+  }) as const;
+const create = (noun: string) =>
+  ({
+    summary: `create a ${noun}`,
+    effect: 'change',
+    request: { spec },
+    response: dockerObject,
+  }) as const;
+const update = (noun: string) =>
+  ({
+    summary: `replace the spec of a ${noun}; refused if it has changed since \`version\``,
+    effect: 'change',
+    request: { id, version, spec },
+    response: done,
+  }) as const;
+const remove = (noun: string) =>
+  ({ summary: `remove a ${noun}`, effect: 'destroy', request: { id }, response: done }) as const;
+
+const rotate = (kind: DependencyKind) =>
+  ({
+    summary: `replace the content of a ${kind}, and update the \`Services\` that use it`,
+    permission: 'admin',
+    isRoot: true,
+    effect: 'destroy',
+    released: 'http',
+    http: { route: `POST /natswarm/renew/${kind}`, body: 'spec' },
+    request: {
+      spec: needs(objectOf(), 'its `Name`, and the new `Data` in base64'),
+      noRoll: takes(flag, 'do not update the services'),
+      keep: takes(flag, 'retain the replaced version, even if it is unused'),
+      restore: takes(text, 'ID of a retained version to use instead of `Data`'),
+    },
+    response: v.object({ ...changed.entries, Services: v.exactOptional(v.array(v.string())) }),
+  }) as const;
+
+const logLine = v.object({
+  time: v.string(),
+  stream: v.picklist(['stdout', 'stderr']),
+  /** Lines longer than 16 KiB are split into several entries. */
+  text: v.string(),
+  /** The task ID. */
+  task: v.string(),
+  node: v.string(),
+});
+
+export const since = takes(time, 'a time, such as 2026-12-24T18:00:00Z; older items are left out');
+
+export const objectOperations = {
+  'service.list': { ...list('services', dockerObject), ...forReaders },
+  'service.get': { ...get('service'), ...forService },
+  'service.create': { ...create('service'), ...forService, isRoot: true },
+  'service.update': { ...update('service'), ...forService, isRoot: true },
+  'service.remove': { ...remove('service'), ...forService },
+  'service.patch': {
+    ...serviceChange,
+    summary: 'change a part of a service’s spec; concurrent changes are kept',
+    isRoot: true,
+    http: { route: 'POST /natswarm/services/{id}/patch', body: 'patch' },
+    request: { id, patch: needs(objectOf(), 'changes of the spec: a JSON merge patch (RFC 7396)') },
+  },
+  'service.scale': {
+    ...serviceChange,
+    summary: 'set the number of tasks of a service',
+    request: { id, replicas: needs(whole, 'the number of tasks that the service should have') },
+  },
+  'service.load': {
+    ...serviceChange,
+    summary: 'report a service’s autoscaling metric; it is valid for one minute',
+    request: {
+      id,
+      load: needs(
+        v.pipe(v.number('number'), v.minValue(0, 'number')),
+        'the value of the autoscaling metric',
+      ),
+    },
+  },
+  'service.rollback': {
+    ...serviceChange,
+    summary: 'restore the previous spec of a service',
+    http: { route: 'POST /natswarm/services/{id}/rollback' },
+    request: { id },
+  },
+  'service.logs': {
+    ...released,
+    summary:
+      'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` says where to continue',
+    permission: 'logs',
+    effect: 'read',
+    request: {
+      id,
+      tail: takes(whole, 'only this many of the newest lines of each task; default: 100'),
+      since,
+      places: takes(
+        objectOf<Record<string, string>>(),
+        'from the previous response, to get only newer lines',
+      ),
+    },
+    response: v.object({
+      lines: v.array(logLine),
+      places: v.record(v.string(), v.string()),
+      isMore: v.boolean(),
+    }),
+  },
+  'service.rebalance': {
+    summary: 'move tasks to better nodes; returns the `Moves`, and the services that `Refused`',
+    permission: 'admin',
+    effect: 'change',
+    released: 'http',
+    http: { route: 'POST /natswarm/rebalance', isCapitalized: true },
+    request: {
+      services: takes(texts, 'IDs or names; default: all'),
+      dryRun: takes(flag, 'only list the moves'),
+    },
+    response: v.object({
+      Moves: v.array(v.object({ Task: v.string(), From: v.string(), To: v.string() })),
+      Refused: v.array(v.object({ Service: v.string(), Reason: v.string() })),
+    }),
+  },
+  'task.list': { ...list('tasks', dockerObject), ...forReaders },
+  'task.get': { ...get('task'), ...forReaders },
+  'node.list': { ...list('nodes', dockerObject), ...forReaders },
+  'node.get': { ...get('node'), ...forReaders },
+  'node.update': { ...update('node'), ...forAdmin, isRoot: true },
+  'node.remove': { ...remove('node'), ...forAdmin },
+  // Docker's API has the engine's networks between those of the cluster
+  'network.list': { ...unpagedList('networks', network), ...forAdmin },
+  'network.get': { ...get('network'), ...forAdmin, response: network },
+  'network.create': { ...create('network'), ...forAdmin, response: network },
+  'network.remove': { ...remove('network'), ...forAdmin },
+  'secret.list': { ...list('secrets', dockerObject), ...forAdmin },
+  'secret.get': { ...get('secret'), ...forAdmin },
+  'secret.create': { ...create('secret'), ...forAdmin },
+  'secret.update': { ...update('secret'), ...forAdmin },
+  'secret.remove': { ...remove('secret'), ...forAdmin },
+  'secret.rotate': rotate('secret'),
+  'config.list': { ...list('configs', dockerObject), ...forAdmin },
+  'config.get': { ...get('config'), ...forAdmin },
+  'config.create': { ...create('config'), ...forAdmin },
+  'config.update': { ...update('config'), ...forAdmin },
+  'config.remove': { ...remove('config'), ...forAdmin },
+  'config.rotate': rotate('config'),
+} satisfies Definitions;

@@ -1,0 +1,104 @@
+import * as v from 'valibot';
+import { daemonFault } from '../errors.ts';
+import { nearest } from '../nearest.ts';
+import { type FieldSchemas, readFields } from '../read-fields.ts';
+import { quote } from '../spec/go-text.ts';
+import { type Definition, takes, text } from './definition.ts';
+
+export type Transport = 'bus' | 'http';
+export type Given = Readonly<Record<string, unknown>>;
+
+const warningsMax = 8;
+const nameLengthMax = 64;
+const idempotencyKey = takes(
+  text,
+  'a request with the same key and the same other fields is carried out once a day',
+);
+
+/** Whether it changes the swarm, and not only the calling client's own data. */
+export const changesSwarm = ({ effect, permission }: Definition): boolean =>
+  effect !== 'read' && permission !== 'any';
+
+/** Over HTTP, the idempotency key is a header. */
+export const fieldsOn = (transport: Transport, definition: Definition): FieldSchemas =>
+  transport === 'bus' && changesSwarm(definition)
+    ? { ...definition.request, idempotencyKey }
+    : definition.request;
+
+export const nameOn = (transport: Transport, { http }: Definition, field: string): string =>
+  transport === 'http' && http?.isCapitalized && field !== 'id' ? capitalized(field) : field;
+
+export const capitalized = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
+
+export const unwrapped = (schema: v.GenericSchema): v.GenericSchema =>
+  'wrapped' in schema ? (schema.wrapped as v.GenericSchema) : schema;
+
+/** Returns the operation's fields, and warnings about others. Throws `InvalidArgument`. */
+export function readRequest(
+  name: string,
+  definition: Definition,
+  transport: Transport,
+  given: Given,
+): { readonly request: Given; readonly warnings: readonly string[] } {
+  const schemas = fieldsOn(transport, definition);
+  const sentAs = (field: string): string => nameOn(transport, definition, field);
+  const values: Record<string, unknown> = {};
+  for (const [field, schema] of Object.entries(schemas)) {
+    const value = given[sentAs(field)];
+    // clients in Go send null for a flag that is not set
+    if (value !== null || unwrapped(schema).type !== 'boolean') values[field] = value;
+  }
+  const warnings = unknownFields(name, definition, transport, given);
+  const missing = (field: string, expected: string): Error => {
+    const meaning = v.getDescription(unwrapped(schemas[field] ?? text) as typeof text);
+    return daemonFault(
+      'InvalidArgument',
+      `${name} needs "${sentAs(field)}": ${meaning} (${expected})`,
+    );
+  };
+  const request = readFields(schemas, values, missing);
+  const { needsOneOf = [] } = definition;
+  const [first] = needsOneOf;
+  if (first !== undefined && !needsOneOf.some((field) => field in request))
+    throw missing(first, 'string');
+  return { request, warnings };
+}
+
+function unknownFields(
+  name: string,
+  definition: Definition,
+  transport: Transport,
+  given: Given,
+): readonly string[] {
+  const { request, released, effect, needsOneOf = [] } = definition;
+  const fields = Object.keys(request).map((field) => nameOn(transport, definition, field));
+  const warnings: string[] = [];
+  const isLenient = released === 'everywhere' || released === transport;
+  const isSet = (field: string): boolean => given[field] !== undefined;
+  const absent = fields.filter(
+    (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),
+  );
+  for (const key in given) {
+    // the SDK sends a key with every request
+    if (fields.includes(key) || (transport === 'bus' && key === 'idempotencyKey')) continue;
+    const isWarned = isLenient && effect !== 'destroy';
+    if (isWarned && warnings.length === warningsMax) break;
+    const unknown = key.slice(0, nameLengthMax);
+    const meant = fieldMeant(unknown, absent);
+    const hint = meant && `; did you mean "${meant}"?`;
+    // without the misspelt field, the operation could hit other data than the client means
+    if (!isLenient || (meant !== undefined && effect === 'destroy'))
+      throw daemonFault(
+        'InvalidArgument',
+        `${name} has no field ${quote(unknown)}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
+      );
+    if (warnings.length < warningsMax)
+      warnings.push(`the unknown field ${quote(unknown)} was ignored${hint ?? ''}`);
+  }
+  return warnings;
+}
+
+/** A field with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
+const fieldMeant = (name: string, fields: readonly string[]): string | undefined =>
+  nearest(name, fields, 1) ??
+  fields.find((one) => one.length > 3 && name.toLowerCase().startsWith(one.toLowerCase()));

@@ -1,0 +1,217 @@
+import * as v from 'valibot';
+import {
+  changed,
+  type Definitions,
+  flag,
+  id,
+  list,
+  needs,
+  objectOf,
+  released,
+  takes,
+  text,
+} from './definition.ts';
+
+const volumeCopy = v.object({
+  NodeID: v.string(),
+  Hostname: v.string(),
+  /** The Docker volume with its files, if that has another name: staged data, or the files that a restore has replaced. */
+  Volume: v.exactOptional(v.string()),
+  Available: v.boolean(),
+  State: v.picklist([
+    'live',
+    'missing',
+    'found',
+    'abandoned',
+    'replaced',
+    'moved',
+    'partial',
+    'staged',
+    'deleting',
+  ]),
+  /** Bytes on disk; absent until it is measured. */
+  Size: v.exactOptional(v.number()),
+  /** Names of services. */
+  Users: v.array(v.string()),
+  Error: v.exactOptional(v.string()),
+});
+
+const volume = v.object({
+  /** Its name. */
+  ID: v.string(),
+  /** Its homes, in the state `live` or `missing`, and leftover copies. */
+  Copies: v.array(volumeCopy),
+  /** An anonymous volume whose service was removed. */
+  Orphaned: v.boolean(),
+  BackupJob: v.exactOptional(v.string()),
+  /** Of its present data. */
+  LastBackupAt: v.exactOptional(v.string()),
+  /** Why the latest attempt has failed. */
+  BackupError: v.exactOptional(v.string()),
+  Transfer: v.exactOptional(
+    v.object({
+      ID: v.string(),
+      Kind: v.picklist(['move', 'restore', 'import', 'adopt']),
+      Step: v.picklist(['inspect', 'prepare', 'copy', 'stop', 'finish']),
+      To: v.string(),
+      CopiedBytes: v.number(),
+      TotalBytes: v.exactOptional(v.number()),
+    }),
+  ),
+  LastTransfer: v.exactOptional(
+    v.object({
+      ID: v.string(),
+      Error: v.exactOptional(v.string()),
+      Warning: v.exactOptional(v.string()),
+    }),
+  ),
+  Warnings: v.array(v.string()),
+});
+
+const snapshot = v.object({
+  ID: v.string(),
+  Time: v.string(),
+  Method: v.string(),
+  /** The identity of the data. Retention applies to each history separately. */
+  History: v.string(),
+  /** It is of the data that the volume holds now. */
+  Current: v.boolean(),
+  /** Bytes; absent for snapshots of restic before 0.17. */
+  Size: v.exactOptional(v.number()),
+});
+
+const node = takes(text, 'ID or hostname of a node');
+const onNode = { id, node, to: takes(text, 'the same as `node`') } as const;
+const copy = takes(text, 'the `Volume` of one copy, if the node has several');
+const overwrite = takes(flag, 'replace existing data');
+const secret = takes(text, 'name of the secret with the settings of restic');
+
+const change = (verb: string) =>
+  ({
+    ...released,
+    permission: 'admin',
+    effect: 'destroy',
+    http: { route: `POST /natswarm/volumes/{id}/${verb}` },
+    response: changed,
+  }) as const;
+
+/** Operations on local volumes (docs/volumes.md). */
+export const volumeOperations = {
+  'volume.list': {
+    ...list('volumes', volume),
+    ...released,
+    permission: 'read',
+    http: { route: 'GET /natswarm/volumes' },
+  },
+  'volume.get': {
+    ...released,
+    summary: 'one volume with its copies, users and transfers',
+    permission: 'read',
+    effect: 'read',
+    http: { route: 'GET /natswarm/volumes/{id}' },
+    request: { id },
+    response: volume,
+  },
+  'volume.move': {
+    ...change('move'),
+    summary: 'begin to move a volume; `ID` names the transfer',
+    request: {
+      ...onNode,
+      from: takes(text, 'the node to move from, if the volume has several homes'),
+      overwrite,
+    },
+    needsOneOf: ['node', 'to'],
+  },
+  'volume.restore': {
+    ...change('restore'),
+    summary: 'begin to restore a backup; `ID` names the transfer',
+    request: {
+      ...onNode,
+      source: takes(text, 'the volume whose backup to restore; default: this one'),
+      secret,
+      snapshot: takes(text, 'ID of a restic snapshot; default: the latest'),
+      overwrite,
+    },
+  },
+  'volume.cancel': {
+    ...change('cancel'),
+    summary: 'cancel the transfer of a volume, or the present run of its backup',
+    effect: 'change',
+    request: { id },
+  },
+  'volume.adopt': {
+    ...change('adopt'),
+    summary:
+      'make the copy on a node the home of a volume; `ID` names the transfer, if that needs one',
+    request: { ...onNode, copy },
+    needsOneOf: ['node', 'to'],
+  },
+  'volume.release': {
+    ...change('release'),
+    summary: 'let the users of a volume start on an empty one',
+    request: onNode,
+  },
+  'volume.prune': {
+    ...change('prune'),
+    summary: 'delete the leftover copies of a volume',
+    request: {
+      ...onNode,
+      copy,
+      expect: takes(text, 'the `State` in which the client has seen the copy'),
+    },
+  },
+  'volume.backup': {
+    ...change('backup'),
+    summary: 'create or change the backup job of a volume; without `schedule`, run it now',
+    effect: 'change',
+    isRoot: true,
+    request: {
+      id,
+      secret,
+      schedule: takes(text, 'a crontab pattern'),
+      method: takes(text, 'stop, dump or dump-tar'),
+      command: takes(text, 'the shell command that prints the dump'),
+      service: takes(text, 'the service in whose container the dump runs'),
+      keep: takes(text, 'the retention, such as daily=7,weekly=4'),
+      maxDowntime: takes(text, 'how long the method stop may keep services stopped, such as 90s'),
+      newHistory: takes(flag, 'begin a backup history beside the snapshots of other data'),
+    },
+  },
+  'volume.snapshots': {
+    ...released,
+    summary: 'the newest 1,000 backups in the repository of a volume, the oldest first',
+    // it hands a secret to a node, which the permission to view volumes does not cover
+    permission: 'admin',
+    effect: 'read',
+    http: { route: 'GET /natswarm/volumes/{id}/snapshots' },
+    request: { id, secret, node },
+    response: v.array(snapshot),
+  },
+  'volume.notices': {
+    ...released,
+    summary:
+      'volumes and backup jobs that have lost their node or service and raise no alert, each with `Name`, `Message` and `Remedy`',
+    permission: 'socket',
+    effect: 'read',
+    http: { route: 'GET /natswarm/notices' },
+    request: {},
+    response: v.array(v.object({ Name: v.string(), Message: v.string(), Remedy: v.string() })),
+  },
+  'volume.placement': {
+    ...released,
+    summary:
+      'where the stateful tasks of these service specs would run; a task without `node` would wait',
+    permission: 'socket',
+    effect: 'read',
+    http: { route: 'POST /natswarm/placement', isCapitalized: true },
+    request: {
+      services: needs(
+        v.pipe(v.array(objectOf(), 'array'), v.maxLength(256, 'array')),
+        'at most 256 specs',
+      ),
+    },
+    response: v.array(
+      v.object({ task: v.string(), node: v.exactOptional(v.string()), reason: v.string() }),
+    ),
+  },
+} satisfies Definitions;
