@@ -120,22 +120,27 @@ export interface ObjectUpdate extends ObjectRequest {
 
 /** What clients do with the objects of one kind: by routes of Docker's API, and by operations of the bus. Objects are found by ID or name. */
 export interface ObjectActions {
-  list(deps: Deps, asked: ListRequest): Promise<RouteReply>;
-  show(
+  readonly list: (deps: Deps, asked: ListRequest) => Promise<RouteReply>;
+  readonly show: (
     deps: Deps,
     word: string,
     options?: { readonly withDefaults?: boolean; readonly withStatus?: boolean },
-  ): Promise<RouteReply>;
-  create(deps: Deps, caller: Caller, given: ObjectRequest): Promise<RouteReply>;
-  /** @param signal aborts when the caller no longer waits */
-  update(deps: Deps, caller: Caller, given: ObjectUpdate, signal: AbortSignal): Promise<RouteReply>;
-  remove(
+  ) => Promise<RouteReply>;
+  readonly create: (deps: Deps, caller: Caller, given: ObjectRequest) => Promise<RouteReply>;
+  /** `signal` aborts when the caller no longer waits. */
+  readonly update: (
+    deps: Deps,
+    caller: Caller,
+    given: ObjectUpdate,
+    signal: AbortSignal,
+  ) => Promise<RouteReply>;
+  readonly remove: (
     deps: Deps,
     caller: Caller,
     word: string,
     signal: AbortSignal,
     force?: boolean,
-  ): Promise<RouteReply>;
+  ) => Promise<RouteReply>;
 }
 
 /** Throws `HttpError`s with Docker's texts. */

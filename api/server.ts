@@ -14,29 +14,24 @@ import type { TraceRequest, TrackImage, UserOf } from './ports.ts';
 import { Readers } from './http/readers.ts';
 import { createRelay } from './listeners/relay.ts';
 import { ApiRouter } from './router.ts';
-import { clientRoutes } from './routes/client.ts';
 import { containerRoutes } from './routes/container.ts';
-import { dependencyRoutes, renewRoutes } from './routes/dependency.ts';
+import { dependencyRoutes } from './routes/dependency.ts';
 import { forwardRoutes } from './routes/forward.ts';
-import { imageRoutes } from './routes/image.ts';
 import { imageTagRoutes } from './routes/image-tag.ts';
-import { localVolumeRoutes } from './routes/local-volume.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
 import { nodeRoutes } from './routes/node.ts';
-import { noticeRoutes } from './routes/notice.ts';
-import { proxyRoutes } from './routes/proxy.ts';
-import { rebalanceRoutes } from './routes/rebalance.ts';
+import { operationRoutes } from './routes/operations.ts';
 import { registryRoutes } from './routes/registry.ts';
 import { serviceRoutes } from './routes/service.ts';
-import { servicePatchRoutes } from './routes/service-patch.ts';
 import { stateLogRoutes } from './routes/state-log.ts';
 import { swarmRoutes } from './routes/swarm.ts';
 import { meetEngine, systemRoutes } from './routes/system.ts';
 import { taskRoutes } from './routes/task.ts';
 import { treeRoutes } from './routes/tree.ts';
 import { volumeRoutes } from './routes/volume.ts';
+import { volumeArchiveRoutes } from './routes/volume-archive.ts';
 import { watchRoutes } from './routes/watch.ts';
 import { Turns } from './turns.ts';
 import type { ReadTlsInfo } from './view/cluster.ts';
@@ -152,13 +147,10 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...swarmRoutes(deps),
     ...nodeRoutes(deps),
     ...serviceRoutes(deps),
-    ...servicePatchRoutes(deps),
-    ...clientRoutes(deps),
     ...taskRoutes(deps),
     ...logRoutes(deps),
     ...stateLogRoutes(deps),
     ...treeRoutes(deps),
-    ...imageRoutes(deps),
     ...imageTagRoutes(deps),
     ...watchRoutes(deps, metrics),
     ...systemRoutes(deps),
@@ -167,13 +159,10 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...containerRoutes(deps),
     ...dependencyRoutes(deps, 'secret'),
     ...dependencyRoutes(deps, 'config'),
-    ...renewRoutes(deps),
     ...forwardRoutes(deps),
-    ...rebalanceRoutes(deps),
     ...volumeRoutes(deps),
-    ...localVolumeRoutes(deps),
-    ...noticeRoutes(deps),
-    ...proxyRoutes(deps),
+    ...volumeArchiveRoutes(deps),
+    ...operationRoutes(deps),
     ...registryRoutes(deps),
   };
 }

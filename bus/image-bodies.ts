@@ -25,15 +25,13 @@ const offer = v.object({
   isPart: lenient(v.boolean()),
 }) satisfies v.GenericSchema<unknown, ImageOffer>;
 
-const platformsMax = 16;
-const pins = cutList(v.object({ id: imageId, key }), platformsMax);
-export const pinsFrom = reader(pins);
+const pins = cutList(v.object({ id: imageId, key }), limits.imagePlatformsMax);
 
 /** A node's response to a manager. Earlier versions read only the first offer. */
 const offerReply = v.object({
   ok: v.literal(true),
   offer: v.exactOptional(offer),
-  more: v.optional(cutList(offer, platformsMax), []),
+  more: v.optional(cutList(offer, limits.imagePlatformsMax), []),
 });
 /** Undefined for anything but a valid response. */
 export function offersFrom(body: unknown): readonly ImageOffer[] | undefined {

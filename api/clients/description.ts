@@ -1,8 +1,14 @@
+import { toJsonSchema } from '@valibot/to-json-schema';
+import * as v from 'valibot';
 import { subjects } from '../../bus/subjects.ts';
+import type { Definition } from '../../domain/operations/definition.ts';
+import { busOperations } from '../../domain/operations/mod.ts';
+import { fieldsOn } from '../../domain/operations/request.ts';
+import { configType, secretType } from '../../domain/spec/dependency.ts';
 import type { JsonSchema } from '../../domain/spec/json-schema.ts';
+import { nodeType } from '../../domain/spec/node.ts';
+import { serviceType } from '../../domain/spec/service.ts';
 import { taskStates } from '../../domain/task-state.ts';
-import { schemaOf } from './fields.ts';
-import { described } from './operations.ts';
 
 const text = { type: 'string' } as const;
 const whole = { type: 'integer', minimum: 0 } as const;
@@ -107,6 +113,7 @@ const answer = {
     ok: { type: 'boolean' },
     result: { description: 'where `ok` is true' },
     index: { ...whole, description: 'the state was at least this new' },
+    warnings: { type: 'array', items: text, description: 'about fields that were ignored' },
     error: { ...dataOf({ code: text, message: text }), additionalProperties: true },
   },
   required: ['ok'],
@@ -116,13 +123,49 @@ const ref = (...path: readonly string[]) => ({ $ref: `#/${path.join('/')}` });
 const parameters = (names: Readonly<Record<string, string>>) =>
   Object.fromEntries(Object.entries(names).map(([name, description]) => [name, { description }]));
 
+/** Docker's specs are described by their decoders. */
+const specs: Readonly<Record<string, JsonSchema>> = {
+  service: serviceType.schema,
+  node: nodeType.schema,
+  secret: secretType.schema,
+  config: configType.schema,
+};
+
+function jsonSchemaOf(schema: v.GenericSchema): JsonSchema {
+  // a custom schema has its JSON Schema as metadata
+  const { $schema: _, ...converted } = toJsonSchema(schema, { errorMode: 'ignore' });
+  return converted as JsonSchema;
+}
+
+function requestSchema(name: string, definition: Definition): object {
+  const { needsOneOf, released } = definition;
+  const fields = fieldsOn('bus', definition);
+  const request = released === 'everywhere' ? v.object(fields) : v.strictObject(fields);
+  const { properties = {}, ...schema } = jsonSchemaOf(request);
+  const { spec } = properties;
+  return {
+    ...schema,
+    properties: {
+      ...properties,
+      ...(spec && { spec: { ...specs[name.replace(/\..*/, '')], ...spec } }),
+    },
+    ...(needsOneOf && { anyOf: needsOneOf.map((field) => ({ required: [field] })) }),
+  };
+}
+
 const requests = () =>
-  [...described].map(([name, wanted]) => ({
+  [...busOperations].map(([name, wanted]) => ({
     name,
     channel: {
       address: subjects.client('{client}', name),
       parameters: parameters({ client: 'the client’s ID' }),
-      messages: { request: { summary: wanted.summary, payload: schemaOf(wanted) } },
+      messages: {
+        request: {
+          summary: wanted.summary,
+          payload: requestSchema(name, wanted),
+          'x-result': jsonSchemaOf(wanted.response),
+        },
+      },
     },
     operation: {
       action: 'receive',

@@ -1,6 +1,6 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { described } from './operations.ts';
+import { busOperations } from '../../domain/operations/mod.ts';
 
 const name = 'natswarm';
 
@@ -32,7 +32,7 @@ export class Discovery {
 
   /** @param error the code of a refusal */
   count(operation: string, ms: number, error?: string): void {
-    if (!described.has(operation)) return;
+    if (!busOperations.has(operation)) return;
     const counted = this.#of(operation);
     counted.requests += 1;
     counted.ms += ms;
@@ -55,16 +55,21 @@ export class Discovery {
   }
 
   #info(): object {
-    const endpoints = [...described].map(([operation, { summary, needs }]) => ({
+    const endpoints = [...busOperations].map(([operation, { summary, request }]) => ({
       ...this.#endpoint(operation),
-      metadata: { summary, needs: needs.join(', ') },
+      metadata: {
+        summary,
+        needs: Object.keys(request)
+          .filter((field) => request[field]?.type !== 'optional')
+          .join(', '),
+      },
     }));
     const description = 'A swarm’s managers. Ask "api.describe" for all subjects and bodies.';
     return { ...this.#head('info'), description, endpoints };
   }
 
   #stats(): object {
-    const endpoints = [...described.keys()].map((operation) => {
+    const endpoints = [...busOperations.keys()].map((operation) => {
       const { requests, errors, lastError, ms } = this.#of(operation);
       const ns = Math.round(ms * 1e6);
       return {

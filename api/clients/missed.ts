@@ -4,12 +4,14 @@ import { heardBy } from '../../domain/clients/rights.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
+import type { RequestOf } from '../../domain/operations/mod.ts';
 import { plainFields } from '../../domain/same-data.ts';
 import type { PastPage, PastQuestion } from '../watch/past.ts';
 import type { EventFeed, EventPage, PlacedEvent } from './event-feed.ts';
 import { toldEvent } from './event-feed.ts';
-import type { AskedFields } from './fields.ts';
 import type { ClientFrontOptions } from './ports.ts';
+
+type Asked = RequestOf<'event.missed'>;
 
 /** How long another manager may take to answer, ms. */
 const othersMs = 5_000;
@@ -26,7 +28,10 @@ export class MissedEvents {
     this.#feed = feed;
   }
 
-  async answer(client: Client, asked: AskedFields): Promise<object> {
+  async answer(
+    client: Client,
+    asked: Asked,
+  ): Promise<{ readonly result: PastPage; readonly index: number }> {
     // only other managers may have the last records of a lost leader
     const { index } = await this.#options.manager.read();
     const own = await this.#known(client, asked);
@@ -42,7 +47,7 @@ export class MissedEvents {
     reply?.(client && (await this.#known(client, plainFields(asked) ?? {})));
   }
 
-  async #bestKnown(own: PastPage, client: Client, asked: AskedFields): Promise<PastPage> {
+  async #bestKnown(own: PastPage, client: Client, asked: Asked): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
     const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
     const answers = await Promise.all(
@@ -62,7 +67,7 @@ export class MissedEvents {
     return this.#read(from, ({ at, kind, action }) => at >= since && isWanted(kind, action));
   }
 
-  #known(client: Client, { after = 0, part, since }: AskedFields): Promise<PastPage> {
+  #known(client: Client, { after = 0, part, since }: Asked): Promise<PastPage> {
     const { archive } = this.#options;
     const sinceMs = since === undefined ? 0 : Date.parse(since);
     const heard = heardBy(client);

@@ -4,25 +4,29 @@ import { subjects } from '../../bus/subjects.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
-import { mayMiss, type Question, requireRight } from '../../domain/clients/rights.ts';
-import { Fault } from '../../domain/errors.ts';
+import { mayMiss, requireRight } from '../../domain/clients/rights.ts';
+import { daemonFault, Fault } from '../../domain/errors.ts';
 import { keptActorId } from '../../domain/kinds/actor.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { Service } from '../../domain/model/objects.ts';
+import type { Definition } from '../../domain/operations/definition.ts';
+import { type BusOperation, busOperations, type RequestOf } from '../../domain/operations/mod.ts';
+import { changesSwarm, type Given, readRequest } from '../../domain/operations/request.ts';
+import { isRecord } from '../../domain/same-data.ts';
 import { decode } from '../../domain/spec/decode.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { Queue } from '../../lib/async.ts';
-import type { Caller, RouteReply } from '../call.ts';
+import type { Caller } from '../call.ts';
 import { clientFault, describeError } from '../http/errors.ts';
+import { Filters } from '../http/filters.ts';
 import { replyAgain } from '../idempotency.ts';
-import { grantClient } from '../routes/client.ts';
+import { grantClient } from '../operations/client.ts';
+import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import { describeApi } from './description.ts';
 import type { Discovery } from './discovery.ts';
-import { type AskedFields, requireFields } from './fields.ts';
 import type { MissedEvents } from './missed.ts';
-import { type Described, described, type Operation, operations } from './operations.ts';
 import type { ClientFrontOptions, ClientsManager } from './ports.ts';
 import { readLogPage } from './service-logs.ts';
 import { subjectsHeardBy } from './subjects.ts';
@@ -33,8 +37,12 @@ const kept = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
 const renewals = { burst: 10, perS: 0.01 } as const;
 const descriptions = { burst: 100, perS: 20 } as const;
 
-type Judged = Pick<Operation, 'noun' | 'isChange' | 'about'> & Pick<Question, 'isLog'>;
-const logs: Judged = { noun: 'service', isChange: false, isLog: true, about: 'one' };
+type ListFields = RequestOf<'service.list'>;
+
+interface Answer {
+  readonly result: unknown;
+  readonly index?: number;
+}
 
 interface Sender {
   readonly kept: TokenBucket;
@@ -90,10 +98,11 @@ export class ClientRequests {
     sender.open += 1;
     const { now } = this.#options;
     const since = now();
-    const isChange = operations.get(operation)?.isChange === true;
-    const span = isChange
-      ? this.#options.api.trace?.(`request ${operation}`, traceparent)
-      : undefined;
+    const definition = busOperations.get(operation);
+    const span =
+      definition && changesSwarm(definition)
+        ? this.#options.api.trace?.(`request ${operation}`, traceparent)
+        : undefined;
     this.#carryOut(client, operation, body ?? {}, sender.open, span?.traceparent)
       .then(
         (answer) => {
@@ -115,7 +124,7 @@ export class ClientRequests {
   }
 
   /** Needs no right, and writes to the log, so it has a limit. */
-  async #keep(client: string, { id: name, state }: AskedFields): Promise<object> {
+  async #keep(client: string, { id: name, state }: RequestOf<'actor.keep'>): Promise<Answer> {
     const { manager, now } = this.#options;
     const text = state === undefined ? '' : JSON.stringify(state);
     if (!this.#sender(client).kept.take(text.length, now()))
@@ -128,7 +137,7 @@ export class ClientRequests {
   }
 
   /** Renews the certificate of the client itself, which its subject identifies; the request proves the key. */
-  async #renew(client: string, { request }: AskedFields): Promise<object> {
+  async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<Answer> {
     const { manager, api, now } = this.#options;
     const view = manager.view();
     const cluster = view.cluster();
@@ -161,59 +170,98 @@ export class ClientRequests {
     open: number,
     traceparent: string | undefined,
   ): Promise<object> {
-    const { manager, api, log } = this.#options;
+    const { manager } = this.#options;
     const view = manager.view();
     const client = view.get('client', id);
     if (client === undefined) throw new Fault('PermissionDenied', 'this client was removed');
-    if (typeof body !== 'object' || body === null || Array.isArray(body))
-      throw new Fault('InvalidArgument', 'the body must be an object');
+    if (!isRecord(body)) throw new Fault('InvalidArgument', 'the body must be an object');
     if (open > limits.clientRequestsMax)
       throw new Fault(
         'ResourceExhausted',
         `${limits.clientRequestsMax} requests of this client are still open: wait for some of them`,
       );
-    const asked: AskedFields = body;
-    requireFields(name, wantedBy(name), asked);
-    if (name === 'client.self')
-      return { result: { ...client.spec, Events: subjectsHeardBy(client) }, index: view.index };
-    if (name === 'client.renew') return this.#renew(id, asked);
-    if (name === 'event.missed')
-      return this.#sender(id).expensive.run(() => this.#missed.answer(client, asked));
-    if (name === 'service.logs') {
-      const { id: service = '' } = await judged(manager, client, name, logs, asked);
-      if (manager.view().service(service) === undefined)
-        throw new Fault('NotFound', `service ${service} not found`);
-      const tasks = view.tasksOfService(service);
-      const result = await this.#sender(id).expensive.run(() => readLogPage(api, tasks, asked));
-      return { result, index: view.index };
-    }
-    if (name === 'actor.keep') return this.#keep(id, asked);
-    if (name === 'actor.kept') {
-      const { state } = (await manager.read()).get('actor', keptActorId(id, asked.id ?? '')) ?? {};
-      return { result: state === undefined ? null : JSON.parse(state), index: view.index };
-    }
-    const operation = operations.get(name);
-    if (operation === undefined) return { result: this.#description(), index: view.index };
-    const { isChange } = operation;
-    const key = isChange ? keyOf(id, name, asked) : undefined;
+    const definition = definitionNamed(name);
+    const { request, warnings } = readRequest(name, definition, 'bus', body);
+    const key = changesSwarm(definition) ? keyOf(id, name, body) : undefined;
     const done = key === undefined ? undefined : view.get('request', key);
     // the object may have been removed by it, and has no rights to check
     if (done !== undefined) return { result: { ID: done.objectId }, index: view.index };
-    const meant = await judged(manager, client, name, operation, asked);
+    const { idempotencyKey: _, ...meant } = await judged(
+      manager,
+      client,
+      name,
+      definition,
+      request,
+    );
     const caller: Caller = {
       by: `client ${client.spec.Name}`,
       ...(key !== undefined && { idempotencyKey: key }),
       ...(traceparent !== undefined && { traceparent }),
     };
-    const reply = await this.#call(client.spec.Name, () =>
-      operation
-        .run(api, meant, caller)
-        .catch((error: unknown) => replyAgain(api.swarm, caller, error)),
+    const operation = name as BusOperation;
+    const answer = await (this.#own(client, operation, meant) ??
+      this.#run(client, operation, meant, caller));
+    if (warnings.length === 0) return { index: view.index, ...answer };
+    return {
+      index: view.index,
+      ...answer,
+      result: withWarnings(operation, answer.result, warnings),
+      warnings,
+    };
+  }
+
+  /** The operations that need the state of this client's connection. */
+  #own(client: Client, name: BusOperation, request: Given): Promise<Answer> | Answer | undefined {
+    const { expensive } = this.#sender(client.id);
+    const id = String(request['id']);
+    if (name === 'client.self')
+      return { result: { ...client.spec, Events: subjectsHeardBy(client) } };
+    if (name === 'client.renew') return this.#renew(client.id, request);
+    if (name === 'event.missed') return expensive.run(() => this.#missed.answer(client, request));
+    if (name === 'service.logs') return expensive.run(() => this.#logs(id, request));
+    if (name === 'actor.keep') return this.#keep(client.id, { ...request, id });
+    if (name === 'actor.kept') return this.#kept(client.id, id);
+    return name === 'api.describe' ? { result: this.#description() } : undefined;
+  }
+
+  async #logs(service: string, request: Given): Promise<Answer> {
+    const { manager, api } = this.#options;
+    const view = manager.view();
+    if (view.service(service) === undefined)
+      throw new Fault('NotFound', `service ${service} not found`);
+    return { result: await readLogPage(api, view.tasksOfService(service), request) };
+  }
+
+  async #kept(client: string, name: string): Promise<Answer> {
+    const { state } =
+      (await this.#options.manager.read()).get('actor', keptActorId(client, name)) ?? {};
+    return { result: state === undefined ? null : JSON.parse(state) };
+  }
+
+  async #run(
+    { spec: { Name } }: Client,
+    name: BusOperation,
+    request: Given,
+    caller: Caller,
+  ): Promise<Answer> {
+    const { api, log } = this.#options;
+    const { isList, effect } = definitionNamed(name);
+    if (isList) {
+      const { limit = 0, next: after = '' } = request as ListFields;
+      // commands of other clients go first
+      await api.turns.next();
+      const list = () =>
+        runList(api, name, { filters: filtersOf(name, request), limit, after, withStatus: true });
+      return pageOf(await this.#call(Name, list), request);
+    }
+    const result = await this.#call(Name, () =>
+      runOperation(api, name, request, caller, 'bus').catch(
+        async (error: unknown) => (await replyAgain(api.swarm, caller, error)).body,
+      ),
     );
-    if (operation.about === 'all') return { ...pageOf(reply, operation, asked), index: view.index };
-    if (isChange)
-      log('client_changed', { client: client.spec.Name, operation: name, id: meant.id });
-    return { result: reply.body ?? {}, index: view.index };
+    if (effect !== 'read')
+      log('client_changed', { client: Name, operation: name, id: request['id'] });
+    return { result };
   }
 
   /** Calls a function of a route. Rejects with a `Fault`. */
@@ -228,12 +276,18 @@ export class ClientRequests {
   }
 }
 
+function filtersOf(name: string, { filters = {} }: ListFields): Filters {
+  if (JSON.stringify(filters).length > limits.clientFiltersLengthMax)
+    throw daemonFault(
+      'InvalidArgument',
+      `"filters" may have ${limits.clientFiltersLengthMax} characters`,
+    );
+  // clients are shown the cluster's networks only
+  return Filters.of(name === 'network.list' ? { ...filters, scope: ['swarm'] } : filters);
+}
+
 /** The requested fields of a list's objects, and where it continues. Throws `ResourceExhausted` for more than a message may have. */
-function pageOf(
-  { items = [] }: RouteReply,
-  { takes }: Described,
-  { limit = 0, fields }: AskedFields,
-): object {
+function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): Answer {
   const objects: Readonly<Record<string, unknown>>[] = [];
   let left = limits.serverPayloadBytesMax;
   for (const item of items) {
@@ -245,7 +299,7 @@ function pageOf(
       );
     objects.push(item as Readonly<Record<string, unknown>>);
   }
-  const isFull = limit > 0 && objects.length === limit && takes?.includes('limit') === true;
+  const isFull = limit > 0 && objects.length === limit;
   const wanted = new Set(['ID', 'Id', ...(fields ?? [])]);
   const shown = (object: object): object =>
     Object.fromEntries(Object.entries(object).filter(([name]) => wanted.has(name)));
@@ -256,7 +310,7 @@ function pageOf(
 }
 
 /** A key for this very request: two different requests with the same key are both carried out. */
-function keyOf(client: string, name: string, asked: AskedFields): string | undefined {
+function keyOf(client: string, name: string, asked: Given): string | undefined {
   const { idempotencyKey: key = '', ...rest } = asked;
   if (key === '') return undefined;
   return createHash('sha256')
@@ -264,10 +318,10 @@ function keyOf(client: string, name: string, asked: AskedFields): string | undef
     .digest('base64url');
 }
 
-function wantedBy(name: string): Described {
-  const wanted = described.get(name);
+function definitionNamed(name: string): Definition {
+  const wanted = busOperations.get(name);
   if (wanted !== undefined) return wanted;
-  const all = [...described.keys()].join(', ');
+  const all = [...busOperations.keys()].join(', ');
   throw new Fault('Unimplemented', `unknown operation "${name.slice(0, 100)}"; valid: ${all}`);
 }
 
@@ -279,37 +333,36 @@ async function judged(
   manager: Pick<ClientsManager, 'view' | 'read'>,
   client: Client,
   operation: string,
-  { noun, isChange, isLog, about }: Judged,
-  asked: AskedFields,
-): Promise<AskedFields> {
-  const question: Question = { operation, noun, isChange, ...(isLog && { isLog }) };
-  if (noun !== 'service' || about === 'all') {
-    requireRight(client, question);
-    return noun === 'network' ? ofNetwork(await manager.read(), asked, about) : asked;
+  definition: Definition,
+  asked: Given,
+): Promise<Given> {
+  const { permission } = definition;
+  if (permission !== 'service' && permission !== 'logs') {
+    requireRight(client, operation, definition);
+    const isOfNetwork = operation.startsWith('network.') && 'id' in asked;
+    return isOfNetwork ? { id: networkIdOf(await manager.read(), String(asked['id'])) } : asked;
   }
-  if (about === 'new') {
+  if (!('id' in asked)) {
     // like the API: Go matches names of fields in any case
-    const { Name = '', Labels } = decode(serviceType, asked.spec);
-    requireRight(client, { ...question, service: { Name, Labels } });
+    const { Name = '', Labels } = decode(serviceType, asked['spec']);
+    requireRight(client, operation, definition, { Name, Labels });
     return asked;
   }
-  const word = String(asked.id);
+  const word = String(asked['id']);
   // another manager may have made it just now
   const found = serviceOf(manager.view(), word) ?? serviceOf(await manager.read(), word);
   if (found === undefined && mayMiss(client, word))
     throw new Fault('NotFound', `service ${word} not found`);
-  requireRight(client, { ...question, ...(found && { service: found.spec }) });
+  requireRight(client, operation, definition, found?.spec);
   return found === undefined ? asked : { ...asked, id: found.id };
 }
 
 /** Finds networks of the cluster only: Docker's API would accept one of the engine, too. Throws `NotFound`. */
-function ofNetwork(view: View, asked: AskedFields, about: Operation['about']): AskedFields {
-  if (about !== 'one') return asked;
-  const word = String(asked.id);
+function networkIdOf(view: View, word: string): string {
   const [named] = view.where('network', 'name', word);
   const found = view.get('network', word) ?? named;
-  if (found !== undefined) return { ...asked, id: found.id };
-  throw new Fault('NotFound', `network ${asked.id} not found`);
+  if (found !== undefined) return found.id;
+  throw new Fault('NotFound', `network ${word} not found`);
 }
 
 function serviceOf(view: View, word: string): Service | undefined {

@@ -3,9 +3,11 @@ import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
 import type { Task } from '../../domain/model/objects.ts';
+import type { RequestOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
-import type { AskedFields } from './fields.ts';
+
+type Asked = Omit<RequestOf<'service.logs'>, 'id'>;
 
 interface TaskLine {
   /** Time with nanoseconds. */
@@ -31,7 +33,7 @@ type LogSource = Pick<Deps, 'swarm' | 'readers' | 'logTurns'>;
  * Reads one page of the logs of these tasks, the oldest lines first, as far as the clocks of the nodes agree. `places` has the time of the
  * newest known line of each task, by its ID: where to continue. Each task has its own, because the clocks differ and a node may be away.
  */
-export async function readLogPage(source: LogSource, tasks: Iterable<Task>, asked: AskedFields) {
+export async function readLogPage(source: LogSource, tasks: Iterable<Task>, asked: Asked) {
   const read = [...tasks]
     .filter(({ status }) => status.container !== undefined)
     .sort((a, b) => b.meta.createdAt - a.meta.createdAt)
@@ -55,10 +57,7 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   };
 }
 
-function optionsFor(
-  place: string | undefined,
-  { places, tail = tailUsual }: AskedFields,
-): LogQuery {
+function optionsFor(place: string | undefined, { places, tail = tailUsual }: Asked): LogQuery {
   const isNew = place === undefined && places === undefined;
   return {
     stdout: true,

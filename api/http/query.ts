@@ -28,6 +28,10 @@ export class Query {
     if (this.#problem !== undefined) throw new HttpError(400, this.#problem);
   }
 
+  names(): readonly string[] {
+    return [...this.#values.keys()];
+  }
+
   /** '' when absent. */
   get(key: string): string {
     return this.#values.get(key) ?? '';

@@ -1,11 +1,10 @@
 import type { Dependency, DependencyKind } from '../../domain/model/dependency.ts';
-import { dependencyKinds } from '../../domain/model/dependency.ts';
 import type { View } from '../../domain/store/view.ts';
 import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
-import { listRequest, ok, okObjects, senderIn } from '../call.ts';
+import { listRequest, ok, okObjects } from '../call.ts';
 import type { Filters } from '../http/filters.ts';
-import { pick, required, unknownObject } from '../resolve.ts';
+import { pick, required } from '../resolve.ts';
 import { dependencyView } from '../view/dependency.ts';
 
 export function dependencyRoutes(deps: Deps, kind: DependencyKind): Routes {
@@ -59,26 +58,6 @@ const dependencyActions = (kind: DependencyKind): ObjectActions => ({
 });
 export const secretActions = dependencyActions('secret');
 export const configActions = dependencyActions('config');
-
-/** Replaces the content of a secret or a config and keeps its name; natswarm's own. */
-export const renewRoutes = ({ swarm }: Deps): Routes => ({
-  'POST /natswarm/renew/{id}': async (call) => {
-    const { req, query, id: word } = call;
-    const kind = dependencyKinds.find((one) => one === word);
-    if (kind === undefined) throw unknownObject('kind', word);
-    const noRoll = query.strictFlag('noRoll', false);
-    const spec = await readJson(req);
-    const result = await swarm.command(`${kind}.renew`, {
-      spec,
-      noRoll,
-      keep: query.strictFlag('keep', false),
-      restore: query.get('restore'),
-      ...senderIn(call.caller),
-    });
-    const { id, services } = result as { readonly id: string; readonly services: string[] };
-    return ok({ ID: id, Services: services });
-  },
-});
 
 const get = (view: View, kind: DependencyKind, word: string): Dependency =>
   required(

@@ -1,97 +1,12 @@
-import { requireFeature } from '../../domain/commands/feature.ts';
-import { daemonFault, errorText } from '../../domain/errors.ts';
-import { proxyLevel } from '../../domain/format/levels.ts';
+import { errorText } from '../../domain/errors.ts';
 import { loginFor } from '../../domain/images/credentials.ts';
-import { registryHostFrom, registryHostIn, registryHostOf } from '../../domain/spec/image.ts';
+import { registryHostOf } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
-import { timeoutSignal } from '../../lib/clock.ts';
-import {
-  type Caller,
-  type Deps,
-  listRequest,
-  type ObjectActions,
-  ok,
-  okObjects,
-  type RouteCall,
-  type RouteReply,
-  type Routes,
-} from '../call.ts';
-import { type AskedFields, requireFields } from '../clients/fields.ts';
-import { readJson } from '../http/body.ts';
+import { inspectDistribution, verifyLogin } from '../../engine/registry.ts';
+import { type Deps, ok, type RouteCall, type RouteReply, type Routes } from '../call.ts';
 import { passThrough } from '../proxy/passthrough.ts';
-import { required } from '../resolve.ts';
-import { fieldsOrNone } from '../view/readable.ts';
 
-export interface ApiRegistry {
-  /** The registry's host. */
-  readonly ID: string;
-  readonly Username: string;
-  readonly UpdatedAt: string;
-}
-
-export const loginFields = ['id', 'username', 'password'] as const;
-const registryLimitMs = 60_000;
 const loginCheckLimitMs = 5_000;
-
-export const listRegistries: ObjectActions['list'] = async ({ swarm }, asked) => {
-  asked.filters.allow();
-  return okObjects(
-    (await swarm.read()).list('registry'),
-    asked,
-    ({ id, username, meta }): ApiRegistry => ({
-      ID: id,
-      Username: username,
-      UpdatedAt: new Date(meta.updatedAt).toISOString(),
-    }),
-  );
-};
-
-/** The engine verifies the credential first, so that a wrong one never replaces one that works. */
-export async function logIn(
-  { swarm, engine }: Deps,
-  asked: AskedFields,
-  caller: Caller,
-): Promise<RouteReply> {
-  requireFields('registry.login', { needs: loginFields }, asked);
-  const { username, password } = asked;
-  const id = registryHostFrom(asked.id ?? '');
-  requireFeature(await swarm.read(), proxyLevel, 'registry logins');
-  const body = {
-    username,
-    password,
-    serveraddress: id === 'docker.io' ? 'https://index.docker.io/v1/' : id,
-  };
-  await engine
-    .send({ method: 'POST', path: '/auth', body, signal: timeoutSignal(registryLimitMs) })
-    .catch((error: unknown) => {
-      throw daemonFault(
-        'InvalidArgument',
-        `login to ${id} failed, and nothing was changed: ${errorText(error)}`,
-      );
-    });
-  // the engine needs the padding that Node.js omits from base64url
-  const auth = Buffer.from(JSON.stringify(body))
-    .toString('base64')
-    .replaceAll('+', '-')
-    .replaceAll('/', '_');
-  await swarm.command('registry.login', { id, username, auth, ...caller });
-  return ok({ ID: id });
-}
-
-export async function logOut(
-  { swarm }: Deps,
-  asked: AskedFields,
-  caller: Caller,
-): Promise<RouteReply> {
-  const server = String(asked.id);
-  const { id } = required(
-    'registry',
-    server,
-    (await swarm.read()).get('registry', registryHostIn(server) ?? ''),
-  );
-  await swarm.command('registry.logout', { id, ...caller });
-  return ok({ ID: id });
-}
 
 /** A warning if the image's registry refuses the swarm's login. A failed lookup does not show that: registries also deny unknown names. */
 export async function loginWarnings({ swarm, engine }: Deps, image: string): Promise<string[]> {
@@ -99,8 +14,7 @@ export async function loginWarnings({ swarm, engine }: Deps, image: string): Pro
   if (auth === undefined) return [];
   try {
     const body = JSON.parse(Buffer.from(auth, 'base64url').toString()) as object;
-    const signal = timeoutSignal(loginCheckLimitMs);
-    await engine.send({ method: 'POST', path: '/auth', body, signal });
+    await verifyLogin(engine, body, loginCheckLimitMs);
     return [];
   } catch (error) {
     const isRefused = hasStatus(error, 401) || /unauthorized|forbidden/i.test(errorText(error));
@@ -126,9 +40,7 @@ async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | 
     .catch(() => undefined);
   const registryAuth = view && loginFor(view, image);
   if (registryAuth !== undefined) {
-    const path = `/distribution/${encodeURIComponent(image)}/json`;
-    const signal = timeoutSignal(registryLimitMs);
-    const found = await engine.send({ path, registryAuth, signal }).catch(() => undefined);
+    const found = await inspectDistribution(engine, image, registryAuth).catch(() => undefined);
     if (found !== undefined) return ok(found);
   }
   if (!res.destroyed) passThrough(deps, req, res, raw);
@@ -137,9 +49,4 @@ async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | 
 
 export const registryRoutes = (deps: Deps): Routes => ({
   'GET /distribution/{name}/json': (call) => resolveDigest(deps, call),
-  'GET /natswarm/registries': ({ query }) => listRegistries(deps, listRequest(query)),
-  'POST /natswarm/registries/login': async ({ req, caller }) =>
-    logIn(deps, fieldsOrNone(await readJson(req)), caller),
-  'POST /natswarm/registries/logout': async ({ req, caller }) =>
-    logOut(deps, fieldsOrNone(await readJson(req)), caller),
 });

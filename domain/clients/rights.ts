@@ -2,12 +2,14 @@ import { Fault } from '../errors.ts';
 import type { Client } from '../model/client.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { didYouMean } from '../nearest.ts';
+import type { Definition } from '../operations/definition.ts';
+import { busOperations } from '../operations/mod.ts';
 
 /**
  * Rights of clients of the bus:
  * - `read`: view services, tasks, nodes, volumes and domains, and receive all events;
  * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
- * - `services`: all operations on all services, and `read`;
+ * - `services`: the same for all services, and `read`;
  * - `logs`: read the logs of all services;
  * - `actors`: send events to the actors that other programs run, and follow their states;
  * - `service.scale` or another operation: this operation on all objects; `service.scale:NAME`: on that service;
@@ -33,28 +35,30 @@ export function stackOf(labels: Labels | undefined): string | undefined {
 const actors = 'actors';
 const logs = 'logs';
 
-/** Operations for clients of the bus, each of which is also a right. `api/clients/operations.ts` implements them. */
-export const operationNames: ReadonlySet<string> = new Set([
-  ...verbsOf('service', 'list get create update remove patch scale load rollback logs'),
-  ...verbsOf('task', 'list get'),
-  ...verbsOf('node', 'list get update remove'),
-  ...verbsOf('network', 'list get create remove'),
-  ...verbsOf('secret', 'list get create update remove'),
-  ...verbsOf('config', 'list get create update remove'),
-  ...verbsOf('volume', 'list get move restore cancel adopt release prune backup snapshots'),
-  ...verbsOf('proxy', 'list enable disable retry'),
-  ...verbsOf('registry', 'list login logout'),
-]);
+const operationsWhere = (
+  test: (definition: Definition, name: string) => boolean,
+): readonly string[] =>
+  [...busOperations].flatMap(([name, definition]) => (test(definition, name) ? name : []));
 
-function verbsOf(noun: string, verbs: string): readonly string[] {
-  return verbs.split(' ').map((verb) => `${noun}.${verb}`);
-}
+/** Each operation is also a permission, unless every client may call it. */
+const operationRights = operationsWhere(({ permission }) => permission !== 'any');
+/** Those that a name can restrict to one service. */
+const serviceRights = operationsWhere(
+  ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
+);
+const rootRights = [
+  'admin',
+  'services',
+  'service',
+  'stack',
+  ...operationsWhere(({ isRoot }) => isRoot === true),
+];
 
 const words: ReadonlySet<string> = new Set([
   ...wide,
   actors,
   logs,
-  ...operationNames,
+  ...operationRights,
   ...'service task node network secret config client cluster volume proxy domain registry'
     .split(' ')
     .map((kind) => `events:${kind}`),
@@ -65,81 +69,45 @@ export const rightMeant = (word: string): string => didYouMean(word, [...words])
 
 export function isRight(word: string): boolean {
   const about = narrow.exec(word)?.[1] ?? '';
-  return words.has(word) || ['service', 'stack'].includes(about) || operationNames.has(about);
+  return words.has(word) || ['service', 'stack', ...serviceRights].includes(about);
 }
-
-/** Operations that take a service's spec, or its image or a command, from the client, and the one that promotes a node. */
-const powerful = [
-  'service.create',
-  'service.update',
-  'service.patch',
-  'volume.backup',
-  'proxy.enable',
-  'node.update',
-];
 
 /** The rights with which a client can run its own programs, or make a node a manager. */
 export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
-  allow.filter((word) =>
-    ['admin', 'services', 'service', 'stack', ...powerful].includes(word.split(':')[0] ?? ''),
-  );
+  allow.filter((word) => rootRights.includes(word.split(':')[0] ?? ''));
 
 export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
   Allow.includes(actors) || Allow.includes('admin');
 
-/** The operation that a client requests. */
-export interface Question {
-  /** Its name, such as `service.scale`. */
-  readonly operation: string;
-  readonly noun:
-    | 'service'
-    | 'task'
-    | 'node'
-    | 'network'
-    | 'secret'
-    | 'config'
-    | 'cluster'
-    | 'volume'
-    | 'proxy'
-    | 'registry';
-  /** Whether it changes something. */
-  readonly isChange: boolean;
-  /** Whether it reads logs, for which the right to view a service is not enough. */
-  readonly isLog?: boolean;
-  /** The service that it concerns or creates. */
-  readonly service?: Pick<ServiceSpec, 'Name' | 'Labels'>;
-}
-
-const readable: ReadonlySet<string> = new Set(['service', 'task', 'node', 'volume', 'proxy']);
-
-/** Throws `PermissionDenied` with the missing right. */
-export function requireRight({ spec: { Name, Allow } }: Client, asked: Question): void {
-  if (Allow.includes('admin') || Allow.includes(asked.operation)) return;
-  const { noun, isChange, isLog = false } = asked;
-  if (isLog && Allow.includes(logs)) return;
-  if (
-    !isChange &&
-    !isLog &&
-    readable.has(noun) &&
-    (Allow.includes('read') || Allow.includes('services'))
-  )
-    return;
-  if (noun === 'service' && (Allow.includes('services') || mayTouch(Allow, asked))) return;
-  const needed = isLog ? logs : isChange ? (noun === 'service' ? 'services' : 'admin') : 'read';
-  const lacks = readable.has(noun) ? needed : 'admin';
+/**
+ * Throws `PermissionDenied` with the missing permission.
+ * @param service the one that the operation concerns or creates
+ */
+export function requireRight(
+  { spec: { Name, Allow } }: Client,
+  operation: string,
+  { permission, effect }: Definition,
+  service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
+): void {
+  if (permission === 'any') return;
+  const sufficient = {
+    read: ['read', 'services'],
+    service: effect === 'read' ? ['read', 'services'] : ['services'],
+    logs: [logs, 'services'],
+    admin: [],
+    socket: [],
+  }[permission];
+  const stack = stackOf(service?.Labels);
+  const ofService = service && [
+    `service:${service.Name}`,
+    `${operation}:${service.Name}`,
+    stack && `stack:${stack}`,
+  ];
+  const granting = [...sufficient, 'admin', operation, ...(ofService ?? [])];
+  if (Allow.some((word) => granting.includes(word))) return;
   throw new Fault(
     'PermissionDenied',
-    `client ${Name} may not do this: it needs the permission "${lacks}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
-  );
-}
-
-function mayTouch(allow: readonly string[], { service, operation }: Question): boolean {
-  if (service === undefined) return false;
-  const stack = stackOf(service.Labels);
-  return (
-    allow.includes(`service:${service.Name}`) ||
-    allow.includes(`${operation}:${service.Name}`) ||
-    (stack !== undefined && allow.includes(`stack:${stack}`))
+    `client ${Name} may not do this: it needs the permission "${granting[0]}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
   );
 }
 

@@ -1,3 +1,4 @@
+import type { ResponseOf } from '../operations/mod.ts';
 import type { Stored } from './objects.ts';
 
 /** The settings of the HTTPS proxy. They outlive its service, so that enabling it again keeps the ACME account. */
@@ -65,21 +66,5 @@ export const challengePort = 7_949;
 /** In the proxy's container. */
 export const proxyFiles = { dir: '/run/natswarm', name: 'routes.yml', user: 65_534 } as const;
 
-/** A routed hostname, as the API shows it. Times are in RFC 3339 format. */
-export interface ApiDomain {
-  /** The hostname. */
-  readonly ID: string;
-  readonly Routes: readonly {
-    readonly Path: string;
-    readonly Service: string;
-    readonly Port: number;
-  }[];
-  /** The secret with the certificate; absent for ACME. */
-  readonly Secret?: string;
-  /** Absent until there is a certificate. */
-  readonly ExpiresAt?: string;
-  /** A certificate is being obtained, and no attempt has failed. */
-  readonly Pending?: boolean;
-  readonly Error?: string;
-  readonly RetryAt?: string;
-}
+/** A routed hostname, as the API shows it. */
+export type ApiDomain = ResponseOf<'proxy.list'>[number];

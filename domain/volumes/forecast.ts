@@ -1,6 +1,7 @@
 import type { Task } from '../model/objects.ts';
 import { hostPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import type { ResponseOf } from '../operations/mod.ts';
 import { planService } from '../orchestrate/plan-service.ts';
 import { Scheduler } from '../schedule/schedule.ts';
 import { sidecarLabel } from '../spec/compose-labels.ts';
@@ -13,20 +14,13 @@ import { localClaimsOf, slotNameOf } from './claims.ts';
 import { hostOfNode } from './copies.ts';
 import { type Inventories, surveyDue, surveyed } from './tracking.ts';
 
-export interface Forecast {
-  readonly task: string;
-  /** A hostname; absent if the task would wait. */
-  readonly node?: string;
-  readonly reason: string;
-}
-
 /** Where the stateful tasks of these services would run, by the scheduler's own rules. */
 export function forecastPlacement(
   view: View,
   specs: readonly ServiceSpec[],
   inventories: Inventories,
   now: number,
-): readonly Forecast[] {
+): ResponseOf<'volume.placement'> {
   const store = Store.copyOf(view);
   const apply = (changes: readonly Change[]): unknown =>
     store.apply({ index: store.index + 1, at: now, changes });

@@ -104,6 +104,7 @@ export const plantedBugs: Readonly<Record<string, SimHooks>> = {
     plant: () =>
       replaceMethods(commands as Record<string, Command>, {
         'node.pin': {
+          name: 'node.pin',
           decide: (_view, _ctx, body) => {
             const { nodeId, pin } = body as { nodeId: string; pin: string };
             const change = {
@@ -122,6 +123,7 @@ export const plantedBugs: Readonly<Record<string, SimHooks>> = {
     plant: () =>
       replaceMethods(commands as Record<string, Command>, {
         'node.pin': {
+          name: 'node.pin',
           decide: (_view, _ctx, body) => {
             const { nodeId, key } = body as { nodeId: string; key: string };
             return { changes: [patchNode(nodeId, { keys: [{ key, seenAt: 0 }] })], result: {} };

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { described } from '../../api/clients/operations.ts';
+import { busOperations } from '../../domain/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Random } from '../sim/world/random.ts';
 import { connectPlain, letIn } from '../support/bus-clients.ts';
@@ -120,7 +120,7 @@ export class BusProgram {
 
   async #ask(bus: NatsConnection, own: string): Promise<void> {
     const random = this.#random;
-    const operation = random.pick([...described.keys(), 'client.renew', '..', 'client.*']);
+    const operation = random.pick([...busOperations.keys(), 'client.renew', '..', 'client.*']);
     const whose = random.pick([own, own, own, this.#other]);
     const valid = {
       ...this.#nonsense.command(),

@@ -1,4 +1,4 @@
-import { described } from '../../api/clients/operations.ts';
+import { busOperations } from '../../domain/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { Swarm } from '../../sdk/mod.ts';
 import { Random } from '../sim/world/random.ts';
@@ -33,7 +33,7 @@ export async function fuzzBus({ daemon, dir }: OneManager): Promise<number> {
     },
   };
   const targets = [
-    ...[...described.keys(), 'no.such', 'service'].map((name) => subjects.client(id, name)),
+    ...[...busOperations.keys(), 'no.such', 'service'].map((name) => subjects.client(id, name)),
     '$SRV.PING',
     '$SRV.INFO.natswarm',
     '$SRV.STATS.x.y.z',

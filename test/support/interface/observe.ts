@@ -106,7 +106,10 @@ function labelsIn(entry: string): readonly string[] {
 /** An unsupported API version is refused after the route is found, and before it does anything. */
 async function routeFacts(daemon: Daemon, routes: readonly string[]): Promise<Facts> {
   const isServed = async (route: string): Promise<boolean> => {
-    const [method = '', path = ''] = route.replace('{id}', 'id').split(' ');
+    const [method = '', path = ''] = route
+      .replace('renew/{id}', 'renew/secret')
+      .replace('{id}', 'id')
+      .split(' ');
     return (await daemon.api(method, `/v9.99${path}`)).status === 400;
   };
   if (await isServed('GET /services/{id}/unknown'))

@@ -1,20 +1,20 @@
-// What managers say of their subjects: valid for AsyncAPI's own parser, and the same as docs/bus.md and the server's rights say.
+// What managers say of their subjects: valid for AsyncAPI's own parser, and the same as the server's permissions and checks.
 
 import { expect, test } from '@jest/globals';
+import { Ajv } from 'ajv';
 import { Parser } from '@asyncapi/parser';
 import { describeApi } from '../../../../api/clients/description.ts';
-import { schemaOf } from '../../../../api/clients/fields.ts';
-import { described } from '../../../../api/clients/operations.ts';
 import { subjectsOf } from '../../../../api/clients/subjects.ts';
 import { permissionsOf } from '../../../../bus/nats/auth.ts';
+import { readRequest } from '../../../../domain/operations/request.ts';
 import type { Client } from '../../../../domain/model/client.ts';
-import { readProjectFile } from '../../../support/project-files.ts';
+import { busOperations } from '../../../../domain/operations/mod.ts';
 
 test('the description is an AsyncAPI document without a fault', async () => {
   const { document, diagnostics } = await new Parser().parse(JSON.stringify(describeApi()));
   const error = 0;
   expect(diagnostics.filter(({ severity }) => severity === error)).toEqual([]);
-  expect(document?.operations().all().length).toBeGreaterThan(described.size);
+  expect(document?.operations().all().length).toBeGreaterThan(busOperations.size);
 });
 
 test('every subject of requests and events that the server opens to a client is described, and no other', () => {
@@ -37,15 +37,27 @@ test('every subject of requests and events that the server opens to a client is 
   }
 });
 
-test('docs/bus.md has every operation with its fields', () => {
-  const rows = [...described].map(([name, wanted]) => {
-    const { properties = {}, required = [] } = schemaOf(wanted);
-    const fields = Object.keys(properties).map((field) =>
-      required.includes(field) ? `\`${field}\`` : `\`${field}\`?`,
-    );
-    return `| \`${name}\` | ${fields.join(', ') || '–'} | ${wanted.summary} |`;
-  });
-  const [, section = ''] = readProjectFile('docs/bus.md').split('## Operations\n');
-  const [table = ''] = section.split('\n##');
-  expect(table.split('\n').filter((line) => line.startsWith('| `'))).toEqual(rows);
+test.each([
+  ['volume.move', { id: 'v' }, false],
+  ['volume.move', { id: 'v', node: 'n' }, true],
+  ['volume.move', { id: 'v', to: 'n', other: 1 }, true],
+  ['volume.move', { id: '', node: 'n' }, false],
+  ['service.scale', { id: 'web', replicas: 1.5 }, false],
+  ['service.scale', { id: 'web', replicas: -1 }, false],
+  ['service.patch', { id: 'web', patch: [] }, false],
+  ['service.rebalance', { dryRun: true, idempotencyKey: 'k' }, true],
+  ['service.rebalance', { DryRun: true }, false],
+  ['image.push', { image: 'a', pins: [{ id: '..', key: '' }] }, false],
+])('the published schema of %s and its handler agree on %j', (name, body, isValid) => {
+  const { channels } = describeApi() as {
+    readonly channels: Record<
+      string,
+      { readonly messages: { readonly request: { readonly payload: object } } }
+    >;
+  };
+  const schema = channels[name]?.messages.request.payload ?? false;
+  const read = () => readRequest(name, busOperations.get(name) as never, 'bus', body);
+  expect(new Ajv({ strict: false }).validate(schema, body)).toBe(isValid);
+  if (isValid) read();
+  else expect(read).toThrow(name);
 });

@@ -4,15 +4,18 @@
 import { describe, expect, test } from '@jest/globals';
 import { Discovery } from '../../../../api/clients/discovery.ts';
 import { EventFeed } from '../../../../api/clients/event-feed.ts';
-import type { AskedFields } from '../../../../api/clients/fields.ts';
 import { MissedEvents } from '../../../../api/clients/missed.ts';
-import { operations } from '../../../../api/clients/operations.ts';
 import type { ClientFrontOptions } from '../../../../api/clients/ports.ts';
 import { ClientRequests } from '../../../../api/clients/requests.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { operationNames } from '../../../../domain/clients/rights.ts';
+import { busOperations } from '../../../../domain/operations/mod.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
 import { clusterOf } from '../../domain/orchestrate/world.ts';
+
+/** The others refuse the shared body below; rights.test.ts and integration/operations have them. */
+const operations = new Map(
+  [...busOperations].filter(([, one]) => one.permission !== 'any' && one.released === 'everywhere'),
+);
 
 const stack = { 'com.docker.stack.namespace': 'shop' };
 const world = clusterOf(1);
@@ -92,7 +95,7 @@ const requests = new ClientRequests(
   discovery,
 );
 
-const answerTo = (client: string, operation: string, body: AskedFields): Promise<unknown> =>
+const answerTo = (client: string, operation: string, body: object): Promise<unknown> =>
   new Promise((reply) => {
     requests.answer({ subject: subjects.client(client, operation), body, reply });
   });
@@ -147,12 +150,12 @@ test.each(['.', '..', '../secrets', 'a/b', 'nobody'])(
   async (id) => {
     const task = { ContainerSpec: { Image: 'i' } };
     const spec = { Name: 'n', TaskTemplate: task, Role: 'worker', Availability: 'active' };
-    const fields = { id, spec, version: 1, replicas: 1, load: 1, patch: {} };
+    const fields = { id, spec, version: 1, replicas: 1, load: 1, patch: {}, node: id };
     const about = [...operations].filter(
-      ([, one]) => one.needs.includes('id') && one.about !== 'new',
+      ([name, one]) => 'id' in one.request && name !== 'registry.login',
     );
     commands.length = 0;
-    for (const name of [...about.map(([operation]) => operation), 'service.logs'])
+    for (const name of about.map(([operation]) => operation))
       expect([name, await answerTo('c5', name, fields)]).toMatchObject([
         name,
         { ok: false, error: { code: 'NotFound' } },
@@ -160,10 +163,6 @@ test.each(['.', '..', '../secrets', 'a/b', 'nobody'])(
     expect(commands).toEqual([]);
   },
 );
-
-test('each operation is a right, and each right of this form an operation', () => {
-  expect([...operationNames].toSorted()).toEqual([...operations.keys(), 'service.logs'].toSorted());
-});
 
 test('a client makes networks of the cluster only, however it writes the names of fields', async () => {
   const spec = { Name: 'n', Scope: 'local', scope: 'local', SCOPE: 'local' };
@@ -207,6 +206,7 @@ describe('what a client may do', () => {
         id: operation === 'registry.login' ? `${object}.example` : object,
         username: 'ci',
         password: 'token',
+        node: object,
         version: 1,
         replicas: 1,
         load: 1,

@@ -3,11 +3,11 @@ import {
   heardBy,
   isRight,
   rightMeant,
-  type Question,
   requireRight,
   rootRightsIn,
 } from '../../../../domain/clients/rights.ts';
 import type { Client } from '../../../../domain/model/client.ts';
+import { busOperations } from '../../../../domain/operations/mod.ts';
 import { fault, faultOf } from '../spec/helpers.ts';
 
 const client = (...Allow: readonly string[]): Client => ({
@@ -32,44 +32,42 @@ const services = [
   inStack('x', 'shop.web'),
   inStack('x', ''),
 ];
-const questions: readonly Question[] = (
-  ['service', 'task', 'node', 'secret', 'config'] as const
-).flatMap((noun) =>
-  [false, true].flatMap((isChange) =>
-    services.map(
-      (service): Question => ({
-        operation: `${noun}.${isChange ? 'scale' : 'get'}`,
-        noun,
-        isChange,
-        ...(service && { service }),
-      }),
-    ),
-  ),
-);
+const questions = [...busOperations].flatMap(([operation, definition]) => {
+  const isOfService = ['service', 'logs'].includes(definition.permission);
+  const asked = definition.permission === 'any' ? [] : isOfService ? services : [undefined];
+  return asked.map((service) => ({ operation, definition, service }));
+});
+
+const look = /^(service|task|node|volume|proxy)\.(list|get)$/;
+/** As released: an operation that came later belongs to none of these permissions. */
+const onService = /^service\.(get|create|update|remove|patch|scale|load|rollback|logs)$/;
 
 /** What each right is for, in other words than the code's. */
-const allowed: Readonly<Record<string, (question: Question) => boolean>> = {
+const allowed: Readonly<Record<string, (operation: string, service?: string) => boolean>> = {
   none: () => false,
   admin: () => true,
-  read: ({ noun, isChange }) => !isChange && /^(service|task|node)$/.test(noun),
-  services: ({ noun, isChange }) => noun === 'service' || (!isChange && /^(task|node)$/.test(noun)),
-  'service:web': ({ noun, service }) => noun === 'service' && service?.Name === 'web',
-  'stack:shop': ({ noun, service }) => noun === 'service' && service?.Name === 'shop_db',
-  'service.scale': ({ noun, isChange }) => noun === 'service' && isChange,
-  'service.scale:web': ({ noun, isChange, service }) =>
-    noun === 'service' && isChange && service?.Name === 'web',
+  read: (operation) => look.test(operation),
+  logs: (operation) => operation === 'service.logs',
+  services: (operation) => look.test(operation) || onService.test(operation),
+  'service:web': (operation, service) => onService.test(operation) && service === 'web',
+  'stack:shop': (operation, service) => onService.test(operation) && service === 'shop_db',
+  'service.scale': (operation) => operation === 'service.scale',
+  'service.scale:web': (operation, service) => operation === 'service.scale' && service === 'web',
+  'secret.update': (operation) => operation === 'secret.update',
+  'service.rebalance': (operation) => operation === 'service.rebalance',
   'events:task': () => false,
 };
 
 test.each(Object.entries(allowed))(
   'right %s: whatever is asked, it gives what it says and no more',
   (right, may) => {
-    for (const question of questions) {
-      const told = faultOf(() =>
-        requireRight(client(...(right === 'none' ? [] : [right])), question),
-      );
-      const wanted = may(question) ? 'no fault' : fault('PermissionDenied', 'client it');
-      expect([question, told]).toEqual([question, wanted]);
+    const asking = client(...(right === 'none' ? [] : [right]));
+    for (const { operation, definition, service } of questions) {
+      const told = faultOf(() => requireRight(asking, operation, definition, service));
+      const wanted = may(operation, service?.Name)
+        ? 'no fault'
+        : fault('PermissionDenied', 'client it');
+      expect([operation, service, told]).toEqual([operation, service, wanted]);
     }
   },
 );
@@ -83,6 +81,8 @@ test('rights are words of a known form', () => {
     'service.scale',
     'service.scale:web',
     'secret.create',
+    'secret.rotate',
+    'image.push',
     'events:task',
   ])
     expect([word, isRight(word)]).toEqual([word, true]);
@@ -98,6 +98,10 @@ test('rights are words of a known form', () => {
     'service.scal',
     'service.scal:web',
     'secret.create:key',
+    'service.rebalance:web',
+    'image.prune',
+    'client.create',
+    'client.self',
     'events',
     'events:',
     'events:actor',

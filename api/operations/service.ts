@@ -1,44 +1,44 @@
 import { Fault } from '../../domain/errors.ts';
-import { readJson } from '../http/body.ts';
-import { type Caller, type Deps, ok, type Routes, type RouteReply } from '../call.ts';
+import type { Caller, Deps } from '../call.ts';
 import { mergePatch } from '../http/merge-patch.ts';
 import { getService } from '../resolve.ts';
 import { serviceView } from '../view/service.ts';
+import type { Handlers } from './handler.ts';
 
 /** How often a change is decided again because another client has changed the service meanwhile. */
 const triesMax = 10;
 
-/** Changes of services without their whole spec; natswarm's own. */
-export const servicePatchRoutes = (deps: Deps): Routes => ({
-  'POST /natswarm/services/{id}/patch': async (call) =>
-    patchService(deps, call.caller, call.id, await readJson(call.req)),
-  'POST /natswarm/services/{id}/rollback': (call) => rollBackService(deps, call.caller, call.id),
-});
+/** Changes of services without their whole spec. */
+export const serviceHandlers: Handlers = {
+  'service.patch': (deps, { id, patch }, caller) => change(deps, caller, id, patched(patch)),
+  'service.scale': (deps, { id, replicas }, caller) =>
+    change(deps, caller, id, patched({ Mode: { Replicated: { Replicas: replicas } } })),
+  'service.rollback': (deps, { id }, caller) =>
+    change(deps, caller, id, () => ({ rollback: 'previous' })),
+  async 'service.load'({ swarm }, { id: word, load }, caller) {
+    const { id } = getService(await swarm.read(), word);
+    await swarm.command('service.load', { id, load, ...caller });
+    return { ID: id };
+  },
+};
 
-/** @param patch a JSON merge patch of the spec */
-export const patchService = (
-  deps: Deps,
-  caller: Caller,
-  word: string,
-  patch: unknown,
-): Promise<RouteReply> => change(deps, caller, word, (spec) => ({ spec: mergePatch(spec, patch) }));
-
-export const rollBackService = (deps: Deps, caller: Caller, word: string): Promise<RouteReply> =>
-  change(deps, caller, word, () => ({ rollback: 'previous' }));
+const patched =
+  (patch: object) =>
+  (spec: object): object => ({ spec: mergePatch(spec, patch) });
 
 async function change(
   { swarm }: Deps,
   caller: Caller,
   word: string,
   asked: (spec: object) => object,
-): Promise<RouteReply> {
+): Promise<{ readonly ID: string }> {
   for (let tries = 1; ; tries++) {
     const service = getService(await swarm.read(), word);
     const { Spec: spec, Version } = serviceView(service);
     const as = { id: service.id, version: Version.Index, registryAuthFrom: 'spec' };
     try {
       await swarm.command('service.update', { ...as, spec, ...asked(spec), ...caller });
-      return ok({ ID: service.id });
+      return { ID: service.id };
     } catch (error) {
       if (!isOutdated(error) || tries === triesMax) throw error;
     }

@@ -1,6 +1,7 @@
 import { requireStorageNode } from '../../domain/commands/home-checks.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { copiesLevel, levelOf } from '../../domain/format/levels.ts';
+import { limits } from '../../domain/limits.ts';
 import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isVolumeName } from '../../domain/spec/volume-labels.ts';
@@ -12,10 +13,9 @@ import {
   secretOfBackups,
 } from '../../domain/volumes/backup.ts';
 import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
-import { type Deps, ok, type RouteReply } from '../call.ts';
-import type { AskedFields } from '../clients/fields.ts';
 import { findNode, required } from '../resolve.ts';
 import { goTime } from '../view/meta.ts';
+import type { Handler } from './handler.ts';
 
 /** The node receives the secret, so by default it is one that has it anyway. */
 function readerOf(view: View, volume: string, word: string): string {
@@ -30,11 +30,12 @@ function readerOf(view: View, volume: string, word: string): string {
 }
 
 /** Reads the repository itself, so it needs no record of the volume. */
-export async function listSnapshots(
-  { swarm }: Deps,
-  { id: volume = '', secret = '', node = '' }: AskedFields,
-  timeoutMs: number,
-): Promise<RouteReply> {
+export const listSnapshots: Handler<'volume.snapshots'> = async (
+  { swarm },
+  { id: volume, secret = '', node = '' },
+  _caller,
+  transport,
+) => {
   const view = await swarm.read();
   const home = view.get('home', volume);
   if (!isVolumeName(volume) || !(home || secret || backupJobOf(view, volume)))
@@ -45,22 +46,22 @@ export async function listSnapshots(
   const { text: settings } = repositorySecret(view, secretOfBackups(view, volume, secret));
   const nodeId = readerOf(view, volume, node);
   requireStorageNode(view, nodeId, copiesLevel);
+  const timeoutMs =
+    transport === 'bus' ? limits.clientSnapshotsTimeoutMs : limits.snapshotsTimeoutMs;
   const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs });
   const { dataId } = homesOf(home)[0] ?? {};
   // the next backup inherits the newest history
   const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
   const current = isHeir ? found.at(-1)?.history : dataId;
-  return ok(
-    found.map(
-      ({ id, at, method, history, bytes }): VolumeSnapshot =>
-        compact({
-          ID: id,
-          Time: goTime(at),
-          Method: method,
-          History: history,
-          Current: history === current,
-          Size: bytes,
-        }),
-    ),
+  return found.map(
+    ({ id, at, method, history, bytes }): VolumeSnapshot =>
+      compact({
+        ID: id,
+        Time: goTime(at),
+        Method: method,
+        History: history,
+        Current: history === current,
+        Size: bytes,
+      }),
   );
-}
+};

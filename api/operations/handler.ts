@@ -1,0 +1,39 @@
+import type {
+  OperationName,
+  OperationWith,
+  RequestOf,
+  ResponseOf,
+} from '../../domain/operations/mod.ts';
+import { capitalized, type Transport } from '../../domain/operations/request.ts';
+import type { Caller, Deps, ObjectActions } from '../call.ts';
+import { fieldsOrNone } from '../view/readable.ts';
+
+/** Carries out an operation whose request and permission were checked. */
+export type Handler<Name extends OperationName> = (
+  deps: Deps,
+  request: RequestOf<Name>,
+  caller: Caller,
+  transport: Transport,
+) => Promise<ResponseOf<Name>>;
+
+export type Handlers = {
+  readonly [Name in OperationName]?: Name extends OperationWith<{ isList: true }>
+    ? ObjectActions['list']
+    : Handler<Name>;
+};
+
+/** A command's result as a response: `{id, warnings}` becomes `{ID, Warnings}`. */
+export function responseOf<Response = { readonly ID: string }>(result: unknown): Response {
+  const { id, warnings, ...rest } = fieldsOrNone(result);
+  return {
+    ...(id !== undefined && { ID: id }),
+    ...Object.fromEntries(Object.entries(rest).map(([name, value]) => [capitalized(name), value])),
+    ...(Array.isArray(warnings) && warnings.length > 0 && { Warnings: warnings }),
+  } as Response;
+}
+
+/** The handler of an operation that the leader decides alone. */
+export const forward =
+  (command: string) =>
+  async <Response>({ swarm }: Deps, request: object, caller: Caller): Promise<Response> =>
+    responseOf(await swarm.command(command, { ...request, ...caller }));

@@ -1,0 +1,60 @@
+import type { ImagesOfNode } from '../../actors/manager/remote/images.ts';
+import { limits } from '../../domain/limits.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import type { View } from '../../domain/store/view.ts';
+import { tooOld } from '../older-node.ts';
+import { getNode } from '../resolve.ts';
+import type { Handlers } from './handler.ts';
+
+export const imageHandlers: Handlers = {
+  async 'image.list'({ swarm }) {
+    const view = await swarm.read();
+    return listed(view, await swarm.images(nodesOf(view)));
+  },
+  async 'image.prune'({ swarm }, { nodes, dryRun = false }) {
+    const view = await swarm.read();
+    return listed(view, await swarm.pruneImages(nodesOf(view, nodes), dryRun));
+  },
+  async 'image.push'({ swarm }, { image, nodes, pins = [] }) {
+    const view = await swarm.read();
+    const pushes = await swarm.pushImage(
+      image,
+      nodesOf(view, nodes),
+      pins.slice(0, limits.imagePlatformsMax),
+    );
+    return pushes.map((push) =>
+      compact({
+        ...ofNode(view, push),
+        State: push.state,
+        Percent: push.percent,
+        From: push.from,
+        Pin: push.pin,
+        Temporary: tooOld(view, push.nodeId, 'images') === undefined ? push.isTemporary : undefined,
+      }),
+    );
+  },
+};
+
+const listed = (view: View, found: readonly ImagesOfNode[]): ResponseOf<'image.list'> =>
+  found.map((node) => ({
+    ...ofNode(view, node),
+    Images: node.images.map(({ name, id, bytes, createdAt }) => ({
+      Name: name,
+      ID: id,
+      Size: bytes,
+      Created: Math.floor(createdAt / 1_000),
+    })),
+    More: node.left,
+  }));
+
+const nodesOf = (view: View, words: readonly string[] = []): readonly string[] =>
+  words.length > 0
+    ? [...new Set(words.map((word) => getNode(view, word).id))]
+    : [...view.list('node')].filter(({ status }) => status.state === 'ready').map(({ id }) => id);
+
+const ofNode = (view: View, { nodeId, error }: Pick<ImagesOfNode, 'nodeId' | 'error'>) => ({
+  NodeID: nodeId,
+  Hostname: view.node(nodeId)?.description?.hostname ?? '',
+  ...(error !== undefined && { Error: tooOld(view, nodeId, 'images') ?? error }),
+});

@@ -1,0 +1,65 @@
+import type { Caller, Deps, ObjectActions, RouteReply } from '../call.ts';
+import { configActions, secretActions } from '../routes/dependency.ts';
+import { networkActions } from '../routes/network.ts';
+import { nodeActions } from '../routes/node.ts';
+import { serviceActions } from '../routes/service.ts';
+import { taskActions } from '../routes/task.ts';
+import { forward, type Handlers } from './handler.ts';
+
+interface Asked {
+  readonly id: string;
+  readonly version: number;
+  readonly spec: object;
+}
+
+const bodyOf = async (reply: Promise<RouteReply>): Promise<never> =>
+  ((await reply).body ?? {}) as never;
+
+/** The handlers of a noun's operations call the functions of its routes in Docker's API. */
+const handlersOf = (
+  noun: string,
+  { list, show, create, update, remove }: Partial<ObjectActions>,
+): Handlers => ({
+  [`${noun}.list`]: list,
+  [`${noun}.get`]: show && ((deps: Deps, { id }: Asked) => bodyOf(show(deps, id))),
+  [`${noun}.create`]:
+    create &&
+    ((deps: Deps, { spec }: Asked, caller: Caller) =>
+      bodyOf(
+        create(deps, caller, {
+          spec: noun === 'network' ? networkSpec(spec) : spec,
+          apiVersion: deps.identity.maxVersion,
+        }),
+      )),
+  [`${noun}.update`]:
+    update &&
+    ((deps: Deps, { id, version, spec }: Asked, caller: Caller) =>
+      bodyOf(
+        update(
+          deps,
+          caller,
+          { id, version, spec, apiVersion: deps.identity.maxVersion },
+          deps.closing,
+        ),
+      )),
+  [`${noun}.remove`]:
+    remove &&
+    ((deps: Deps, { id }: Asked, caller: Caller) => bodyOf(remove(deps, caller, id, deps.closing))),
+});
+
+/** Keeps the scope at the cluster's. The names of fields are case-insensitive, and the last one counts. */
+function networkSpec(spec: object): object {
+  const fields = Object.entries(spec).filter(([name]) => name.toLowerCase() !== 'scope');
+  return { Driver: 'overlay', ...Object.fromEntries(fields), Scope: 'swarm' };
+}
+
+export const objectHandlers: Handlers = {
+  ...handlersOf('service', serviceActions),
+  ...handlersOf('task', taskActions),
+  ...handlersOf('node', nodeActions),
+  ...handlersOf('network', networkActions),
+  ...handlersOf('secret', secretActions),
+  ...handlersOf('config', configActions),
+  'secret.rotate': forward('secret.renew'),
+  'config.rotate': forward('config.renew'),
+};

@@ -1,0 +1,23 @@
+import { routesOf } from '../../domain/proxy/routes.ts';
+import { domainsOf } from '../../domain/proxy/status.ts';
+import { okObjects } from '../call.ts';
+import { required } from '../resolve.ts';
+import { forward, type Handlers } from './handler.ts';
+
+export const proxyHandlers: Handlers = {
+  async 'proxy.list'({ swarm, wallNow }, asked) {
+    asked.filters.allow('name');
+    const domains = domainsOf(await swarm.read(), wallNow()).filter(({ ID }) =>
+      asked.filters.prefix('name', ID),
+    );
+    return okObjects(
+      domains.map((shown) => ({ id: shown.ID, shown })),
+      asked,
+      ({ shown }) => shown,
+    );
+  },
+  async 'proxy.retry'(deps, { id }, caller) {
+    required('domain', id, routesOf(await deps.swarm.read()).get(id.toLowerCase()));
+    return forward('proxy.retry')(deps, { id }, caller);
+  },
+};

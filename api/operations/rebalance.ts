@@ -1,0 +1,56 @@
+import { errorText, Fault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { taskName } from '../../domain/model/objects.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { Balance, type Move } from '../../domain/schedule/balance.ts';
+import type { View } from '../../domain/store/view.ts';
+import { senderIn } from '../call.ts';
+import { getService } from '../resolve.ts';
+import type { Handler } from './handler.ts';
+
+type Rebalanced = ResponseOf<'service.rebalance'>;
+
+/** Tasks that are checked in one turn of the event loop: with thousands of nodes that takes some 20 ms. */
+const looksPerTurn = 10;
+
+/** Moves tasks to nodes that were added or have become free since. */
+export const rebalance: Handler<'service.rebalance'> = async (
+  { swarm, turns, wallNow },
+  { services: words = [], dryRun },
+  caller,
+) => {
+  const view = await swarm.read();
+  const services =
+    words.length > 0 ? words.map((word) => getService(view, word)) : [...view.list('service')];
+  const balance = new Balance(view, wallNow(), swarm.realUse());
+  const moves: Rebalanced['Moves'][number][] = [];
+  const refused: Rebalanced['Refused'][number][] = [];
+  for (const service of services) {
+    const found: Move[] = [];
+    let looks = 0;
+    for (const move of balance.movesOf(service)) {
+      if (move !== undefined) found.push(move);
+      if (found.length === limits.movesMax) break;
+      if (++looks % looksPerTurn === 0) await turns.next();
+    }
+    if (found.length === 0) continue;
+    try {
+      const tasks = found.map(({ task }) => task.id);
+      if (!dryRun)
+        await swarm.command('service.move', { id: service.id, tasks, ...senderIn(caller) });
+      for (const { task, to } of found)
+        moves.push({
+          Task: taskName(task),
+          From: hostnameOf(view, task.nodeId),
+          To: hostnameOf(view, to),
+        });
+    } catch (error) {
+      if (!(error instanceof Fault) || error.code !== 'FailedPrecondition') throw error;
+      refused.push({ Service: service.spec.Name, Reason: errorText(error) });
+    }
+  }
+  return { Moves: moves, Refused: refused };
+};
+
+const hostnameOf = (view: View, nodeId: string): string =>
+  view.node(nodeId)?.description?.hostname ?? nodeId;

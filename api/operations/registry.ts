@@ -1,0 +1,40 @@
+import { daemonFault, errorText } from '../../domain/errors.ts';
+import { registryHostFrom, registryHostIn } from '../../domain/spec/image.ts';
+import { verifyLogin } from '../../engine/registry.ts';
+import { okObjects } from '../call.ts';
+import { required } from '../resolve.ts';
+import { forward, type Handlers } from './handler.ts';
+
+export const registryHandlers: Handlers = {
+  async 'registry.list'({ swarm }, asked) {
+    asked.filters.allow();
+    return okObjects((await swarm.read()).list('registry'), asked, ({ id, username, meta }) => ({
+      ID: id,
+      Username: username,
+      UpdatedAt: new Date(meta.updatedAt).toISOString(),
+    }));
+  },
+  /** The engine verifies the credential first, so that a wrong one never replaces one that works. */
+  async 'registry.login'(deps, { id: server, username, password }, caller) {
+    const id = registryHostFrom(server);
+    const serveraddress = id === 'docker.io' ? 'https://index.docker.io/v1/' : id;
+    const login = { username, password, serveraddress };
+    await verifyLogin(deps.engine, login).catch((error: unknown) => {
+      throw daemonFault(
+        'InvalidArgument',
+        `login to ${id} failed, and nothing was changed: ${errorText(error)}`,
+      );
+    });
+    // the engine needs the padding that Node.js omits from base64url
+    const auth = Buffer.from(JSON.stringify(login))
+      .toString('base64')
+      .replaceAll('+', '-')
+      .replaceAll('/', '_');
+    return forward('registry.login')(deps, { id, username, auth }, caller);
+  },
+  async 'registry.logout'(deps, { id: server }, caller) {
+    const view = await deps.swarm.read();
+    const { id } = required('registry', server, view.get('registry', registryHostIn(server) ?? ''));
+    return forward('registry.logout')(deps, { id }, caller);
+  },
+};

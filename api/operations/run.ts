@@ -1,0 +1,65 @@
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { definitionOf, type OperationName } from '../../domain/operations/mod.ts';
+import type { Transport } from '../../domain/operations/request.ts';
+import { isRecord } from '../../domain/same-data.ts';
+import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
+import { clientHandlers } from './client.ts';
+import { forward, type Handlers } from './handler.ts';
+import { imageHandlers } from './image.ts';
+import { objectHandlers } from './objects.ts';
+import { proxyHandlers } from './proxy.ts';
+import { rebalance } from './rebalance.ts';
+import { registryHandlers } from './registry.ts';
+import { serviceHandlers } from './service.ts';
+import { volumeHandlers } from './volume.ts';
+
+/** An operation without a handler is sent to the leader's command of the same name. */
+export const handlers: Handlers = {
+  ...objectHandlers,
+  ...serviceHandlers,
+  'service.rebalance': rebalance,
+  ...volumeHandlers,
+  ...proxyHandlers,
+  ...imageHandlers,
+  ...registryHandlers,
+  ...clientHandlers,
+};
+
+type AnyHandler = (
+  deps: Deps,
+  request: object,
+  caller: Caller,
+  transport: Transport,
+) => Promise<unknown>;
+
+export async function runOperation(
+  deps: Deps,
+  name: OperationName,
+  request: object,
+  caller: Caller,
+  transport: Transport,
+): Promise<unknown> {
+  const { feature } = definitionOf(name);
+  if (feature !== undefined) requireFeature(await deps.swarm.read(), ...feature);
+  return ((handlers[name] ?? forward(name)) as AnyHandler)(deps, request, caller, transport);
+}
+
+/** The objects are made one by one, while they are sent. */
+export async function runList(
+  deps: Deps,
+  name: OperationName,
+  request: ListRequest,
+): Promise<Iterable<unknown>> {
+  return (await (handlers[name] as ObjectActions['list'])(deps, request)).items ?? [];
+}
+
+/** The response to a change has the warnings about its request too, because callers look there. */
+export function withWarnings(
+  name: OperationName,
+  response: unknown,
+  warnings: readonly string[],
+): unknown {
+  if (warnings.length === 0 || definitionOf(name).effect === 'read' || !isRecord(response))
+    return response;
+  return { ...response, Warnings: [response['Warnings'] ?? [], warnings].flat() };
+}

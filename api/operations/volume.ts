@@ -1,0 +1,95 @@
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { oneNode, requireHome, requireStorageNode } from '../../domain/commands/home-checks.ts';
+import { copyToAdopt } from '../../domain/commands/home.ts';
+import { daemonFault } from '../../domain/errors.ts';
+import { homesLevel } from '../../domain/format/levels.ts';
+import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
+import type { View } from '../../domain/store/view.ts';
+import { troubles } from '../../domain/troubles/troubles.ts';
+import { forecastPlacement } from '../../domain/volumes/forecast.ts';
+import { reviewVolumes } from '../../domain/volumes/review.ts';
+import { type Caller, type Deps, okObjects } from '../call.ts';
+import { findNode, required } from '../resolve.ts';
+import { listedHomes, localVolumeView } from '../view/local-volume.ts';
+import { forward, type Handlers } from './handler.ts';
+import { listSnapshots } from './volume-snapshots.ts';
+
+type Asked = { readonly id: string } & {
+  readonly [Name in 'node' | 'to' | 'from' | 'copy']?: string | undefined;
+};
+
+/** Sends the command `home.VERB` with the IDs of the nodes that the request names. */
+const change =
+  (verb: string) =>
+  async (deps: Deps, asked: Asked, caller: Caller): Promise<{ readonly ID: string }> => {
+    const { id, copy = '' } = asked;
+    const view = await deps.swarm.read();
+    const word = asked.node ?? asked.to;
+    requireKnownVolume(view, verb, id, word);
+    const [named = '', to = '', from] = [asked.node, asked.to, asked.from].map((one = '') =>
+      nodeOfVolume(view, id, one),
+    );
+    const node = oneNode(named, to);
+    if (verb === 'adopt') {
+      const home = view.get('home', id) ?? { id, copies: [] };
+      const { volume = id } = copyToAdopt(view, home, node, copy) ?? {};
+      requireStorageNode(view, node);
+      if (!(await deps.swarm.inventories()).get(node)?.has(volume))
+        throw daemonFault('FailedPrecondition', `node ${word} does not report a volume ${volume}`);
+    }
+    const body = { ...asked, node, to: undefined, from };
+    return { ID: id, ...(await forward(`home.${verb}`)<object>(deps, body, caller)) };
+  };
+
+export const volumeHandlers: Handlers = {
+  async 'volume.list'({ swarm }, asked) {
+    const view = await swarm.read();
+    requireFeature(view, homesLevel, 'operations on local volumes');
+    asked.filters.allow('name');
+    const homes = listedHomes(view).filter(({ id }) => asked.filters.prefix('name', id));
+    return okObjects(homes, asked, (home) => localVolumeView(view, home));
+  },
+  async 'volume.get'({ swarm }, { id }) {
+    const view = await swarm.read();
+    return localVolumeView(view, requireHome(view, id));
+  },
+  'volume.move': change('move'),
+  'volume.restore': change('restore'),
+  'volume.cancel': change('cancel'),
+  'volume.adopt': change('adopt'),
+  'volume.release': change('release'),
+  'volume.prune': change('prune'),
+  'volume.backup': change('backup'),
+  'volume.snapshots': listSnapshots,
+  async 'volume.notices'({ swarm, wallNow }) {
+    const view = await swarm.read();
+    const notices = reviewVolumes(view, troubles({ view }, wallNow()));
+    return notices.map(({ name, what, remedy }) => ({ Name: name, Message: what, Remedy: remedy }));
+  },
+  async 'volume.placement'({ swarm, wallNow }, { services }) {
+    const specs = services.map((spec) =>
+      convertServiceSpec(spec, { apiVersion: '', newName: () => '' }),
+    );
+    for (const spec of specs) checkServiceSpec(spec);
+    const inventories = await swarm.inventories();
+    return forecastPlacement(await swarm.read(), specs, inventories, wallNow());
+  },
+};
+
+function requireKnownVolume(view: View, verb: string, id: string, node: unknown): void {
+  if ((verb === 'restore' || verb === 'adopt') && node !== undefined) return;
+  if (verb === 'restore' && view.get('home', id) === undefined)
+    throw daemonFault(
+      'NotFound',
+      `volume ${id.slice(0, 300)} not found: to create it, name a node with --to NODE`,
+    );
+  requireHome(view, id);
+}
+
+/** The ID of a node, which may be a removed one with a copy of the volume; '' for ''. */
+export function nodeOfVolume(view: View, volume: string, word: string): string {
+  const removed = view
+    .get('home', volume)
+    ?.copies.find(({ hostname, nodeId }) => [hostname, nodeId].includes(word));
+  return word && required('node', word, findNode(view, word)?.id ?? removed?.nodeId);
+}

@@ -1,0 +1,76 @@
+import { pipeline } from 'node:stream/promises';
+import {
+  requireHome,
+  requireLiveCopy,
+  requireStorageNode,
+} from '../../domain/commands/home-checks.ts';
+import { taskName } from '../../domain/model/objects.ts';
+import { tasksUsing } from '../../domain/volumes/claims.ts';
+import { aborted, pause, systemClock } from '../../lib/clock.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';
+import { responseOf } from '../operations/handler.ts';
+import { nodeOfVolume } from '../operations/volume.ts';
+
+/** A local volume as a tar stream. */
+export const volumeArchiveRoutes = (deps: Deps): Routes => ({
+  'GET /natswarm/volumes/{id}/archive': (call) => exportArchive(deps, call),
+  'PUT /natswarm/volumes/{id}/archive': (call) => importArchive(deps, call),
+});
+
+/** A failure cuts the connection, so that no client takes a part for the whole. */
+async function exportArchive({ swarm }: Deps, { id, query, res }: RouteCall): Promise<undefined> {
+  const view = await swarm.read();
+  const { nodeId } = requireLiveCopy(view, id, nodeOfVolume(view, id, query.get('node')));
+  requireStorageNode(view, nodeId);
+  const isLive = query.get('live') === 'true';
+  const [user] = tasksUsing(view, id, nodeId);
+  if (user && !isLive)
+    throw new HttpError(
+      409,
+      `${taskName(user)} uses volume ${id}: stop it, or accept files that change meanwhile with --live`,
+    );
+  const tunnel = await swarm.tunnel(nodeId, { volume: id, use: isLive ? 'snapshot' : 'export' });
+  res.writeHead(200, { 'content-type': 'application/x-tar' });
+  await pipeline(tunnel.incoming, res).finally(() => tunnel.close());
+}
+
+/** Responds when the archive is sent. The transfer has the result. */
+async function importArchive(
+  { swarm, closing }: Deps,
+  { id, query, req, caller }: RouteCall,
+): Promise<RouteReply> {
+  const view = await swarm.read();
+  const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
+  const body = { id, node, to, overwrite: query.get('overwrite') === 'true', ...senderIn(caller) };
+  const result = (await swarm.command('home.import', body)) as { readonly id: string };
+  for (; !closing.aborted; await pause(systemClock, 100, closing)) {
+    const { transfer } = requireHome(await swarm.read(), id);
+    if (transfer?.id !== result.id) break;
+    // the target refuses until its job has begun
+    const tunnel =
+      transfer.step === 'copy' &&
+      (await swarm.tunnel(transfer.to, { volume: id, use: 'import' }).catch(() => undefined));
+    if (!tunnel) continue;
+    req.socket.once('close', () => tunnel.close());
+    const send = async (): Promise<void> => {
+      for await (const data of req.iterator({ destroyOnReturn: false }))
+        await tunnel.write(data as Buffer);
+      await tunnel.end();
+    };
+    const sent = new AbortController();
+    // a target that has lost power does not close the tunnel
+    const watch = async (): Promise<void> => {
+      while (
+        !sent.signal.aborted &&
+        (await swarm.read()).get('home', id)?.transfer?.id === result.id
+      )
+        await pause(systemClock, 500, sent.signal);
+    };
+    await Promise.race([Promise.allSettled([send()]), watch().catch(() => aborted(sent.signal))]);
+    sent.abort();
+    tunnel.close();
+    break;
+  }
+  return ok(responseOf(result));
+}
