@@ -2,6 +2,8 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { errorText } from '../domain/errors.ts';
+import { callOver } from '../domain/operations/http-call.ts';
+import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { firstToEnd } from '../lib/scopes.ts';
@@ -135,10 +137,29 @@ export function askHost(
 
 /** Resolves with the JSON of the answer. Rejects with an `HttpError`, and if there is no answer. */
 export async function askJson<T>(host: DaemonHost, asked: DaemonRequest): Promise<T> {
-  const { status, body } = await askHost(host, asked);
-  if (status >= 300) throw new HttpError(status, messageIn(body));
-  const text = body.toString().trim();
+  const text = (await askBytes(host, asked)).toString().trim();
   return (text === '' ? {} : JSON.parse(text)) as T;
+}
+
+async function askBytes(host: DaemonHost, asked: DaemonRequest): Promise<Buffer> {
+  const { status, body } = await askHost(host, asked);
+  if (status < 300) return body;
+  const said = messageIn(body);
+  throw new HttpError(status, status === 404 && said === 'page not found' ? notThere(host) : said);
+}
+
+/** The typed client of a daemon's operations. */
+export const operationsOf = (host: DaemonHost, signal?: AbortSignal): Call<HttpOperation> =>
+  callOver((asked) => askJson(host, { ...asked, ...(signal && { signal }) }));
+
+/** The same for the daemon that `--host` selects. */
+export const operationsAt = (flag: string | undefined): Call<HttpOperation> =>
+  callOver(async (asked) => askJson(await findHost(flag), asked));
+
+/** A rejection handler: undefined if the daemon is too old for the route, or the swarm for the feature. */
+export function unlessTooOld(error: unknown): undefined {
+  if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
+  throw error;
 }
 
 const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
@@ -162,12 +183,7 @@ export async function askDaemon(
   method: 'GET' | 'POST' | 'DELETE',
   given?: object,
 ): Promise<Buffer> {
-  const host = await findHost(flag);
-  const { status, body } = await askHost(host, { method, path, body: given });
-  if (status < 300) return body;
-  const said = messageIn(body);
-  if (status === 404 && said === 'page not found') throw new Error(notThere(host));
-  throw new Error(said);
+  return askBytes(await findHost(flag), { method, path, body: given });
 }
 
 export const askDaemonJson = async <T>(...asked: Parameters<typeof askDaemon>): Promise<T> =>

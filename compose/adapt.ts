@@ -6,7 +6,7 @@ import type { ApiNode, ApiObject, ApiService, ApiTask } from '../domain/model/do
 import { hasEngineLabels } from '../domain/spec/engine-labels.ts';
 import { volumePolicyIn } from '../domain/spec/volume-labels.ts';
 import { counted } from '../domain/troubles/trouble.ts';
-import { HttpError } from '../lib/http-error.ts';
+import { unlessTooOld } from '../client/ask-daemon.ts';
 import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
@@ -18,14 +18,9 @@ import { deployedAs, withDataPlaced } from './stateful.ts';
 import { risksIn } from './unsafe.ts';
 import { withVolumesFrom } from './volumes-from.ts';
 
-function unlessTooOld(error: unknown): undefined {
-  if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
-  throw error;
-}
-
 /** Undefined while a manager is too old for local volumes, and for the labels that came with them. */
 export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | undefined> =>
-  api.get<readonly LocalVolume[]>('/natswarm/volumes').catch(unlessTooOld);
+  api.call('volume.list', {}).catch(unlessTooOld);
 
 /**
  * Older nodes get no tasks with these labels, so a stack waits for all nodes to be upgraded before it uses them. It then keeps

@@ -4,6 +4,8 @@ import { isRecord } from '../domain/same-data.ts';
 import type { Fields } from './kept-fields.ts';
 import type { StackApi } from './stack-api.ts';
 
+export const rotations = { secrets: 'secret.rotate', configs: 'config.rotate' } as const;
+
 /** Gives secrets and configs new content under their old names, which `docker stack deploy` refuses. With `keep`, the old content can be restored. */
 export async function renewContents(api: StackApi, stack: Fields, keep: boolean): Promise<void> {
   for (const noun of ['secrets', 'configs'] as const) {
@@ -15,8 +17,7 @@ export async function renewContents(api: StackApi, stack: Fields, keep: boolean)
       if (typeof file !== 'string' || !known.has(String(name))) continue;
       const Data = readFileSync(file).toString('base64');
       // only services of this deploy get it, once, with whatever else changes
-      const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&keep=${keep}`;
-      await api.send('POST', path, { Name: name, Labels: {}, Data });
+      await api.call(rotations[noun], { spec: { Name: name, Data }, noRoll: true, keep });
     }
   }
 }

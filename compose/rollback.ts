@@ -5,6 +5,7 @@ import { sameData } from '../domain/same-data.ts';
 import { restartLabel } from '../domain/spec/compose-labels.ts';
 import { volumeLabels } from '../domain/spec/volume-labels.ts';
 import type { StackApi } from './stack-api.ts';
+import { rotations } from './contents.ts';
 
 const contents = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
@@ -74,7 +75,7 @@ export async function rollBack(
   say: (line: string) => void,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
-  const step = (name: string, result: string, work: Promise<void>): Promise<unknown> =>
+  const step = (name: string, result: string, work: Promise<unknown>): Promise<unknown> =>
     work.then(
       () => say(`${name}: ${result}`),
       (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
@@ -94,9 +95,11 @@ export async function rollBack(
     for (const object of await api.list<ApiObject>(noun)) {
       const Name = nameOf(object);
       const id = before.others.get(`${noun}/${Name}`);
-      const path = `/natswarm/renew/${noun.slice(0, -1)}?noRoll=1&restore=${id}`;
+      const request = { spec: { Name }, noRoll: true, restore: id };
       if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
-      else if (id !== idOf(object)) await step(Name, 'restored', api.send('POST', path, { Name }));
+      else if (id === idOf(object)) continue;
+      else if (noun === 'networks') failures.push(`${Name}: the network was recreated`);
+      else await step(Name, 'restored', api.call(rotations[noun], request));
     }
   return failures;
 }

@@ -1,11 +1,12 @@
 import { filtered } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
-import { askJson } from '../client/ask-daemon.ts';
+import { askJson, operationsOf } from '../client/ask-daemon.ts';
 import type { DaemonHost } from '../client/host.ts';
 import { Daemon } from '../client/daemon.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
 import { timeoutSignal } from '../lib/clock.ts';
+import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 
 const stackLabel = 'com.docker.stack.namespace';
 const logsTimeoutMs = 5_000;
@@ -13,10 +14,12 @@ const logsTimeoutMs = 5_000;
 /** The objects of one stack in the daemon's API. Requests that the daemon refuses reject with its error. */
 export class StackApi {
   readonly stack: string;
+  readonly call: Call<HttpOperation>;
   readonly #host: DaemonHost;
 
   constructor(host: DaemonHost, stack: string) {
     this.stack = stack;
+    this.call = operationsOf(host);
     this.#host = host;
   }
 

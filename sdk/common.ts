@@ -10,3 +10,5 @@ export { type BackupOptions, type RestoreOptions, Volume } from './volume.ts';
 export type { ApiDomain } from '../domain/model/proxy.ts';
 export type { HttpsProxy, ProxyOptions } from './proxy.ts';
 export type { LocalVolume } from '../domain/model/api-volume.ts';
+export type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+export type { NodePush, PushOptions } from './image-push.ts';

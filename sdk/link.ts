@@ -7,6 +7,7 @@ interface Reply {
   readonly result?: unknown;
   readonly index?: number;
   readonly next?: string;
+  readonly warnings?: readonly string[];
   readonly error?: { readonly code: string; readonly message: string; readonly reason?: string };
 }
 
@@ -16,6 +17,8 @@ export interface BusAnswer {
   readonly index: number;
   /** The cursor for the next page, if the request set a `limit`. */
   readonly next?: string;
+  /** About unknown fields of the request, which were ignored. */
+  readonly warnings?: readonly string[];
 }
 
 /** @internal */
@@ -138,8 +141,9 @@ export class ClientLink {
         throw asSwarmError(subject, error);
       })
       .finally(() => this.#open.delete(open));
-    const { result, index = 0, next } = reply;
-    if (reply.ok) return { result, index, ...(next !== undefined && { next }) };
+    const { result, index = 0, next, warnings } = reply;
+    if (reply.ok)
+      return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };
     const { code = 'Unknown', message = 'no reason given', reason } = reply.error ?? {};
     throw new SwarmError(code, message, reason);
   }

@@ -1,38 +1,28 @@
-import type { Requester } from './volume.ts';
+import type { BusOperation, Call } from '../domain/operations/mod.ts';
+import { callOf, type OptionsOf, type Requester } from './requester.ts';
 
 /** Omitted settings keep their values. */
-export interface ProxyOptions {
-  /** The contact address for the certificate authority. Required the first time. */
-  readonly email?: string;
-  /** The URL of an ACME directory. Default: Let's Encrypt. */
-  readonly directory?: string;
-  /** PEM roots for the connection to a private certificate authority. */
-  readonly roots?: string;
-  readonly image?: string;
-  readonly constraints?: readonly string[];
-  /** Such as `natswarm.publish.bind=eth1`. */
-  readonly publishLabels?: readonly string[];
-}
+export type ProxyOptions = OptionsOf<'proxy.enable'>;
 
 /** A handle to the HTTPS proxy (see docs/https.md). `Swarm.list('proxy')` returns its domains. */
 export class HttpsProxy {
-  readonly #swarm: Requester;
+  readonly #call: Call<BusOperation>;
 
   constructor(swarm: Requester) {
-    this.#swarm = swarm;
+    this.#call = callOf(swarm);
   }
 
   /** Starts the proxy or changes its settings, and returns the ID of its service. */
   async enable(options: ProxyOptions): Promise<string> {
-    return ((await this.#swarm.request('proxy.enable', options)) as { ID: string }).ID;
+    return (await this.#call('proxy.enable', options)).ID;
   }
 
   async disable(): Promise<void> {
-    await this.#swarm.request('proxy.disable', {});
+    await this.#call('proxy.disable', {});
   }
 
   /** Repeats a failed certificate order now. */
   async retry(domain: string): Promise<void> {
-    await this.#swarm.request('proxy.retry', { id: domain });
+    await this.#call('proxy.retry', { id: domain });
   }
 }

@@ -1,15 +1,8 @@
+import type { ResponseOf } from '../domain/operations/mod.ts';
 import type { SwarmReader } from './service-view.ts';
 
 /** One line of a task's log. */
-export interface LogLine {
-  readonly time: string;
-  readonly stream: 'stdout' | 'stderr';
-  /** Lines longer than 16 KiB are split into several entries. */
-  readonly text: string;
-  /** The task ID. */
-  readonly task: string;
-  readonly node: string;
-}
+export type LogLine = Page['lines'][number];
 
 export interface LogOptions {
   /** Start at this time. */
@@ -21,11 +14,7 @@ export interface LogOptions {
   readonly signal?: AbortSignal;
 }
 
-interface Page {
-  readonly lines: readonly LogLine[];
-  readonly places: object;
-  readonly isMore: boolean;
-}
+type Page = ResponseOf<'service.logs'>;
 
 const lookEveryMs = 1_000;
 

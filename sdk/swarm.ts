@@ -1,8 +1,10 @@
 import type { AnyActorLogic } from 'xstate';
+import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { background } from '../lib/report.ts';
 import { OwnActors, RemoteActor, type RunOptions } from './actors.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
+import { followPush, type NodePush, type PushOptions } from './image-push.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
@@ -38,10 +40,17 @@ export class AnySwarm {
    * Calls a bus operation, such as `service.create` with `{ spec }` (see docs/bus.md). The request is retried for up to a minute and applied
    * at most once. `Unavailable` means that no manager responded and the outcome is unknown.
    */
+  async call<Name extends BusOperation>(
+    operation: Name,
+    request: RequestOf<Name>,
+  ): Promise<ResponseOf<Name>> {
+    return (await this.request(operation, request)) as ResponseOf<Name>;
+  }
+  /** Like `call`, without types. */
   async request(operation: string, body: object = {}): Promise<unknown> {
     return (await this.ask(operation, body)).result;
   }
-  /** Like `request`, but also returns the log `index` from which `events` can resume. */
+  /** Like `request`, but also returns `warnings`, and the log `index` from which `events` can resume. */
   ask(operation: string, body: object = {}): Promise<BusAnswer> {
     const once = { idempotencyKey: crypto.randomUUID(), ...body };
     return this.#link.askAgain(operation, once, undefined, patienceMs);
@@ -95,11 +104,22 @@ export class AnySwarm {
 
   /** Verifies a registry credential and stores it for all nodes. No task restarts. */
   async login(registry: string, username: string, password: string): Promise<void> {
-    await this.request('registry.login', { id: registry, username, password });
+    await this.call('registry.login', { id: registry, username, password });
   }
 
   async logout(registry: string): Promise<void> {
-    await this.request('registry.logout', { id: registry });
+    await this.call('registry.logout', { id: registry });
+  }
+
+  /** Distributes a locally built or loaded image. Rejects if a node did not receive it. */
+  async pushImage(image: string, options: PushOptions = {}): Promise<readonly NodePush[]> {
+    const isOutage = (error: unknown): boolean =>
+      error instanceof SwarmError && error.code === 'Unavailable';
+    const ended = await followPush(this.call.bind(this), image, options, isOutage);
+    const failed = ended.filter(({ State }) => State === 'failed');
+    if (failed.length === 0) return ended;
+    const reasons = failed.map(({ Hostname, Error }) => `${Hostname}: ${Error}`);
+    throw new SwarmError('Aborted', `${image} did not reach ${reasons.join('; ')}`);
   }
 
   /** Streams cluster events in order and without duplicates, until the signal aborts. */
@@ -133,7 +153,7 @@ export class AnySwarm {
   }
 
   async #ownActors(): Promise<OwnActors> {
-    const { Name } = (await this.request('client.self')) as { readonly Name: string };
+    const { Name } = await this.call('client.self', {});
     const own = new OwnActors(this.#link, Name);
     // other programs may send requests as soon as the first actor runs
     await this.#link.flush().catch(() => {
@@ -170,27 +190,27 @@ export class Service {
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
     return readServiceLogs(this.#swarm, this.name, options);
   }
-  async get(): Promise<Shown> {
-    return (await this.#swarm.request('service.get', { id: this.name })) as Shown;
+  get(): Promise<Shown> {
+    return this.#swarm.call('service.get', { id: this.name });
   }
   async scale(replicas: number): Promise<void> {
-    await this.#swarm.request('service.scale', { id: this.name, replicas });
+    await this.#swarm.call('service.scale', { id: this.name, replicas });
   }
   /** Pushes a custom autoscaling metric, such as a queue length. The value expires after one minute. */
   async sendLoad(load: number): Promise<void> {
-    await this.#swarm.request('service.load', { id: this.name, load });
+    await this.#swarm.call('service.load', { id: this.name, load });
   }
   /**
    * Updates the service.
    * @param patch a JSON merge patch for the Docker service spec, such as `{ Labels: { a: 'b' } }`
    */
   async patch(patch: object): Promise<void> {
-    await this.#swarm.request('service.patch', { id: this.name, patch });
+    await this.#swarm.call('service.patch', { id: this.name, patch });
   }
   async rollback(): Promise<void> {
-    await this.#swarm.request('service.rollback', { id: this.name });
+    await this.#swarm.call('service.rollback', { id: this.name });
   }
   async remove(): Promise<void> {
-    await this.#swarm.request('service.remove', { id: this.name });
+    await this.#swarm.call('service.remove', { id: this.name });
   }
 }

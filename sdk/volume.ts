@@ -4,105 +4,71 @@ import {
   type VolumeSnapshot,
 } from '../domain/model/api-volume.ts';
 import { pause, systemClock } from '../lib/clock.ts';
+import type { BusOperation, Call } from '../domain/operations/mod.ts';
+import { callOf, type OptionsOf, type Requester } from './requester.ts';
 
-export interface RestoreOptions {
-  readonly node?: string;
-  /** The same as `node`. */
-  readonly to?: string;
-  /** The volume whose backup is restored. Default: this volume. */
-  readonly source?: string;
-  readonly secret?: string;
-  readonly snapshot?: string;
-  readonly overwrite?: boolean;
-}
-
-export interface BackupOptions {
-  readonly secret?: string;
-  /** A cron expression. If omitted, a backup also runs immediately. */
-  readonly schedule?: string;
-  readonly method?: 'stop' | 'dump' | 'dump-tar';
-  readonly command?: string;
-  readonly service?: string;
-  readonly keep?: string;
-  /** For the method `stop`, such as `90s`. */
-  readonly maxDowntime?: string;
-  /** Begins a history beside the snapshots of other data. */
-  readonly newHistory?: boolean;
-}
-
-export interface Requester {
-  request(operation: string, body: object): Promise<unknown>;
-}
+export type RestoreOptions = OptionsOf<'volume.restore'>;
+export type BackupOptions = OptionsOf<'volume.backup'>;
 
 const pollMs = 500;
 
 /** A handle to a local volume, identified by name (see docs/volumes.md). Specify nodes by ID or hostname. */
 export class Volume {
   readonly name: string;
-  readonly #swarm: Requester;
+  readonly #call: Call<BusOperation>;
 
   constructor(swarm: Requester, name: string) {
-    this.#swarm = swarm;
+    this.#call = callOf(swarm);
     this.name = name;
   }
 
-  async get(): Promise<LocalVolume> {
-    return (await this.#swarm.request('volume.get', { id: this.name })) as LocalVolume;
+  get(): Promise<LocalVolume> {
+    return this.#call('volume.get', { id: this.name });
   }
 
   /** Moves the volume to a node and waits for completion. Rejects if the move fails. */
   async move(
     node: string,
-    options: { readonly from?: string; readonly overwrite?: boolean } = {},
+    options: OptionsOf<'volume.move', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
-    await this.#follow(await this.#send('move', { ...options, node }));
+    await this.#follow((await this.#call('volume.move', { ...options, id: this.name, node })).ID);
   }
 
   /** Restores a backup and waits until the data is in place. */
   async restore(options: RestoreOptions = {}): Promise<void> {
-    await this.#follow(await this.#send('restore', options));
+    await this.#follow((await this.#call('volume.restore', { ...options, id: this.name })).ID);
   }
 
-  /** Creates or updates the backup job and returns its ID. */
-  backup(options: BackupOptions = {}): Promise<string> {
-    return this.#send('backup', options);
+  /** Creates or updates the backup job and returns its ID. Without `schedule`, a backup also runs immediately. */
+  async backup(options: BackupOptions = {}): Promise<string> {
+    return (await this.#call('volume.backup', { ...options, id: this.name })).ID;
   }
 
   /** Lists the backups in the volume's repository, the oldest first. */
-  async snapshots(
-    options: { readonly secret?: string; readonly node?: string } = {},
-  ): Promise<readonly VolumeSnapshot[]> {
-    return (await this.#swarm.request('volume.snapshots', {
-      ...options,
-      id: this.name,
-    })) as VolumeSnapshot[];
+  snapshots(options: OptionsOf<'volume.snapshots'> = {}): Promise<readonly VolumeSnapshot[]> {
+    return this.#call('volume.snapshots', { ...options, id: this.name });
   }
 
   /** Cancels the volume's transfer, or the present run of its backup. */
   async cancel(): Promise<void> {
-    await this.#send('cancel', {});
+    await this.#call('volume.cancel', { id: this.name });
   }
 
   /** Makes a copy the home. `copy` is its `Volume`, if the node has several. */
-  async adopt(node: string, options: { readonly copy?: string } = {}): Promise<void> {
-    const id = await this.#send('adopt', { ...options, node });
-    if (id !== this.name) await this.#follow(id);
-  }
-
-  async release(options: { readonly node?: string } = {}): Promise<void> {
-    await this.#send('release', options);
-  }
-
-  async prune(
-    options: { readonly node?: string; readonly copy?: string; readonly expect?: string } = {},
+  async adopt(
+    node: string,
+    options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
-    await this.#send('prune', options);
+    const { ID } = await this.#call('volume.adopt', { ...options, id: this.name, node });
+    if (ID !== this.name) await this.#follow(ID);
   }
 
-  async #send(verb: string, fields: object): Promise<string> {
-    return (
-      (await this.#swarm.request(`volume.${verb}`, { ...fields, id: this.name })) as { ID: string }
-    ).ID;
+  async release(options: OptionsOf<'volume.release'> = {}): Promise<void> {
+    await this.#call('volume.release', { ...options, id: this.name });
+  }
+
+  async prune(options: OptionsOf<'volume.prune'> = {}): Promise<void> {
+    await this.#call('volume.prune', { ...options, id: this.name });
   }
 
   async #follow(transferId: string): Promise<void> {

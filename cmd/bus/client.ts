@@ -1,19 +1,13 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { rightsThereAre } from '../../domain/clients/rights.ts';
-import { askDaemon, askDaemonJson } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { CreateOptions } from './credentials.ts';
 import { formatOption } from '../docker-compat.ts';
-
-interface ClientShown {
-  readonly ID: string;
-  readonly CreatedAt: string;
-  readonly Spec: { readonly Name: string; readonly Allow: readonly string[] };
-}
 
 interface HostOption {
   readonly host?: string;
@@ -63,8 +57,8 @@ export function addClientCommands(program: Command): void {
     .option(...hostFlag)
     .action((name: string, { host }: HostOption) =>
       reporting(async () => {
-        const path = `/natswarm/clients/${encodeURIComponent(name)}`;
-        return JSON.stringify([await askDaemonJson(host, path, 'GET')], undefined, 4);
+        const found = await operationsAt(host)('client.get', { id: name });
+        return JSON.stringify([found], undefined, 4);
       }),
     );
   client
@@ -73,14 +67,14 @@ export function addClientCommands(program: Command): void {
     .option(...hostFlag)
     .action((name: string, { host }: HostOption) =>
       reporting(async () => {
-        await askDaemon(host, `/natswarm/clients/${encodeURIComponent(name)}`, 'DELETE');
+        await operationsAt(host)('client.remove', { id: name });
         return name;
       }),
     );
 }
 
 async function list(host: string | undefined, format: string | undefined): Promise<string> {
-  const clients = await askDaemonJson<readonly ClientShown[]>(host, '/natswarm/clients', 'GET');
+  const clients = await operationsAt(host)('client.list', {});
   if (format === 'json') return JSON.stringify(clients);
   const rows = clients.map(({ ID, CreatedAt, Spec }) => [
     Spec.Name,

@@ -9,18 +9,14 @@ import {
   privateKeyToPem,
   readCertificate,
 } from '../../pki/mod.ts';
-import { askDaemon, askDaemonJson } from '../../client/ask-daemon.ts';
+import { askDaemonJson, operationsAt } from '../../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { parseJson } from '../../lib/parse-json.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
 
-interface Grant {
-  readonly ID: string;
-  readonly Certificate: string;
-  readonly Roots: string;
-  readonly Servers: readonly string[];
-}
+type Grant = ResponseOf<'client.create'>;
 export interface CreateOptions {
   readonly host?: string;
   readonly allow: readonly string[];
@@ -37,13 +33,13 @@ export async function create(
   const replace = isForced || (await isOfRemovedClient(file, host));
   if (!replace) for (const one of grantFiles) requireFree(file(one));
   const { privateKey } = generateKeys();
-  const body = { Name: name, Labels: {}, Allow: allow, Request: createRequest(privateKey) };
-  const grant = await askDaemonJson<Grant>(host, '/natswarm/clients/create', 'POST', body);
+  const spec = { Name: name, Labels: {}, Allow: allow, Request: createRequest(privateKey) };
+  const grant = await operationsAt(host)('client.create', { spec });
   try {
     writeGrant(dir, grant, privateKeyToPem(privateKey), replace);
   } catch (error) {
     // the key of this client is lost
-    await askDaemon(host, `/natswarm/clients/${grant.ID}`, 'DELETE');
+    await operationsAt(host)('client.remove', { id: grant.ID });
     throw error;
   }
   const root = rootRightsIn(allow);
@@ -77,7 +73,7 @@ async function isOfRemovedClient(
     return false;
   }
   const swarm = await askDaemonJson<Pick<Grant, 'ID'>>(host, '/swarm', 'GET');
-  const clients = await askDaemonJson<Pick<Grant, 'ID'>[]>(host, '/natswarm/clients', 'GET');
+  const clients = await operationsAt(host)('client.list', {});
   return owner.clusterId === swarm.ID && !clients.some(({ ID }) => ID === owner.id);
 }
 
@@ -86,8 +82,8 @@ export async function renew(dir: string, host: string | undefined): Promise<stri
   const file = (name: string): string => readFileSync(join(dir, name), 'utf8');
   const { id } = parseJson(file('client.json')) as { readonly id: string };
   const key = file('key.pem');
-  const body = { Request: createRequest(privateKeyFromPem(key)) };
-  const grant = await askDaemonJson<Grant>(host, `/natswarm/clients/${id}/renew`, 'POST', body);
+  const request = createRequest(privateKeyFromPem(key));
+  const grant = await operationsAt(host)('client.certify', { id, request });
   writeGrant(dir, grant, key, true);
   return `Renewed the certificate in ${dir}. The client will use it when it reconnects.`;
 }

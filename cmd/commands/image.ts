@@ -1,34 +1,15 @@
 import type { Command } from 'commander';
-import { pause, systemClock } from '../../lib/clock.ts';
+import { findHost, operationsAt, operationsOf } from '../../client/ask-daemon.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askDaemon, askDaemonJson, askJson, findHost } from '../../client/ask-daemon.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { followPush, type NodePush as Push } from '../../sdk/image-push.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../../client/host.ts';
 import { isConfirmed } from '../confirm.ts';
 import { reporting } from '../reporting.ts';
 import { userMessage } from '../../client/user-message.ts';
 
-interface ImagesOfNode {
-  readonly NodeID: string;
-  readonly Hostname: string;
-  readonly Images: readonly { readonly Name: string; readonly ID: string; readonly Size: number }[];
-  readonly More: number;
-  readonly Error?: string;
-}
-interface Push {
-  readonly NodeID: string;
-  readonly Hostname: string;
-  readonly State: 'here' | 'fetching' | 'failed';
-  readonly Percent: number;
-  readonly From: readonly string[];
-  readonly Pin?: { readonly key: string };
-  readonly Temporary?: boolean;
-  readonly Error?: string;
-}
-
-const askEveryMs = 1_000;
-/** How long a push waits for a node or the daemon that restarts, ms. */
-const outageMs = 60_000;
+type ImagesOfNode = ResponseOf<'image.list'>[number];
 
 export function addImageCommands(program: Command): void {
   const image = program
@@ -66,12 +47,8 @@ interface PruneOptions {
   readonly force?: boolean;
 }
 
-async function prune({ host, node: Nodes = [], force }: PruneOptions): Promise<string> {
-  const ask = (DryRun: boolean) =>
-    askDaemonJson<readonly ImagesOfNode[]>(host, '/natswarm/images/prune', 'POST', {
-      Nodes,
-      DryRun,
-    });
+async function prune({ host, node: nodes, force }: PruneOptions): Promise<string> {
+  const ask = (dryRun: boolean) => operationsAt(host)('image.prune', { nodes, dryRun });
   if (force !== true) {
     const found = await ask(true);
     process.stderr.write(`${renderImages(found)}\n`);
@@ -98,8 +75,8 @@ async function list(
   name: string | undefined,
   { host, json }: { readonly host?: string; readonly json?: boolean },
 ): Promise<string> {
-  const answer = String(await askDaemon(host, '/natswarm/images', 'GET')).trim();
-  return json === true ? answer : renderImages(JSON.parse(answer) as ImagesOfNode[], name);
+  const nodes = await operationsAt(host)('image.list', {});
+  return json === true ? JSON.stringify(nodes) : renderImages(nodes, name);
 }
 
 /** A row for each image, with the nodes that have it. */
@@ -126,44 +103,24 @@ export function renderImages(nodes: readonly ImagesOfNode[], only?: string): str
 
 export async function pushToNodes(
   Image: string,
-  { host, to: Nodes = [] }: { readonly host?: string; readonly to?: readonly string[] },
+  { host, to }: { readonly host?: string; readonly to?: readonly string[] },
 ): Promise<string> {
-  const { signal } = new AbortController();
   const told = new Map<string, string>();
-  const ended = new Map<string, Push>();
   const tell = (about: string, line: string): void => {
     if (told.get(about) !== line) process.stderr.write(`${line}\n`);
     told.set(about, line);
   };
-  const daemon = await findHost(host);
-  const pins = new Map<string, object>();
-  let left = Nodes;
-  for (let healthyAt = systemClock.now(); ; await pause(systemClock, askEveryMs, signal)) {
-    const mayRetry = systemClock.now() - healthyAt < outageMs;
-    const body = { Image, Nodes: left, Pins: [...pins.values()] };
-    let states: readonly Push[];
-    try {
-      states = await askJson(daemon, { method: 'POST', path: '/natswarm/images/push', body });
-    } catch (error) {
-      const isOutage = pins.size > 0 && (!(error instanceof HttpError) || error.status >= 500);
-      if (!isOutage || !mayRetry) throw error;
-      tell('', `waiting: ${userMessage(error)}`);
-      continue;
-    }
-    if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
-    for (const state of states) {
-      tell(state.NodeID, pushLine(state));
-      if (state.Pin !== undefined) pins.set(state.Pin.key, state.Pin);
-      if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
-        ended.set(state.NodeID, state);
-    }
-    left = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
-    if (left.length === 0) break;
-  }
-  const failed = [...ended.values()].filter(({ State }) => State === 'failed');
+  const isOutage = (error: unknown): boolean => {
+    if (error instanceof HttpError && error.status < 500) return false;
+    tell('', `waiting: ${userMessage(error)}`);
+    return true;
+  };
+  const options = { nodes: to, onProgress: (push: Push) => tell(push.NodeID, pushLine(push)) };
+  const ended = await followPush(operationsOf(await findHost(host)), Image, options, isOutage);
+  const failed = ended.filter(({ State }) => State === 'failed');
   if (failed.length > 0)
-    throw new Error(`${failed.length} of ${ended.size} nodes did not receive ${Image}`);
-  return `${Image} is on ${ended.size === 1 ? '1 node' : `${ended.size} nodes`}.`;
+    throw new Error(`${failed.length} of ${ended.length} nodes did not receive ${Image}`);
+  return `${Image} is on ${ended.length === 1 ? '1 node' : `${ended.length} nodes`}.`;
 }
 
 export const pushLine = ({ NodeID, Hostname, State, Percent, From, Error }: Push): string => {

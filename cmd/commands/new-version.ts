@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { type DependencyKind, dependencyKinds } from '../../domain/model/dependency.ts';
-import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/ask-daemon.ts';
 import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 
@@ -43,14 +43,8 @@ async function update(
   { host, roll }: Options,
 ): Promise<string> {
   const Data = readFileSync(file === '-' ? 0 : file).toString('base64');
-  const path = `/natswarm/renew/${kind}${roll ? '' : '?noRoll=1'}`;
-  const body = { Name, Labels: {}, Data };
-  const { Services } = await askDaemonJson<{ readonly Services: readonly string[] }>(
-    host,
-    path,
-    'POST',
-    body,
-  );
+  const request = { spec: { Name, Data }, noRoll: !roll };
+  const { Services = [] } = await operationsAt(host)(`${kind}.rotate`, request);
   if (Services.length === 0) return `${Name} is up to date; no service is updated.`;
   return `${Name} is up to date; updating services: ${Services.join(', ')}
 Run "docker service ps" to check progress, or "docker service rollback" to restore the previous version.`;

@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
-import type { Rebalanced } from '../../api/routes/rebalance.ts';
-import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
@@ -27,14 +26,8 @@ update policy. Services with an update in progress are skipped.`,
     );
 }
 
-async function rebalance(Services: string[], { host, dryRun = false }: Options): Promise<string> {
-  const body = { Services, DryRun: dryRun };
-  const { Moves, Refused } = await askDaemonJson<Rebalanced>(
-    host,
-    '/natswarm/rebalance',
-    'POST',
-    body,
-  );
+async function rebalance(services: string[], { host, dryRun }: Options): Promise<string> {
+  const { Moves, Refused } = await operationsAt(host)('service.rebalance', { services, dryRun });
   const refused = Refused.map(({ Service, Reason }) => `${Service}: not moved: ${Reason}`);
   if (Moves.length === 0) return [...refused, 'Nothing to move.'].join('\n');
   const rows = Moves.map(({ Task, From, To }) => [Task, From, To]);

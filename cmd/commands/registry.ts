@@ -1,7 +1,6 @@
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { ApiRegistry } from '../../api/routes/registry.ts';
-import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/ask-daemon.ts';
 import { daemonCommandsOf } from '../../client/host.ts';
 import { columns } from '../columns.ts';
 import { readPassword } from '../confirm.ts';
@@ -10,12 +9,11 @@ import { reporting } from '../reporting.ts';
 
 interface Options {
   readonly host?: string;
-  readonly username?: string;
+  readonly username: string;
   readonly passwordStdin?: boolean;
   readonly format?: string;
 }
 
-const path = '/natswarm/registries';
 const server = ['[REGISTRY]', 'the registry’s host', 'docker.io'] as const;
 
 export function addRegistryCommands(program: Command): void {
@@ -34,11 +32,7 @@ export function addRegistryCommands(program: Command): void {
           : await promptPassword();
         if (password === '') throw new Error('the password is empty');
         process.stderr.write('Verifying the credential\n');
-        const { ID } = await askDaemonJson<ApiRegistry>(host, `${path}/login`, 'POST', {
-          id,
-          username,
-          password,
-        });
+        const { ID } = await operationsAt(host)('registry.login', { id, username, password });
         return `All nodes now pull from ${ID} as ${username}.`;
       }),
     );
@@ -46,7 +40,7 @@ export function addRegistryCommands(program: Command): void {
     .addOption(formatOption())
     .action(({ host, format }: Options) =>
       reporting(async () => {
-        const all = await askDaemonJson<readonly ApiRegistry[]>(host, path, 'GET');
+        const all = await operationsAt(host)('registry.list', {});
         const rows = all.map(({ ID, Username, UpdatedAt }) => [
           ID,
           Username,
@@ -61,7 +55,7 @@ export function addRegistryCommands(program: Command): void {
     .argument(...server)
     .action((id: string, { host }: Options) =>
       reporting(async () => {
-        const { ID } = await askDaemonJson<ApiRegistry>(host, `${path}/logout`, 'POST', { id });
+        const { ID } = await operationsAt(host)('registry.logout', { id });
         return `Removed the credential for ${ID}.`;
       }),
     );

@@ -93,10 +93,7 @@ async function rightsFinding(dir: string): Promise<Finding> {
   const check = { id: 'client-permissions', of: 'rights' };
   const swarm = await Swarm.connect(dir);
   try {
-    const { Name, Allow } = (await swarm.request('client.self')) as {
-      readonly Name: string;
-      readonly Allow: readonly string[];
-    };
+    const { Name, Allow } = await swarm.call('client.self', {});
     return { ...check, verdict: 'ok', said: `${Name} may: ${Allow.join(', ')}` };
   } catch (error) {
     return { ...check, verdict: 'bad', said: errorText(error) };

@@ -3,8 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
-import type { Forecast } from '../../domain/volumes/forecast.ts';
-import { askHost, askJson, findHost } from '../../client/ask-daemon.ts';
+import { askHost, findHost, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../columns.ts';
 import { type StackDeployOptions, stackDeploy } from '../../compose/stack-deploy.ts';
@@ -50,12 +49,8 @@ async function placementLines(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
 ): Promise<readonly string[]> {
-  const Services = steps.flatMap(({ noun, body }) => (noun === 'service' && body ? [body] : []));
-  const tasks = await askJson<readonly Forecast[]>(daemon, {
-    method: 'POST',
-    path: '/natswarm/placement',
-    body: { Services },
-  });
+  const services = steps.flatMap(({ noun, body }) => (noun === 'service' && body ? [body] : []));
+  const tasks = await operationsOf(daemon)('volume.placement', { services });
   const rows = tasks
     .toSorted((a, b) => compareText(a.task, b.task))
     .map(({ task, node = '(waits)', reason }) => [task, node, reason]);

@@ -5,7 +5,6 @@ import { httpSettingsOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/troubles/trouble.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 
-export const domainsPath = '/natswarm/proxy/domains';
 const waitMs = { limit: 90_000, every: 500 } as const;
 
 /** Waits until each domain has a certificate or an error. Those without either after the time limit get an error that says so. */
@@ -40,7 +39,7 @@ export async function siteReport(api: StackApi): Promise<readonly string[]> {
   const ownRoutes = ({ Routes }: ApiDomain) =>
     Routes.filter(({ Service }) => names.includes(Service));
   const domains = await settledDomains(async () =>
-    (await api.get<readonly ApiDomain[]>(domainsPath)).filter((one) => ownRoutes(one).length > 0),
+    (await api.call('proxy.list', {})).filter((one) => ownRoutes(one).length > 0),
   );
   return domains.flatMap((one) =>
     one.Error

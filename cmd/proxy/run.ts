@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { duration } from '../../dashboard/model/words.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
-import { askDaemonJson, findHost } from '../../client/ask-daemon.ts';
+import { findHost, operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { converged } from '../../compose/convergence.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { isConfirmed } from '../confirm.ts';
-import { domainsPath, settledDomains } from './domains.ts';
+import { settledDomains } from './domains.ts';
 
 export interface ProxyOptions {
   readonly host?: string;
@@ -24,15 +24,12 @@ export interface ProxyOptions {
 
 const startLimitMs = 300_000;
 
-const send = async ({ host }: ProxyOptions, verb: string, body: object): Promise<string> =>
-  (await askDaemonJson<{ ID: string }>(host, `/natswarm/proxy/${verb}`, 'POST', body)).ID;
-
 const domainsAt = ({ host }: ProxyOptions): Promise<readonly ApiDomain[]> =>
-  askDaemonJson(host, domainsPath, 'GET');
+  operationsAt(host)('proxy.list', {});
 
 export async function enable(options: ProxyOptions): Promise<string> {
   const { email, acmeDirectory: directory, acmeCa, image, constraint: constraints } = options;
-  const id = await send(options, 'enable', {
+  const { ID: id } = await operationsAt(options.host)('proxy.enable', {
     email,
     directory,
     roots: acmeCa && readFileSync(acmeCa, 'utf8'),
@@ -58,12 +55,12 @@ export async function disable(options: ProxyOptions): Promise<string> {
     (await domainsAt(options)).length === 0 ||
     (await isConfirmed('All sites will go offline.', 'take all sites offline'));
   if (!isSure) return 'Nothing was changed.';
-  await send(options, 'disable', {});
+  await operationsAt(options.host)('proxy.disable', {});
   return 'The proxy is disabled.';
 }
 
 export async function retry(name: string, options: ProxyOptions): Promise<string> {
-  const id = await send(options, 'retry', { id: name });
+  const { ID: id } = await operationsAt(options.host)('proxy.retry', { id: name });
   const [domain] = await settledDomains(async () =>
     (await domainsAt(options)).filter(({ ID }) => ID === id),
   );

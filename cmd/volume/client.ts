@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { VolumeVerb } from '../../api/routes/local-volume.ts';
+import type { Call, HttpOperation, RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type LocalVolumeCopy,
 } from '../../domain/model/api-volume.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { askJson } from '../../client/ask-daemon.ts';
+import { askJson, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 
 /** How long a command waits for a leader or a daemon that restarts, ms. */
@@ -23,19 +23,17 @@ const stepTexts = {
   finish: 'finishing',
 } as const;
 
-export const volumePath = (name: string): string => `/natswarm/volumes/${encodeURIComponent(name)}`;
-
-export interface Accepted {
-  readonly ID: string;
-  readonly Warnings?: readonly string[];
-}
+type Change = `volume.${'move' | 'restore' | 'cancel' | 'adopt' | 'release' | 'prune' | 'backup'}`;
+export type Accepted = ResponseOf<Change>;
 
 export class VolumeClient {
   readonly host: DaemonHost;
+  readonly call: Call<HttpOperation>;
   #said = '';
 
   constructor(host: DaemonHost) {
     this.host = host;
+    this.call = operationsOf(host);
   }
 
   get<T>(path: string): Promise<T> {
@@ -43,13 +41,16 @@ export class VolumeClient {
   }
 
   list(): Promise<readonly LocalVolume[]> {
-    return this.get('/natswarm/volumes');
+    return this.call('volume.list', {});
+  }
+
+  volume(id: string): Promise<LocalVolume> {
+    return this.call('volume.get', { id });
   }
 
   /** Resolves with the ID in the response. */
-  async send(verb: VolumeVerb, name: string, body: object): Promise<string> {
-    const path = `${volumePath(name)}/${verb}`;
-    return this.accepted(await askJson<Accepted>(this.host, { method: 'POST', path, body }));
+  async send<Name extends Change>(name: Name, request: RequestOf<Name>): Promise<string> {
+    return this.accepted((await this.call(name, request)) as Accepted);
   }
 
   accepted({ ID, Warnings = [] }: Accepted): string {
@@ -65,10 +66,13 @@ export class VolumeClient {
     if (line !== this.#said) process.stderr.write(`${(this.#said = line)}\n`);
   }
 
-  /** Requests the path until `decide` has a result. */
-  async poll<T, Result>(path: string, decide: (answer: T) => Result | undefined): Promise<Result> {
+  /** Reads until `decide` has a result. */
+  async poll<T, Result>(
+    read: () => Promise<T>,
+    decide: (answer: T) => Result | undefined,
+  ): Promise<Result> {
     for (let heardAt = Date.now(); ; await wait(pollMs)) {
-      const [answer] = await Promise.allSettled([this.get<T>(path)]);
+      const [answer] = await Promise.allSettled([read()]);
       if (answer.status === 'fulfilled') {
         heardAt = Date.now();
         const result = decide(answer.value);
@@ -109,7 +113,7 @@ export class VolumeClient {
       this.progress(`${name}: ${stepTexts[Step]}${amount}`);
       return undefined;
     };
-    return this.interruptible('transfer', name, () => this.poll(volumePath(name), decide));
+    return this.interruptible('transfer', name, () => this.poll(() => this.volume(name), decide));
   }
 }
 

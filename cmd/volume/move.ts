@@ -4,7 +4,7 @@ import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../commands/image.ts';
-import { liveCopies, type VolumeClient, volumePath } from './client.ts';
+import { liveCopies, type VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 export async function moveVolumes(
@@ -22,7 +22,7 @@ export async function moveVolumes(
   if (names.length === 0) return `Node ${from} is the home of no volume.`;
   const failures: string[] = [];
   for (const one of names) {
-    const volume = await client.get<LocalVolume>(volumePath(one));
+    const volume = await client.volume(one);
     // it may have moved together with an earlier one
     if (name === '' && !isThere(volume)) continue;
     const targets = to === undefined ? await targetsBeside(client, nodeId) : [to];
@@ -61,7 +61,8 @@ async function moveTo(
   await sendImages(client, volume, node, options);
   let id: string;
   try {
-    id = await client.send('move', volume.ID, {
+    id = await client.send('volume.move', {
+      id: volume.ID,
       node,
       from: options.from,
       overwrite: options.overwrite,

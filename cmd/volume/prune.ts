@@ -1,9 +1,9 @@
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import type { LocalVolumeCopy } from '../../domain/model/api-volume.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
-import { isLeftover, liveCopies, sizeOfCopy, type VolumeClient, volumePath } from './client.ts';
+import { isLeftover, liveCopies, sizeOfCopy, type VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 type Chosen = LocalVolumeCopy & { readonly ID: string };
@@ -13,8 +13,7 @@ export async function prune(
   name: string,
   { node, copy, force }: VolumeOptions,
 ): Promise<string> {
-  const volumes =
-    name === '' ? await client.list() : [await client.get<LocalVolume>(volumePath(name))];
+  const volumes = name === '' ? await client.list() : [await client.volume(name)];
   const chosen = volumes.flatMap(({ ID, Copies, Orphaned }) =>
     Copies.filter((one) => Orphaned || (name === '' ? one.State === 'moved' : isLeftover(one)))
       .filter(({ NodeID, Hostname }) => [undefined, NodeID, Hostname].includes(node))
@@ -25,7 +24,7 @@ export async function prune(
     // acknowledges data that a slot has left in a copy which others still use
     for (const { NodeID } of name === '' ? [] : volumes.flatMap(liveCopies))
       if (node === undefined && copy === undefined)
-        await client.send('prune', name, { node: NodeID, copy: name });
+        await client.send('volume.prune', { id: name, node: NodeID, copy: name });
     const others = name === '' && volumes.some(({ Copies }) => Copies.some(isLeftover));
     return `Nothing to delete.${others ? ' Other leftover copies are deleted only by "natswarm volume prune VOLUME".' : ''}`;
   }
@@ -55,15 +54,23 @@ async function pruneCopy(
   try {
     // the user has agreed to the list, which an earlier deletion may have outdated
     if (State !== 'deleting')
-      await client.send('prune', ID, { node: NodeID, copy: Volume ?? ID, expect: State });
+      await client.send('volume.prune', {
+        id: ID,
+        node: NodeID,
+        copy: Volume ?? ID,
+        expect: State,
+      });
   } catch (error) {
     if (!(error instanceof HttpError) || error.status >= 500) throw error;
     return refused(errorText(error));
   }
-  return client.poll(volumePath(ID), ({ Copies }: LocalVolume) => {
-    const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
-    if (copy === undefined) return 'deleted';
-    if (copy.State !== 'deleting') return refused(copy.Error ?? 'it is in use');
-    return copy.Available ? undefined : 'will be checked and deleted when the node is back';
-  });
+  return client.poll(
+    () => client.volume(ID),
+    ({ Copies }) => {
+      const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
+      if (copy === undefined) return 'deleted';
+      if (copy.State !== 'deleting') return refused(copy.Error ?? 'it is in use');
+      return copy.Available ? undefined : 'will be checked and deleted when the node is back';
+    },
+  );
 }

@@ -9,14 +9,7 @@ import { findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
 import { backUp, listSnapshots } from './backup.ts';
-import {
-  type Accepted,
-  isLeftover,
-  liveCopies,
-  sizeOfCopy,
-  VolumeClient,
-  volumePath,
-} from './client.ts';
+import { type Accepted, isLeftover, liveCopies, sizeOfCopy, VolumeClient } from './client.ts';
 import { moveVolumes } from './move.ts';
 import type { VolumeOptions } from './options.ts';
 import { prune } from './prune.ts';
@@ -36,20 +29,27 @@ const commands = {
   import: importVolume,
   prune,
   async restore(client, name, { to: node, source, secret, snapshot, overwrite }) {
-    const id = await client.send('restore', name, { node, source, secret, snapshot, overwrite });
+    const id = await client.send('volume.restore', {
+      id: name,
+      node,
+      source,
+      secret,
+      snapshot,
+      overwrite,
+    });
     return outcome('Restored', await client.follow(name, id));
   },
   async cancel(client, name) {
-    await client.send('cancel', name, {});
+    await client.send('volume.cancel', { id: name });
     return `Cancelled. ${name} is unchanged.`;
   },
   async adopt(client, name, { node, copy }) {
-    const id = await client.send('adopt', name, { node, copy });
+    const id = await client.send('volume.adopt', { id: name, node, copy });
     if (id !== name) await client.follow(name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
-    await client.get(volumePath(name));
+    await client.volume(name);
     if (
       !force &&
       !(await isConfirmed(
@@ -58,7 +58,7 @@ const commands = {
       ))
     )
       return 'Nothing was changed.';
-    await client.send('release', name, { node });
+    await client.send('volume.release', { id: name, node });
     return `Released ${name}. Its services start on an empty volume.`;
   },
 } satisfies Readonly<Record<string, Run>>;
@@ -127,7 +127,7 @@ async function openArchive(
   query: Record<string, string>,
   upload?: Readable,
 ): Promise<IncomingMessage> {
-  const path = `${volumePath(name)}/archive?${new URLSearchParams(query).toString()}`;
+  const path = `/natswarm/volumes/${encodeURIComponent(name)}/archive?${new URLSearchParams(query).toString()}`;
   const response = await openRequest(client.host, { method: upload ? 'PUT' : 'GET', path, upload });
   if (response.statusCode !== 200) throw new Error(messageIn(await buffer(response)));
   return response;

@@ -1,9 +1,7 @@
-import type { Rebalanced } from '../../api/routes/rebalance.ts';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { PastPage } from '../../api/watch/past.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { callOver } from '../../domain/operations/http-call.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, nodeStep, type Step, serviceStep } from './actions.ts';
 import {
@@ -29,6 +27,8 @@ export interface Asked {
 /** Returns the JSON of the response. Rejects with an `HttpError`. */
 type Answer = (asked: Asked) => Promise<object>;
 
+const operationsOf = (daemon: DaemonApi) => callOver((request) => daemon.ask(request));
+
 /** The GET routes, by their paths below `/api/`. */
 export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, Answer>> {
   const cache = new EventCache(daemon, () => performance.now());
@@ -52,8 +52,8 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
     },
     'networks/ID': async ({ id }) =>
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
-    domains: () => daemon.get<readonly ApiDomain[]>('/natswarm/proxy/domains'),
-    volumes: () => daemon.get<readonly LocalVolume[]>('/natswarm/volumes'),
+    domains: () => operationsOf(daemon)('proxy.list', {}),
+    volumes: () => operationsOf(daemon)('volume.list', {}),
     files: async () =>
       fileRows(
         ...(await Promise.all([
@@ -109,7 +109,7 @@ export function writeRoutes(
         );
       const action = actionFrom(body);
       if (action.do === 'rebalance') {
-        await daemon.ask({ method: 'POST', path: '/natswarm/rebalance', body: {} });
+        await operationsOf(daemon)('service.rebalance', {});
         return {};
       }
       const step = await stepOf(action);
@@ -123,7 +123,7 @@ export function writeRoutes(
 
 async function rebalancing(daemon: DaemonApi): Promise<Preview> {
   const [{ Moves, Refused }, nodes] = await Promise.all([
-    daemon.ask<Rebalanced>({ method: 'POST', path: '/natswarm/rebalance', body: { DryRun: true } }),
+    operationsOf(daemon)('service.rebalance', { dryRun: true }),
     daemon.get<readonly DockerNode[]>('/nodes'),
   ]);
   const ids = new Map(nodes.map(({ ID, Description }) => [Description?.Hostname ?? ID, ID]));

@@ -5,6 +5,7 @@ const image = (Name: string, digit: string) => ({
   Name,
   ID: `sha256:${digit.repeat(64)}`,
   Size: 12_345_678,
+  Created: 0,
 });
 const nodes = [
   { NodeID: 'n2', Hostname: 'two', Images: [image('app:1', 'a'), image('web:2', 'b')], More: 4 },

@@ -1,0 +1,50 @@
+import type { Call, ResponseOf } from '../domain/operations/mod.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+
+/** How far one node is with an image. */
+export type NodePush = ResponseOf<'image.push'>[number];
+
+export interface PushOptions {
+  /** IDs or hostnames. Default: all nodes that are ready. */
+  readonly nodes?: readonly string[] | undefined;
+  /** Called every second for each node that has not finished. */
+  readonly onProgress?: (push: NodePush) => void;
+}
+
+const askEveryMs = 1_000;
+/** How long a push waits for a node or a manager that restarts, ms. */
+const outageMs = 60_000;
+
+/**
+ * Repeats `image.push` until each node has the image or has failed, and resolves with their last states.
+ * @param isOutage whether an error may pass
+ */
+export async function followPush(
+  call: Call<'image.push'>,
+  image: string,
+  { nodes, onProgress }: PushOptions,
+  isOutage: (error: unknown) => boolean,
+): Promise<readonly NodePush[]> {
+  const { signal } = new AbortController();
+  const ended = new Map<string, NodePush>();
+  const pins = new Map<string, NonNullable<NodePush['Pin']>>();
+  let left = nodes;
+  for (let healthyAt = systemClock.now(); ; await pause(systemClock, askEveryMs, signal)) {
+    const mayRetry = systemClock.now() - healthyAt < outageMs;
+    const states = await call('image.push', { image, nodes: left, pins: [...pins.values()] }).catch(
+      (error: unknown) => {
+        if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
+      },
+    );
+    if (states === undefined) continue;
+    if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
+    for (const state of states) {
+      onProgress?.(state);
+      if (state.Pin !== undefined) pins.set(state.Pin.key, state.Pin);
+      if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
+        ended.set(state.NodeID, state);
+    }
+    left = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
+    if (left.length === 0) return [...ended.values()];
+  }
+}

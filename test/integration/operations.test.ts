@@ -1,0 +1,162 @@
+// The operations of a real manager, through the typed clients of the SDK and the CLI. Each response must match its published schema.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { mkdtemp, rm } from 'node:fs/promises';
+import * as v from 'valibot';
+import { operationsOf, socketHost } from '../../client/ask-daemon.ts';
+import {
+  type BusOperation,
+  type Call,
+  definitionOf,
+  type HttpOperation,
+  type OperationName,
+} from '../../domain/operations/mod.ts';
+import type { Swarm } from '../../sdk/mod.ts';
+import { Programs } from '../support/bus-clients.ts';
+import { loadImages, SLEEP, until } from '../support/engine.ts';
+import { type OneManager, startManager } from '../support/one-manager.ts';
+
+let manager: OneManager;
+let programs: Programs;
+let runDir: string;
+let admin: Swarm;
+let bus: Call<BusOperation>;
+let http: Call<HttpOperation>;
+
+const checked =
+  <Names extends OperationName>(call: Call<Names>): Call<Names> =>
+  async (name, request) => {
+    const response = await call(name, request);
+    const { issues = [] } = v.safeParse(definitionOf(name).response, response);
+    expect([name, issues.map((issue) => `${v.getDotPath(issue)}: ${issue.message}`)]).toEqual([
+      name,
+      [],
+    ]);
+    return response;
+  };
+
+beforeAll(async () => {
+  // secrets need a run directory in memory
+  runDir = await mkdtemp('/dev/shm/natswarm-');
+  manager = await startManager('operations', { netns: '', runDir });
+  programs = new Programs(manager);
+  admin = await programs.letIn('admin', 'admin');
+  bus = checked<BusOperation>((name, request) => admin.call(name, request));
+  http = checked(operationsOf(socketHost(manager.daemon.socket)));
+  await loadImages(manager.engine);
+  await bus('secret.create', { spec: { Name: 'key', Data: btoa('one') } });
+  const flags =
+    '--detach --no-resolve-image --name=web --secret=key --stop-grace-period=0s --mount=src=data,dst=/data';
+  await manager.daemon.mustDocker('service', 'create', ...flags.split(' '), SLEEP);
+});
+afterAll(async () => {
+  await programs?.close();
+  await manager?.stop();
+  await rm(runDir, { recursive: true, force: true });
+});
+
+const secretInTask = async (): Promise<string> => {
+  const id = await manager.engine.mustDocker('ps', '--quiet', '--latest', '--filter=name=web');
+  return (await manager.engine.docker('exec', id, 'cat', '/run/secrets/key')).stdout;
+};
+const untilSecretIs = (text: string): Promise<unknown> =>
+  until(async () => (await secretInTask()) === text, 10_000, `the secret "${text}" in the task`);
+
+test('a client with only secret.rotate replaces a secret, and the task gets it', async () => {
+  await untilSecretIs('one');
+  const rotator = await programs.letIn('rotator', 'secret.rotate');
+  const request = { spec: { Name: 'key', Data: btoa('two') }, idempotencyKey: 'first' };
+  expect(await rotator.request('secret.rotate', request)).toMatchObject({ Services: ['web'] });
+  await untilSecretIs('two');
+  const { ID } = await http('secret.rotate', {
+    spec: { Name: 'key', Data: btoa('three') },
+    noRoll: true,
+  });
+  // a late repetition does not bring the old value back
+  await rotator.request('secret.rotate', request);
+  expect(await bus('secret.get', { id: 'key' })).toMatchObject({ ID });
+  await expect(rotator.call('config.rotate', { spec: {} })).rejects.toMatchObject({
+    code: 'PermissionDenied',
+  });
+});
+
+test('rebalance and image push work on the bus and over HTTP, and older permissions do not include them', async () => {
+  for (const call of [bus, http] as Call<'service.rebalance' | 'image.push'>[]) {
+    expect(await call('service.rebalance', { services: ['web'], dryRun: true })).toEqual({
+      Moves: [],
+      Refused: [],
+    });
+    expect(await call('image.push', { image: SLEEP })).toMatchObject([{ State: 'here' }]);
+  }
+  expect(await admin.pushImage(SLEEP)).toMatchObject([{ State: 'here', Percent: 100 }]);
+  await expect(admin.pushImage('absent:1')).rejects.toMatchObject({ code: 'NotFound' });
+  const older = await programs.letIn('older', 'services', 'secret.update', 'secret.create');
+  const denied = { code: 'PermissionDenied' };
+  await expect(older.call('service.rebalance', {})).rejects.toMatchObject(denied);
+  await expect(older.call('secret.rotate', { spec: {} })).rejects.toMatchObject(denied);
+  await expect(older.pushImage(SLEEP)).rejects.toMatchObject(denied);
+  for (const name of ['client.create', 'image.prune', '__proto__'])
+    await expect(admin.request(name)).rejects.toMatchObject({ code: 'Unimplemented' });
+});
+
+test('unknown fields are warned about or refused, on the bus and over HTTP', async () => {
+  const warning = 'the unknown field "why" was ignored';
+  expect(await admin.ask('service.scale', { id: 'web', replicas: 1, why: 1 })).toMatchObject({
+    result: { Warnings: [warning] },
+    warnings: [warning],
+  });
+  const read = await admin.ask('volume.get', { id: 'data', why: 1 });
+  expect(read).toMatchObject({ result: { Warnings: [] }, warnings: [warning] });
+  await expect(admin.request('service.rebalance', { why: 1 })).rejects.toThrow(
+    'has no field "why"',
+  );
+
+  const post = (path: string, body: object) =>
+    manager.daemon.api('POST', `/natswarm/${path}`, body);
+  expect(await post('rebalance', { DryRun: true, why: 1 })).toMatchObject({
+    status: 200,
+    body: { Warnings: [warning] },
+  });
+  const hostile = await post('images/prune', { DryRun: true, 'a\r\nX-Injected: 1 ☃': 1 });
+  expect(hostile.status).toBe(200);
+  expect(hostile.headers['warning']).toMatch(/^299 natswarm "the unknown field .*X-Injected/);
+  expect(hostile.headers['x-injected']).toBeUndefined();
+  expect(await post('images/prune', { dryrun: true })).toMatchObject({ status: 400 });
+});
+
+test('the other responses match their schemas', async () => {
+  const id = 'web';
+  for (const noun of ['service', 'task', 'node', 'secret', 'volume'] as const) {
+    const [first] = await bus(`${noun}.list`, {});
+    await bus(`${noun}.get`, { id: String(first?.ID) });
+  }
+  const { Id } = await bus('network.create', { spec: { Name: 'back' } });
+  await bus('network.get', { id: Id });
+  await bus('network.list', {});
+  await bus('network.remove', { id: Id });
+  await bus('service.logs', { id });
+  await bus('service.patch', { id, patch: { Labels: { a: 'b' } } });
+  await http('service.rollback', { id });
+  await http('service.patch', { id, patch: { Labels: { a: 'c' } } });
+  const { Spec, Version } = await bus('service.get', { id });
+  await bus('service.update', {
+    id,
+    spec: Spec as object,
+    version: (Version as { Index: number }).Index,
+  });
+  expect(await http('volume.placement', { services: [Spec as object] })).toHaveLength(1);
+  for (const name of [
+    'client.self',
+    'client.renew',
+    'event.missed',
+    'proxy.list',
+    'registry.list',
+  ] as const)
+    await bus(name, {});
+  for (const name of ['client.list', 'image.list', 'volume.notices', 'volume.list'] as const)
+    await http(name, {});
+  await http('client.get', { id: 'admin' });
+  await bus('actor.keep', { id, state: { constructor: 1 } });
+  expect(await bus('actor.kept', { id })).toEqual({ constructor: 1 });
+  await bus('service.remove', { id });
+});
