@@ -5,6 +5,7 @@ import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../bus/subjects.ts';
 import { addCommands, program } from '../../cmd/program.ts';
 import { commands } from '../../domain/commands/mod.ts';
+import { definitionOf, operationNames } from '../../domain/operations/mod.ts';
 import { documents, manual, matchesOf, prose, rowsOf } from '../support/documents.ts';
 import { isProduct, projectFiles, readProjectFile } from '../support/project-files.ts';
 
@@ -70,7 +71,9 @@ describe('subjects of the bus', () => {
     expect(unknown(documents, /natswarm\.v1[\w.<>]*/g, isSubject)).toEqual([]);
   });
   test('every one that exists is named in docs/internals/bus.md', () => {
-    expect(unnamed('docs/internals/bus.md', built)).toEqual([]);
+    const ofOperations = operationNames.map(subjects.command);
+    const internal = built.filter((subject) => !ofOperations.includes(subject));
+    expect(unnamed('docs/internals/bus.md', internal)).toEqual([]);
   });
 });
 
@@ -81,7 +84,11 @@ describe('routes', () => {
       ([, method = '', path = '']) => ({ method, path }),
     ),
   );
-  const own = served.filter(({ path }) => path.startsWith('/natswarm/'));
+  const ofOperations = operationNames.flatMap((name) => {
+    const [method, path] = definitionOf(name).http?.route.split(' ') ?? [];
+    return method && path ? { method, path } : [];
+  });
+  const own = [...served, ...ofOperations].filter(({ path }) => path.startsWith('/natswarm/'));
   const joinPaths = matchesOf(
     readProjectFile('api/listeners/join-routes.ts'),
     /'(?:GET|POST) (\/v1\/[\w/<>]+)'/g,
