@@ -12,9 +12,10 @@ import {
   type OperationName,
 } from '../../domain/operations/mod.ts';
 import type { Swarm } from '../../sdk/mod.ts';
-import { Programs } from '../support/bus-clients.ts';
-import { loadImages, SLEEP, until } from '../support/engine.ts';
+import { letIn, Programs } from '../support/bus-clients.ts';
+import { loadImages, run, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
+import { releasedProgram } from '../support/released-program.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -123,6 +124,26 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(hostile.headers['x-injected']).toBeUndefined();
   expect(await post('images/prune', { dryrun: true })).toMatchObject({ status: 400 });
 });
+
+test.each(['1506cad', 'dd4c27b6', '60a07b41'])(
+  'the SDK of %s works with today’s manager',
+  async (version) => {
+    const { daemon, dir } = manager;
+    const client = await letIn(daemon.socket, dir, `of-${version}`, 'service:web');
+    const natswarm = [process.execPath, releasedProgram(version, dir)];
+    const patch = `patch={"Labels":{"by":"${version}"}}`;
+    expect(
+      await run([...natswarm, 'send', client, 'service.patch', 'id=web', patch]),
+    ).toMatchObject({ code: 0, stderr: '' });
+    expect(await run([...natswarm, 'watch', client, 'web'])).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('1'),
+    });
+    expect(await bus('service.get', { id: 'web' })).toMatchObject({
+      Spec: { Labels: { by: version } },
+    });
+  },
+);
 
 test('the other responses match their schemas', async () => {
   const id = 'web';

@@ -61,3 +61,43 @@ export async function program(machine: AnyActorLogic): Promise<void> {
   );
   await Promise.all([...done, swarm.stop(error.code), events.next(), views.next(), seen.next()]);
 }
+
+/** The same for what 60a07b41 added. */
+export async function laterProgram(swarm: Swarm): Promise<readonly string[]> {
+  const volume: sdk.Volume = new sdk.Volume(
+    { request: (name, body) => swarm.request(name, body) },
+    'data',
+  );
+  const backup: sdk.BackupOptions = {
+    secret: 's',
+    method: 'dump-tar',
+    command: 'tar',
+    keep: 'daily=7',
+  };
+  const restore: sdk.RestoreOptions = { node: 'n', source: 'v', snapshot: 'ab', overwrite: true };
+  const settings: sdk.ProxyOptions = { email: 'a@b', constraints: ['node.role==manager'] as const };
+  const proxy: sdk.HttpsProxy = swarm.proxy();
+  const shown: sdk.LocalVolume = await swarm.volume('data').get();
+  const { items } = await swarm.list('proxy');
+  const domains = items as unknown as readonly sdk.ApiDomain[];
+  const done: Promise<void>[] = [
+    volume.move('n', { from: 'm', overwrite: false }),
+    volume.restore(restore),
+    volume.adopt('n'),
+    volume.release({ node: 'n' }),
+    volume.prune({ node: 'n' }),
+    volume.cancel(),
+    proxy.retry('example.org'),
+    proxy.disable(),
+    swarm.login('ghcr.io', 'ci', 'token'),
+    swarm.logout('ghcr.io'),
+  ];
+  await Promise.all(done);
+  return [
+    await volume.backup(backup),
+    await proxy.enable(settings),
+    shown.Transfer?.To ?? '',
+    ...shown.Copies.flatMap(({ Users }) => Users),
+    ...domains.flatMap(({ Routes }) => Routes.map(({ Service }) => Service)),
+  ];
+}
