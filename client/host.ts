@@ -35,14 +35,12 @@ export const hostFlag = [
   'daemon to connect to: unix:///PATH, tcp://ADDRESS:PORT or ssh://[USER@]HOST',
 ] as const;
 
-/** Returns a function that adds a subcommand with that flag. */
-export const daemonCommandsOf =
-  (parent: Command) =>
-  (name: string, description: string): Command =>
-    parent
-      .command(name)
-      .description(description)
-      .option(...hostFlag);
+/** Adds a subcommand with that flag. */
+export const daemonCommand = (parent: Command, name: string, description: string): Command =>
+  parent
+    .command(name)
+    .description(description)
+    .option(...hostFlag);
 
 /** The daemon's address: from the flag, `NATSWARM_HOST`, `DOCKER_HOST`, docker's current context, or this machine's default. */
 export function hostFrom(flag: string | undefined, env: Env = process.env): DaemonHost {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { addDaemonOptions } from '../../daemon/config.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { BackupOptions, RestoreOptions } from './run.ts';
@@ -8,10 +8,11 @@ import type { BackupOptions, RestoreOptions } from './run.ts';
 const keyFileHelp = 'file containing the backup key';
 
 export function addBackupCommands(program: Command): void {
-  program
-    .command('backup <FILE>')
-    .description('back up the swarm state to an encrypted file (manager only)')
-    .option(...hostFlag)
+  daemonCommand(
+    program,
+    'backup <FILE>',
+    'back up the swarm state to an encrypted file (manager only)',
+  )
     .option(
       '--key-file <FILE>',
       `${keyFileHelp}; created if missing (default: generate and print a key)`,

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { rightsThereAre } from '../../domain/clients/rights.ts';
 import { operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { reporting } from '../reporting.ts';
 import type { CreateOptions } from './credentials.ts';
@@ -28,49 +28,41 @@ export function addClientCommands(program: Command): void {
     .action((name: string, dir: string, options: CreateOptions) =>
       reporting(async () => (await import('./credentials.ts')).create(name, resolve(dir), options)),
     );
-  client
-    .command('renew <DIR>')
-    .description(
-      'renew the client certificate in DIR, for the same validity period as node certificates',
-    )
-    .option(...hostFlag)
-    .action((dir: string, { host }: HostOption) =>
-      reporting(async () => (await import('./credentials.ts')).renew(resolve(dir), host)),
-    );
+  daemonCommand(
+    client,
+    'renew <DIR>',
+    'renew the client certificate in DIR, for the same validity period as node certificates',
+  ).action((dir: string, { host }: HostOption) =>
+    reporting(async () => (await import('./credentials.ts')).renew(resolve(dir), host)),
+  );
   client
     .command('check <DIR>')
     .description('test the connection with the credentials in DIR; exit code 1 on failure')
     .action((dir: string) =>
       reporting(async () => (await import('./credentials.ts')).check(resolve(dir))),
     );
-  client
-    .command('ls')
-    .description('list bus clients and their permissions')
-    .option(...hostFlag)
+  daemonCommand(client, 'ls', 'list bus clients and their permissions')
     .addOption(formatOption())
     .action(({ host, format }: HostOption & { readonly format?: string }) =>
       reporting(() => list(host, format)),
     );
-  client
-    .command('inspect <NAME>')
-    .description('show a client’s permissions and the events it receives')
-    .option(...hostFlag)
-    .action((name: string, { host }: HostOption) =>
-      reporting(async () => {
-        const found = await operationsAt(host)('client.get', { id: name });
-        return JSON.stringify([found], undefined, 4);
-      }),
-    );
-  client
-    .command('rm <NAME>')
-    .description('remove a client and revoke its certificate')
-    .option(...hostFlag)
-    .action((name: string, { host }: HostOption) =>
+  daemonCommand(
+    client,
+    'inspect <NAME>',
+    'show a client’s permissions and the events it receives',
+  ).action((name: string, { host }: HostOption) =>
+    reporting(async () => {
+      const found = await operationsAt(host)('client.get', { id: name });
+      return JSON.stringify([found], undefined, 4);
+    }),
+  );
+  daemonCommand(client, 'rm <NAME>', 'remove a client and revoke its certificate').action(
+    (name: string, { host }: HostOption) =>
       reporting(async () => {
         await operationsAt(host)('client.remove', { id: name });
         return name;
       }),
-    );
+  );
 }
 
 async function list(host: string | undefined, format: string | undefined): Promise<string> {

@@ -5,7 +5,7 @@ import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
 import { askDaemonJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {
@@ -24,10 +24,7 @@ interface Flags extends AuditFilter {
 }
 
 export function addAuditCommand(program: Command): void {
-  program
-    .command('audit')
-    .description('show the audit log (manager only)')
-    .option(...hostFlag)
+  daemonCommand(program, 'audit', 'show the audit log (manager only)')
     .addOption(
       new Option(
         '--since <TIME>',

@@ -1,20 +1,20 @@
 import type { Command } from 'commander';
 import { askDaemon } from '../../client/ask-daemon.ts';
-import { hostFlag, hostFrom } from '../../client/host.ts';
+import { daemonCommand, hostFrom } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 
 export function addFollowCommand(program: Command): void {
-  program
-    .command('follow')
-    .description('recover a diverged manager by resynchronizing its state from the other managers')
-    .option(...hostFlag)
-    .action(({ host }: { readonly host?: string }) =>
-      reporting(async () => {
-        // an explicit host prevents failover, which would discard the state of another manager
-        const { url } = hostFrom(host);
-        await askDaemon(isSsh(url) ? url : host, '/natswarm/log/follow', 'POST');
-        return 'This manager’s state was set aside. It will resynchronize from the other managers.';
-      }),
-    );
+  daemonCommand(
+    program,
+    'follow',
+    'recover a diverged manager by resynchronizing its state from the other managers',
+  ).action(({ host }: { readonly host?: string }) =>
+    reporting(async () => {
+      // an explicit host prevents failover, which would discard the state of another manager
+      const { url } = hostFrom(host);
+      await askDaemon(isSsh(url) ? url : host, '/natswarm/log/follow', 'POST');
+      return 'This manager’s state was set aside. It will resynchronize from the other managers.';
+    }),
+  );
 }

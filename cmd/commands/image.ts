@@ -4,7 +4,7 @@ import { HttpError } from '../../lib/http-error.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { followPush, type NodePush as Push } from '../../sdk/image-push.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { isConfirmed } from '../confirm.ts';
 import { reporting } from '../reporting.ts';
 import { userMessage } from '../../client/user-message.ts';
@@ -16,26 +16,21 @@ export function addImageCommands(program: Command): void {
     .command('image')
     .description('manage images across nodes (manager only)')
     .showHelpAfterError('(see `natswarm image --help`)');
-  image
-    .command('ls [NAME]')
-    .description('list images and the nodes that have them')
-    .option(...hostFlag)
+  daemonCommand(image, 'ls [NAME]', 'list images and the nodes that have them')
     .option('--json', 'print the API response as JSON')
     .action((name: string | undefined, options: { host?: string; json?: boolean }) =>
       reporting(() => list(name, options)),
     );
-  image
-    .command('push <IMAGE>')
-    .description('distribute a locally built or loaded image to other nodes')
-    .option(...hostFlag)
+  daemonCommand(image, 'push <IMAGE>', 'distribute a locally built or loaded image to other nodes')
     .option('--to <NODE...>', 'target nodes, by ID or hostname (default: all)')
     .action((name: string, options: { host?: string; to?: string[] }) =>
       reporting(() => pushToNodes(name, options)),
     );
-  image
-    .command('prune')
-    .description('remove unused images that natswarm pulled, built or received from other nodes')
-    .option(...hostFlag)
+  daemonCommand(
+    image,
+    'prune',
+    'remove unused images that natswarm pulled, built or received from other nodes',
+  )
     .option('--node <NODE...>', 'nodes to prune, by ID or hostname (default: all)')
     .option('-f, --force', 'do not prompt for confirmation')
     .action((options: PruneOptions) => reporting(() => prune(options)));

@@ -4,14 +4,15 @@ import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { askHost, findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
-import { type DaemonHost, hostFlag } from '../../client/host.ts';
+import { daemonCommand, type DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
 
 export function addPortForwardCommand(program: Command): void {
-  program
-    .command('port-forward <TASK> <[ADDRESS:]PORT[:TASKPORT]...>')
-    .description('forward local ports to a task on any node (manager only)')
-    .option(...hostFlag)
+  daemonCommand(
+    program,
+    'port-forward <TASK> <[ADDRESS:]PORT[:TASKPORT]...>',
+    'forward local ports to a task on any node (manager only)',
+  )
     .addHelpText(
       'after',
       '\nTASK is SERVICE.SLOT, or SERVICE.NODE_ID for a global service. The port does not need to be published.',

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 interface Options {
@@ -10,10 +10,11 @@ interface Options {
 }
 
 export function addRebalanceCommand(program: Command): void {
-  program
-    .command('rebalance [SERVICE...]')
-    .description('redistribute tasks, for example after adding a node (manager only)')
-    .option(...hostFlag)
+  daemonCommand(
+    program,
+    'rebalance [SERVICE...]',
+    'redistribute tasks, for example after adding a node (manager only)',
+  )
     .option('--dry-run', 'only show which tasks would move')
     .addHelpText(
       'after',

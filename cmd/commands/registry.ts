@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { operationsAt } from '../../client/ask-daemon.ts';
-import { daemonCommandsOf } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../columns.ts';
 import { readPassword } from '../confirm.ts';
 import { formatOption } from '../docker-compat.ts';
@@ -20,8 +20,7 @@ export function addRegistryCommands(program: Command): void {
   const registry = program
     .command('registry')
     .description('manage the swarm’s registry credentials');
-  const add = daemonCommandsOf(registry);
-  add('login', 'store or replace the credential that all nodes pull with')
+  daemonCommand(registry, 'login', 'store or replace the credential that all nodes pull with')
     .argument(...server)
     .requiredOption('-u, --username <NAME>', 'username')
     .option('--password-stdin', 'read the password or token from standard input')
@@ -36,7 +35,7 @@ export function addRegistryCommands(program: Command): void {
         return `All nodes now pull from ${ID} as ${username}.`;
       }),
     );
-  add('ls', 'list the registries that have a credential')
+  daemonCommand(registry, 'ls', 'list the registries that have a credential')
     .addOption(formatOption())
     .action(({ host, format }: Options) =>
       reporting(async () => {
@@ -51,7 +50,7 @@ export function addRegistryCommands(program: Command): void {
           : columns([['REGISTRY', 'USERNAME', 'UPDATED'], ...rows]).join('\n');
       }),
     );
-  add('logout', 'remove the credential for a registry')
+  daemonCommand(registry, 'logout', 'remove the credential for a registry')
     .argument(...server)
     .action((id: string, { host }: Options) =>
       reporting(async () => {

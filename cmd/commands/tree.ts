@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { askDaemon } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 
 interface TreeOptions {
@@ -15,10 +15,7 @@ interface TreeOptions {
 export type ActorRow = TreeOfNode['Actors'][number];
 
 export function addTreeCommand(program: Command): void {
-  program
-    .command('tree')
-    .description('show the actor supervision tree with states, restarts and errors')
-    .option(...hostFlag)
+  daemonCommand(program, 'tree', 'show the actor supervision tree with states, restarts and errors')
     .option('--cluster', 'include all nodes and bus clients (manager only)')
     .option('--node <NODE>', 'show another node, by ID or hostname (manager only)')
     .option('--json', 'print the API response as JSON')

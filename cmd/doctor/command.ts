@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type DaemonHost, hostFlag, hostFrom } from '../../client/host.ts';
+import { daemonCommand, type DaemonHost, hostFrom } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { reporting } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
@@ -15,10 +15,11 @@ function hostOf({ host }: DoctorOptions): DaemonHost | undefined {
 }
 
 export function addDoctorCommand(program: Command): void {
-  program
-    .command('doctor')
-    .description('diagnose this node and suggest fixes; exit code 1 if a problem is found')
-    .option(...hostFlag)
+  daemonCommand(
+    program,
+    'doctor',
+    'diagnose this node and suggest fixes; exit code 1 if a problem is found',
+  )
     .option('--state-dir <DIR>', 'daemon state directory', '/var/lib/natswarm')
     .option('--run-dir <DIR>', 'daemon runtime directory', '/run/natswarm')
     .option('--json', 'print the findings as JSON')

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
@@ -58,10 +58,11 @@ export function addMigrateCommand(program: Command): void {
     .action((dir: string | undefined, options: SwitchOptions) =>
       reporting(async () => (await load()).switchHere(dir, options)),
     );
-  migrate
-    .command('import <DIR>')
-    .description('create the exported objects that are missing from this swarm; safe to rerun')
-    .option(...hostFlag)
+  daemonCommand(
+    migrate,
+    'import <DIR>',
+    'create the exported objects that are missing from this swarm; safe to rerun',
+  )
     .option('--no-wait', 'do not wait for the remaining nodes to join and receive their labels')
     .action((dir: string, options: { readonly host?: string; readonly wait: boolean }) =>
       reporting(async () => (await load()).importFrom(dir, options)),

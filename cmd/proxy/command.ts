@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { daemonCommandsOf } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import type { ProxyOptions } from './run.ts';
@@ -10,8 +10,7 @@ export function addProxyCommands(program: Command): void {
   const proxy = program
     .command('proxy')
     .description('serve services over HTTPS, with automatic certificates');
-  const add = daemonCommandsOf(proxy);
-  add('enable', 'start the proxy on ports 80 and 443, or change its settings')
+  daemonCommand(proxy, 'enable', 'start the proxy on ports 80 and 443, or change its settings')
     .option(
       '--email <ADDRESS>',
       'contact for the certificate authority, whose terms of service you accept',
@@ -29,14 +28,14 @@ export function addProxyCommands(program: Command): void {
     )
     .option('-d, --detach', 'do not wait until the proxy runs')
     .action((options: ProxyOptions) => reporting(async () => (await load()).enable(options)));
-  add('ls', 'list domains with their services, expiry and last error')
+  daemonCommand(proxy, 'ls', 'list domains with their services, expiry and last error')
     .addOption(formatOption())
     .action((options: ProxyOptions) => reporting(async () => (await load()).list(options)));
-  add('retry <DOMAIN>', 'repeat a failed certificate order now').action(
+  daemonCommand(proxy, 'retry <DOMAIN>', 'repeat a failed certificate order now').action(
     (domain: string, options: ProxyOptions) =>
       reporting(async () => (await load()).retry(domain, options)),
   );
-  add('disable', 'stop the proxy; settings and certificates are kept')
+  daemonCommand(proxy, 'disable', 'stop the proxy; settings and certificates are kept')
     .option('-f, --force', 'do not prompt for confirmation')
     .action((options: ProxyOptions) => reporting(async () => (await load()).disable(options)));
 }

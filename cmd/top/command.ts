@@ -4,7 +4,7 @@ import { Daemon } from '../../client/daemon.ts';
 import type { State } from '../../dashboard/model/state.ts';
 import { verdictOf } from '../../dashboard/model/verdict.ts';
 import { Relay } from '../../dashboard/server/relay.ts';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { draw, type Seen } from './draw.ts';
 import { firstLook, press } from './look.ts';
@@ -14,10 +14,7 @@ import { Screen } from './screen.ts';
 const loadMsMax = 12_000;
 
 export function addTopCommand(program: Command): void {
-  program
-    .command('top')
-    .description('show live node and service resource usage (manager only)')
-    .option(...hostFlag)
+  daemonCommand(program, 'top', 'show live node and service resource usage (manager only)')
     .addHelpText(
       'after',
       '\nKeys: s changes the sort column, / filters by name, Esc clears the filter, q quits.\nWithout a terminal, prints one table after waiting up to 12 s for node metrics. NO_COLOR=1 disables colors.',

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import type { VolumeOptions } from './options.ts';
 import type { VolumeCommand } from './run.ts';
@@ -25,15 +25,12 @@ export function addVolumeCommands(program: Command): void {
     .command('volume')
     .description('list, move, back up and restore local volumes');
   const add: Add = (verb, argument, description) =>
-    volume
-      .command(`${verb} ${argument}`)
-      .description(description)
-      .option(...hostFlag)
-      .action((name: string | undefined, options: VolumeOptions) =>
+    daemonCommand(volume, `${verb} ${argument}`, description).action(
+      (name: string | undefined, options: VolumeOptions) =>
         reporting(async () =>
           (await import('./run.ts')).runVolumeCommand(verb, name ?? '', options),
         ),
-      );
+    );
   add('ls', '[PREFIX]', 'list volumes with their nodes, users and backups').addOption(
     formatOption(),
   );
