@@ -1,5 +1,9 @@
-export function columns(rows: readonly (readonly string[])[], gap = '  '): string[] {
-  const widths: number[] = [];
+/** @param widths minimum widths, which grow with the cells, so that later rows can be aligned with these */
+export function columns(
+  rows: readonly (readonly string[])[],
+  gap = '  ',
+  widths: number[] = [],
+): string[] {
   for (const row of rows)
     for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, cell.length);
   return rows.map((row) =>

@@ -1,3 +1,4 @@
+import { entryIn } from '../../domain/maps.ts';
 import { type Node, type Service, taskName } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { Applied } from '../../domain/store/changes.ts';
@@ -123,11 +124,7 @@ function pair(name: string, before: string | undefined, after: string | undefine
 /** All streams send the same line. */
 const lines = new WeakMap<SwarmEvent, string>();
 
-export function eventJson(event: SwarmEvent): string {
-  const line = lines.get(event) ?? lineOf(event);
-  lines.set(event, line);
-  return line;
-}
+export const eventJson = (event: SwarmEvent): string => entryIn(lines, event, () => lineOf(event));
 
 /** Nanoseconds exceed JavaScript's numbers, so they are inserted as text. */
 function lineOf(event: SwarmEvent): string {

@@ -2,23 +2,21 @@ import type { IncomingMessage } from 'node:http';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { limits } from '../../domain/limits.ts';
 import { HttpError } from './errors.ts';
+import { hasBody } from './headers.ts';
 import { endOfFirstValue } from './json-syntax.ts';
 
 /** By Docker's rules (swarm-compat §2.1): no body and `null` are the zero value `{}`. Throws `HttpError`s. */
 export async function readJson(req: IncomingMessage): Promise<unknown> {
   checkContentType(req);
-  if (isEmpty(req)) return {};
+  if (!hasBody(req)) return {};
   const text = (await readRequestBody(req)).toString();
   return parseJson(text) ?? {};
 }
 
-const isEmpty = ({ headers }: IncomingMessage): boolean =>
-  headers['transfer-encoding'] === undefined && Number(headers['content-length'] ?? 0) === 0;
-
 /** Throws Docker's 400 for a body that is not declared as JSON. */
 export function checkContentType(req: IncomingMessage): void {
   const header = req.headers['content-type'] ?? '';
-  if (header === '' && isEmpty(req)) return;
+  if (header === '' && !hasBody(req)) return;
   const type = (header.split(';')[0] ?? '').trim().toLowerCase();
   if (type === '')
     throw new HttpError(400, `malformed Content-Type header (${header}): mime: no media type`);

@@ -2,6 +2,7 @@ import type { View } from '../../domain/store/view.ts';
 import { builtVersion } from '../../domain/version.ts';
 import type { LocalState } from '../ports.ts';
 import { clusterView, type ReadTlsInfo } from './cluster.ts';
+import { filled } from './meta.ts';
 
 const twoManagersWarning = `WARNING: Running Swarm in a two-manager configuration. This configuration provides
          no fault tolerance, and poses a high risk to lose control over the cluster.
@@ -39,10 +40,9 @@ function clusterPart(view: View, readTlsInfo: ReadTlsInfo) {
   const cluster = view.cluster();
   let managers = 0;
   for (const node of view.list('node')) if (node.manager !== undefined) managers += 1;
-  const nodes = view.count('node');
   return {
-    ...(nodes === 0 ? {} : { Nodes: nodes }),
-    ...(managers === 0 ? {} : { Managers: managers }),
+    ...filled('Nodes', view.count('node')),
+    ...filled('Managers', managers),
     ...(cluster === undefined ? {} : { Cluster: clusterView(cluster, readTlsInfo) }),
     ...(managers === 2 ? { Warnings: [twoManagersWarning] } : {}),
   };

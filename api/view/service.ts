@@ -168,5 +168,3 @@ export function modeOf(service: Service): string {
   if (Mode.GlobalJob !== undefined) return 'global-job';
   return Mode.Global === undefined ? 'replicated' : 'global';
 }
-
-export const portsView = (ports: ReturnType<typeof readPorts>) => filled('Ports', ports);

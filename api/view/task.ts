@@ -1,7 +1,7 @@
 import type { Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
-import { goTime, metaOf } from './meta.ts';
+import { filled, goTime, metaOf } from './meta.ts';
 import { attachmentsView, type Networks, noNetworks } from './network.ts';
 import {
   fieldsOrNone,
@@ -11,7 +11,7 @@ import {
   textOf,
   unsignedOf,
 } from './readable.ts';
-import { iterationView, portsView, taskSpecView } from './service.ts';
+import { iterationView, taskSpecView } from './service.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -35,7 +35,7 @@ function statusView({ at, state, message, err, container, ports }: Fields, isOfP
     Message: textOf(message) || undefined,
     Err: textOf(err) || undefined,
     ContainerStatus: isOfPlugin ? undefined : containerStatus(textOf(state), container),
-    PortStatus: portsView(readPorts(ports)),
+    PortStatus: filled('Ports', readPorts(ports)),
   };
 }
 

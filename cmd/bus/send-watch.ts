@@ -69,13 +69,8 @@ async function describedBy(swarm: Swarm): Promise<AllWanted> {
     >;
   };
   return new Map(
-    Object.entries(channels).flatMap(
-      ([
-        name,
-        {
-          messages: { request },
-        },
-      ]) => (request === undefined ? [] : [[name, request] as const]),
+    Object.entries(channels).flatMap(([name, { messages }]) =>
+      messages.request === undefined ? [] : [[name, messages.request] as const],
     ),
   );
 }

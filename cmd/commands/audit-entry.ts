@@ -3,6 +3,7 @@ import type { ToldEvent } from '../../api/clients/event-feed.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { senderText, wordsOf } from '../../dashboard/model/sender-text.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
 
 /** One change of the swarm, as `natswarm audit --json` prints it. It has no values of specs, since these may be secret. */
 export interface AuditEntry {
@@ -53,10 +54,8 @@ function phraseOf(kind: string, action: string, data: EventData): string {
 function serviceParts(action: string, data: EventData): readonly string[] {
   const { image = '', previousImage, previousReplicas, update, by } = data;
   const replicas = data.mode?.Replicated?.Replicas;
-  if (action === 'created') {
-    const count = `${replicas} ${replicas === 1 ? 'replica' : 'replicas'}`;
-    return [imageName(image), ...(replicas === undefined ? [] : [count])];
-  }
+  if (action === 'created')
+    return [imageName(image), ...(replicas === undefined ? [] : [counted(replicas, 'replica')])];
   const parts: string[] = [];
   if (previousImage !== undefined) parts.push(`${imageName(previousImage)} → ${imageName(image)}`);
   if (previousReplicas !== undefined)

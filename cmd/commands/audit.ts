@@ -6,6 +6,7 @@ import { printableJson } from '../../domain/printable.ts';
 import { askDaemonJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
 import { daemonCommand } from '../../client/host.ts';
+import { columns } from '../columns.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {
@@ -31,7 +32,7 @@ export function addAuditCommand(program: Command): void {
         'show changes since a relative time (90s, 2h, 3d) or timestamp (2026-12-24T18:00)',
       )
         .argParser(timeFlag)
-        .default(dayAgo(), '1d'),
+        .default(timeFlag('1d'), '1d'),
     )
     .option('--until <TIME>', 'show changes before this time (default: now)', timeFlag)
     .option('--service <SERVICE>', 'filter by service name or ID')
@@ -47,8 +48,6 @@ and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
     )
     .action((flags: Flags) => reporting(() => audit(flags)));
 }
-
-const dayAgo = (): Date => timeFlag('1d');
 
 /** Tasks are left out: commands change services, and natswarm changes their tasks. */
 const only = kinds.filter((kind) => !['task', 'actor', 'request'].includes(kind)).join(',');
@@ -131,15 +130,12 @@ function tablePrinter(
   hostnames: ReadonlyMap<string, string>,
 ): (entries: readonly AuditEntry[]) => void {
   const widths = [20, 12, 14, 12, 0];
-  const cellOf = (cell: string, i: number): string => cell.padEnd(widths[i] ?? 0);
   let head: readonly (readonly string[])[] = [['TIME', 'WHO', 'COMMAND', 'OBJECT', 'CHANGE']];
   return (entries) => {
     if (entries.length === 0) return;
     const rows = [...head, ...entries.map((entry) => auditRow(entry, hostnames))];
     head = [];
-    for (const row of rows)
-      for (const [i, { length }] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, length);
-    for (const row of rows) process.stdout.write(`${row.map(cellOf).join('  ').trimEnd()}\n`);
+    for (const line of columns(rows, '  ', widths)) process.stdout.write(`${line}\n`);
   };
 }
 

@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
 import { findHost, operationsAt, operationsOf } from '../../client/ask-daemon.ts';
+import { entryIn } from '../../domain/maps.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { followPush, type NodePush as Push } from '../../sdk/image-push.ts';
@@ -81,9 +83,8 @@ export function renderImages(nodes: readonly ImagesOfNode[], only?: string): str
     for (const { Name, ID, Size } of Images) {
       if (only !== undefined && Name !== only && !Name.startsWith(`${only}:`)) continue;
       const cells = [Name, ID.replace('sha256:', '').slice(0, 12), megabytes(Size)];
-      const row = rows.get(`${Name} ${ID}`) ?? { cells, nodes: [] };
+      const row = entryIn(rows, `${Name} ${ID}`, () => ({ cells, nodes: [] }));
       row.nodes.push(Hostname === '' ? NodeID : Hostname);
-      rows.set(`${Name} ${ID}`, row);
     }
   const sorted = [...rows].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => row);
   const lines = sorted.map((row) => [...row.cells, row.nodes.toSorted().join(', ')]);
@@ -115,7 +116,7 @@ export async function pushToNodes(
   const failed = ended.filter(({ State }) => State === 'failed');
   if (failed.length > 0)
     throw new Error(`${failed.length} of ${ended.length} nodes did not receive ${Image}`);
-  return `${Image} is on ${ended.length === 1 ? '1 node' : `${ended.length} nodes`}.`;
+  return `${Image} is on ${counted(ended.length, 'node')}.`;
 }
 
 export const pushLine = ({ NodeID, Hostname, State, Percent, From, Error }: Push): string => {

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { repeatable } from '../../daemon/option-values.ts';
 import { durationIn } from '../../domain/duration.ts';
 import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
@@ -6,11 +7,6 @@ import { pruneOption, resolveImageOption } from './options.ts';
 import type { DeployOptions } from './deploy.ts';
 
 const waitMs = 600_000;
-
-const collected = (one: string, others: readonly string[] = []): readonly string[] => [
-  ...others,
-  one,
-];
 
 function limitIn(text: string): number {
   const ms = durationIn(text);
@@ -34,11 +30,11 @@ export function addDeployCommand(program: Command): void {
     .option(
       '-f, --file <FILE>',
       'Compose file (repeatable); - reads standard input (default: compose.yaml)',
-      collected,
+      repeatable,
     )
-    .addOption(new Option('-c, --compose-file <FILE>').argParser(collected).hideHelp())
-    .option('--env-file <FILE>', 'environment file to use instead of .env (repeatable)', collected)
-    .option('--profile <NAME>', 'Compose profile to enable (repeatable)', collected)
+    .addOption(new Option('-c, --compose-file <FILE>').argParser(repeatable).hideHelp())
+    .option('--env-file <FILE>', 'environment file to use instead of .env (repeatable)', repeatable)
+    .option('--profile <NAME>', 'Compose profile to enable (repeatable)', repeatable)
     .option('--dry-run', 'preview changes without applying them')
     .option('--build', 'build images before deploying', true)
     .option('--no-build', 'do not build images')

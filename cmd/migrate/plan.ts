@@ -1,3 +1,4 @@
+import { counted } from '../../domain/troubles/trouble.ts';
 import { columns } from '../columns.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
@@ -12,16 +13,14 @@ export function planLines(
   holds: readonly ServiceHold[],
 ): readonly string[] {
   const order = orderOf(found.nodes).map(hostnameOf);
-  const counts = [
-    [moved.Services.length, 'service'],
-    [moved.Networks.length, 'network'],
-    [moved.Secrets.length, 'secret'],
-    [moved.Configs.length, 'config'],
-  ] as const;
   const volumes = moved.Volumes?.length ?? 0;
-  const all = [...counts, ...(volumes > 0 ? [[volumes, 'volume'] as const] : [])].map(
-    ([count, noun]) => `${count} ${noun}${count === 1 ? '' : 's'}`,
-  );
+  const all = [
+    counted(moved.Services.length, 'service'),
+    counted(moved.Networks.length, 'network'),
+    counted(moved.Secrets.length, 'secret'),
+    counted(moved.Configs.length, 'config'),
+    ...(volumes > 0 ? [counted(volumes, 'volume')] : []),
+  ];
   const rows = found.services.map((service) => [
     service.Spec.Name,
     nodesOf(service, found).join(', ') || '-',

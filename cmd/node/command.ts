@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { hostFlag } from '../../client/host.ts';
+import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 import type { AddOptions } from './add.ts';
 import type { UpgradeOptions } from './upgrade.ts';
@@ -36,10 +37,7 @@ export function addNodeCommands(program: Command): void {
     .option(
       '--trust <DESTINATION>',
       'record this SSH destination and send it passwords without confirmation; repeatable',
-      (destination: string, earlier: readonly string[] | undefined) => [
-        ...(earlier ?? []),
-        destination,
-      ],
+      repeatable,
     )
     .option(...verboseFlag)
     .option(...hostFlag)

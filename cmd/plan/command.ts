@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { hostFlag } from '../../client/host.ts';
+import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import type { PlanOptions } from './run.ts';
@@ -12,7 +13,7 @@ export function addPlanCommand(program: Command): void {
     .requiredOption(
       '-c, --compose-file <FILE>',
       'stack file (repeatable); - reads standard input',
-      (file: string, others?: readonly string[]) => [...(others ?? []), file],
+      repeatable,
     )
     .addOption(pruneOption())
     .addOption(resolveImageOption())

@@ -1,5 +1,6 @@
 /** Counts and lists for several views. */
 
+import { entryIn } from '../../domain/maps.ts';
 import { isUpdateActive } from '../../domain/model/convergence.ts';
 import { type CellState, cellState, type PageService } from './protocol.ts';
 import type { Cells, State } from './state.ts';
@@ -46,11 +47,10 @@ const sharedNames = new WeakMap<State['services'], ReadonlySet<string>>();
 
 /** The short name, unless another service has it too. */
 export function distinctName({ services }: Pick<State, 'services'>, service: PageService): string {
-  let shared = sharedNames.get(services);
-  if (shared === undefined) {
+  const shared = entryIn(sharedNames, services, () => {
     const names = services.flatMap((one) => (one ? shortName(one) : [])).toSorted();
-    sharedNames.set(services, (shared = new Set(names.filter((name, i) => name === names[i + 1]))));
-  }
+    return new Set(names.filter((name, i) => name === names[i + 1]));
+  });
   return shared.has(shortName(service)) ? service.name : shortName(service);
 }
 

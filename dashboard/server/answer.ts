@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { constants, createGzip, type Gzip, gzip } from 'node:zlib';
 import { readAtMost } from '../../domain/read-at-most.ts';
 import { Lag } from '../../api/watch/lag.ts';
+import { isRecord } from '../../domain/same-data.ts';
 import { HttpError } from '../../lib/http-error.ts';
 
 const pack = promisify(gzip);
@@ -46,8 +47,7 @@ export async function readBody(req: IncomingMessage): Promise<Readonly<Record<st
   const body = await readAtMost(req, bodyBytesMax, tooLarge);
   try {
     const value: unknown = JSON.parse(body.toString());
-    if (typeof value === 'object' && value !== null && !Array.isArray(value))
-      return value as Readonly<Record<string, unknown>>;
+    if (isRecord(value)) return value;
   } catch {
     // refused below
   }

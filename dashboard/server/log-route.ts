@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { entryIn } from '../../domain/maps.ts';
 import { LineStream } from './answer.ts';
 import type { DockerService, DockerTask } from './docker.ts';
 import { logLine, rawLines, taskIn } from './logs.ts';
@@ -46,11 +47,8 @@ export async function sendLogs(
 /** Returns a function that finds the name of a task by its ID. Each object is requested once; a removed one keeps its ID as its name. */
 function taskNames(daemon: DaemonApi): (id: string) => Promise<string> {
   const known = new Map<string, Promise<string>>();
-  const nameOf = (id: string, ask: () => Promise<string>): Promise<string> => {
-    const name = known.get(id) ?? ask().catch(() => id);
-    known.set(id, name);
-    return name;
-  };
+  const nameOf = (id: string, ask: () => Promise<string>): Promise<string> =>
+    entryIn(known, id, () => ask().catch(() => id));
   const serviceName = async (id: string): Promise<string> =>
     (await daemon.get<DockerService>(`/services/${id}`)).Spec.Name;
   return (task) =>

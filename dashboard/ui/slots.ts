@@ -1,5 +1,6 @@
 /** The table of a service's tasks: a row for each slot with its earlier tasks, failing slots first. */
 
+import { groupBy } from '../../domain/maps.ts';
 import { cellState, type ServiceDetails, type PageTask } from '../model/protocol.ts';
 import type { State } from '../model/state.ts';
 import { cellsOf, doesRun, shortName } from '../model/tally.ts';
@@ -63,15 +64,8 @@ export function slotRows(
 
 /** By slot, or by node for global services; newest first. */
 function tasksBySlot(tasks: readonly PageTask[]): ReadonlyMap<string, readonly PageTask[]> {
-  const slots = new Map<string, PageTask[]>();
-  for (const task of tasks) {
-    const key = task.slot > 0 ? String(task.slot) : (task.node ?? '');
-    const known = slots.get(key);
-    if (known) known.push(task);
-    else slots.set(key, [task]);
-  }
-  for (const slot of slots.values()) slot.sort((a, b) => b.createdAt - a.createdAt);
-  return slots;
+  const sorted = tasks.toSorted((a, b) => b.createdAt - a.createdAt);
+  return groupBy(sorted, ({ slot, node = '' }) => (slot > 0 ? String(slot) : node));
 }
 
 function previous({ state, exitCode, error }: PageTask): Previous {

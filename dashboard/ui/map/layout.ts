@@ -1,5 +1,7 @@
 /** The layout of the map depends on the rows and the number of their cells, but not on states. */
 
+import { groupBy } from '../../../domain/maps.ts';
+
 /** The size of a row, and its group (a zone): each group begins a column. */
 export interface RowSize {
   readonly count: number;
@@ -150,16 +152,6 @@ function lines(
   return { level: 'lines', rows: placed, names, bars, heads: [] };
 }
 
-const groupsOf = (rows: readonly RowSize[]): ReadonlyMap<string, readonly number[]> => {
-  const groups = new Map<string, number[]>();
-  rows.forEach(({ group }, i) => {
-    const known = groups.get(group);
-    if (known) known.push(i);
-    else groups.set(group, [i]);
-  });
-  return groups;
-};
-
 interface Columns {
   readonly count: number;
   readonly long: number;
@@ -204,7 +196,7 @@ function bestColumns(
 
 /** Several columns, with names if they are readable. Each group (zone) begins a column. */
 function columns(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
-  const byGroup = groupsOf(rows);
+  const byGroup = groupBy(rows.keys(), (i) => rows[i]?.group ?? '');
   const isGrouped = byGroup.size > 1 && byGroup.size <= 24;
   const groups = isGrouped ? byGroup : new Map([['', rows.map((_, i) => i)]]);
   const head = isGrouped ? 20 : 0;
