@@ -10,11 +10,14 @@ import type { StackApi } from './stack-api.ts';
 /** Limit for the way back of a stack that does not run, ms. */
 const waitMs = 600_000;
 
-interface Applying {
+export interface ApplyOptions {
   readonly prune?: boolean;
   readonly detach?: boolean;
   readonly timeout: number;
   readonly rollbackOnFailure?: boolean;
+}
+
+interface Applying extends ApplyOptions {
   readonly send: (part: Fields) => Promise<void>;
   /** Removes the files with the contents of secrets. */
   readonly removeFiles: () => void;

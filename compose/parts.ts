@@ -1,14 +1,10 @@
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { jobBefore } from '../domain/spec/release-labels.ts';
 import type { Fields } from './kept-fields.ts';
+import type { ComposeServices } from './service.ts';
 import type { StackApi } from './stack-api.ts';
 
-interface Labelled {
-  readonly deploy?: { readonly labels?: Readonly<Record<string, string>> };
-}
-
-const servicesOf = (stack: Fields) =>
-  Object.entries(stack['services'] as Readonly<Record<string, Labelled>>);
+const servicesOf = (stack: Fields) => Object.entries(stack['services'] as ComposeServices);
 
 /**
  * The stack in the parts that are deployed one after the other: first the jobs that run before updates. Docker's client writes services

@@ -2,7 +2,7 @@ import { entryIn } from '../../domain/maps.ts';
 import type { SlotKey } from '../../domain/orchestrate/slot.ts';
 import type { Cell } from './cells.ts';
 import { Numbers } from './numbers.ts';
-import type { CellColumns, CellRow, CellState } from './rows.ts';
+import type { CellColumns, CellRow } from './rows.ts';
 
 /** The service of an unused number, and the node of a cell without a node. */
 const none = -1;
@@ -15,20 +15,16 @@ export class CellTable {
   readonly #numbers = new Numbers();
   /** By the service's number: the numbers of the cells of each slot. */
   readonly #known = new Map<number, Map<SlotKey, readonly number[]>>();
-  readonly #service: number[] = [];
-  readonly #slot: number[] = [];
-  readonly #node: number[] = [];
-  readonly #state: CellState[] = [];
-  readonly #since: number[] = [];
+  readonly #columns: { [Name in keyof CellColumns]: CellColumns[Name][number][] } = {
+    service: [],
+    slot: [],
+    node: [],
+    state: [],
+    since: [],
+  };
 
   get columns(): CellColumns {
-    return {
-      service: this.#service,
-      slot: this.#slot,
-      node: this.#node,
-      state: this.#state,
-      since: this.#since,
-    };
+    return this.#columns;
   }
 
   /**
@@ -65,25 +61,26 @@ export class CellTable {
   }
 
   #remove(number: number): CellChange {
-    this.#service[number] = none;
+    this.#columns.service[number] = none;
     this.#numbers.release(number);
     return [number];
   }
 
   /** Returns false if the cell is unchanged. */
   #write([number, service, slot, node, state, since]: CellRow): boolean {
+    const columns = this.#columns;
     const isSame =
-      this.#service[number] === service &&
-      this.#slot[number] === slot &&
-      this.#node[number] === node &&
-      this.#state[number] === state &&
-      this.#since[number] === since;
+      columns.service[number] === service &&
+      columns.slot[number] === slot &&
+      columns.node[number] === node &&
+      columns.state[number] === state &&
+      columns.since[number] === since;
     if (isSame) return false;
-    this.#service[number] = service;
-    this.#slot[number] = slot;
-    this.#node[number] = node;
-    this.#state[number] = state;
-    this.#since[number] = since;
+    columns.service[number] = service;
+    columns.slot[number] = slot;
+    columns.node[number] = node;
+    columns.state[number] = state;
+    columns.since[number] = since;
     return true;
   }
 }

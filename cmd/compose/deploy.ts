@@ -5,9 +5,9 @@ import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { findHost, whileResponsive } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { siteReport } from '../proxy/domains.ts';
-import { stackDeploy } from '../../compose/stack-deploy.ts';
+import { stackDeploy, type StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt.ts';
-import { applyStack } from '../../compose/apply.ts';
+import { type ApplyOptions, applyStack } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
 import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
@@ -16,19 +16,16 @@ import type { Fields } from '../../compose/kept-fields.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 
-export interface DeployOptions extends ComposeOptions {
+export interface DeployOptions
+  extends ComposeOptions,
+    ApplyOptions,
+    Omit<StackDeployOptions, 'composeFile'> {
   /** The name of `file` in `docker stack deploy`. */
   readonly composeFile?: readonly string[];
   readonly host?: string;
   readonly build: boolean;
-  readonly prune?: boolean;
-  readonly resolveImage: string;
-  readonly withRegistryAuth?: boolean;
   readonly dryRun?: boolean;
   readonly allowUnsafe?: boolean;
-  readonly detach?: boolean;
-  readonly timeout: number;
-  readonly rollbackOnFailure?: boolean;
 }
 
 const warn = (line: string): boolean => process.stderr.write(`${line}\n`);

@@ -1,24 +1,19 @@
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, overlap } from '../../domain/network/ipv4.ts';
 import type { NetworkRow } from '../../domain/network/rows.ts';
+import type { Way } from '../../netplane/ports.ts';
 import type { Finding } from './finding.ts';
-
-/** A route of this machine to another network. */
-interface Route {
-  readonly to: string;
-  readonly device: string;
-}
 
 /** Networks whose addresses this machine also reaches elsewhere: their containers cannot. */
 export const rangeFindings = (
   networks: readonly Pick<NetworkRow, 'name' | 'overlay'>[],
-  routes: readonly Route[],
+  routes: readonly Way[],
 ): readonly Finding[] =>
   networks.flatMap(({ name, overlay }) =>
     subnetsOf(overlay).flatMap(({ subnet }) => findingOf(name, subnet, routes)),
   );
 
-function findingOf(name: string, subnet: string, routes: readonly Route[]): readonly Finding[] {
+function findingOf(name: string, subnet: string, routes: readonly Way[]): readonly Finding[] {
   const own = ipv4Block(subnet);
   const route = routes.find(({ to, device }) => {
     const range = ipv4Block(to.includes('/') ? to : `${to}/32`);

@@ -7,7 +7,12 @@ import { HttpError } from '../../lib/http-error.ts';
 import { askHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker, progress, waitFor } from './ask.ts';
-import { filtered, type ApiFile, type ApiNode } from '../../domain/model/docker-api.ts';
+import {
+  type ApiFile,
+  type ApiNode,
+  type ApiTask,
+  filtered,
+} from '../../domain/model/docker-api.ts';
 
 export const helperName = 'natswarm-migrate-secrets';
 
@@ -85,16 +90,8 @@ const helperSpec = (nodeId: string, Image: string, secrets: readonly ApiFile[]):
   },
 });
 
-interface Task {
-  readonly Status: {
-    readonly State: string;
-    readonly Err?: string;
-    readonly ContainerStatus?: { readonly ContainerID?: string };
-  };
-}
-
 async function helperTask(ask: Ask): Promise<string | undefined> {
-  const [task] = await ask<Task[]>('GET', filtered('/tasks', { service: [helperName] }));
+  const [task] = await ask<ApiTask[]>('GET', filtered('/tasks', { service: [helperName] }));
   const { State = '', Err, ContainerStatus } = task?.Status ?? {};
   if (['failed', 'rejected', 'complete', 'shutdown'].includes(State))
     throw new Error(`cannot read secrets: the task that mounts them has exited: ${Err ?? State}`);

@@ -25,20 +25,8 @@ import { clusterRemarks, remarksOn, serviceRemarks } from './remarks.ts';
 import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';
 
 /** A secret or config; the content of a secret is in a separate file. */
-export interface MovedFile {
-  readonly Name: string;
-  readonly Labels: Labels;
-  readonly Data?: string;
-  readonly Driver?: object;
-  readonly Templating?: { readonly Name: string };
-}
-export interface MovedNode {
-  readonly Hostname: string;
-  readonly Name?: string;
-  readonly Role: 'manager' | 'worker';
-  readonly Availability: string;
-  readonly Labels: Labels;
-}
+export type MovedFile = ApiFile['Spec'] & { readonly Labels: Labels };
+export type MovedNode = ApiNode['Spec'] & { readonly Hostname: string; readonly Labels: Labels };
 
 /** A swarm in the form in which another one can create it: bodies of Docker's API, with names instead of IDs. */
 export interface Moved {

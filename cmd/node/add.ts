@@ -16,7 +16,7 @@ import {
   runsVersion,
   serverAddress,
 } from './members.ts';
-import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
+import { recordAdded, recordHost, swarmAt, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -147,10 +147,7 @@ async function create(server: Server, AdvertiseAddr: string): Promise<void> {
 
 async function join(server: Server, manager: Ask, options: AddOptions): Promise<void> {
   const role = options.manager === true ? 'Manager' : 'Worker';
-  const { JoinTokens } = await manager<{ JoinTokens: Record<typeof role, string> }>(
-    'GET',
-    '/swarm',
-  );
+  const { JoinTokens } = await swarmAt(manager);
   const RemoteAddrs = (await membersAt(manager))
     .filter(isReachable)
     .map(({ ManagerStatus }) => ManagerStatus?.Addr);

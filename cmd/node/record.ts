@@ -1,3 +1,4 @@
+import type { swarmView } from '../../api/view/cluster.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { knownServers } from '../../client/known-servers.ts';
@@ -13,22 +14,19 @@ export const destinationsOf = ({ ID }: Member): readonly string[] =>
     .filter(({ nodeId }) => nodeId === ID)
     .map(({ destination }) => destination);
 
-interface Swarm {
-  readonly ID: string;
-  readonly JoinTokens: { readonly Manager: string };
-}
+export const swarmAt = (manager: Ask): Promise<ReturnType<typeof swarmView>> =>
+  manager('GET', '/swarm');
 
 /** Records a destination that the user has named or confirmed. */
 export async function record(destination: string, node: Member, manager: Ask): Promise<void> {
-  const { ID: swarmId } = await manager<Swarm>('GET', '/swarm');
+  const { ID: swarmId } = await swarmAt(manager);
   const isManager = node.Spec.Role === 'manager';
   knownServers().add({ destination, swarmId, nodeId: node.ID, isManager });
 }
 
 /** A server can claim any node's ID. A manager proves its role with the join token; a worker gets only its first destination. */
 export async function recordAdded(server: Server, node: Member, manager: Ask): Promise<void> {
-  const tokenAt = async (ask: Ask): Promise<string> =>
-    (await ask<Swarm>('GET', '/swarm')).JoinTokens.Manager;
+  const tokenAt = async (ask: Ask): Promise<string> => (await swarmAt(ask)).JoinTokens.Manager;
   const isCredible =
     node.Spec.Role === 'manager'
       ? (await tokenAt(manager)) === (await tokenAt(server.ask).catch(() => undefined))

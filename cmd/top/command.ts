@@ -78,7 +78,7 @@ const isMeasured = ({ nodes, load }: State): boolean =>
 
 /** Draws until the user quits. */
 async function live(daemon: Daemon): Promise<undefined> {
-  const screen = new Screen(process.stdin, process.stdout);
+  const screen = new Screen();
   let close = (): void => undefined;
   try {
     await new Promise<void>((resolve, reject) => {

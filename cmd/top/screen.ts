@@ -1,5 +1,5 @@
 import { emitKeypressEvents, type Key } from 'node:readline';
-import type { ReadStream, WriteStream } from 'node:tty';
+import type { Size } from './draw.ts';
 
 /** Control sequences: the alternate screen without cursor and line wrapping, and back. */
 const begin = '\x1b[?1049h\x1b[?25l\x1b[?7l';
@@ -8,14 +8,9 @@ const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 
 /** Draws on the terminal, and restores it when the process ends. */
 export class Screen {
-  readonly #input: ReadStream;
-  readonly #output: WriteStream;
+  readonly #input = process.stdin;
+  readonly #output = process.stdout;
   #isOpen = false;
-
-  constructor(input: ReadStream, output: WriteStream) {
-    this.#input = input;
-    this.#output = output;
-  }
 
   get isOpen(): boolean {
     return this.#isOpen;
@@ -33,7 +28,7 @@ export class Screen {
     this.#output.on('resize', onResize).write(begin);
   }
 
-  get size(): { readonly columns: number; readonly rows: number } {
+  get size(): Size {
     // 0 for an unknown size
     return { columns: this.#output.columns || 80, rows: this.#output.rows || 24 };
   }

@@ -1,6 +1,6 @@
 /** The search: services, nodes, networks, tasks, secrets, configs, and times. */
 
-import type { FileRow } from '../model/protocol.ts';
+import type { FileRow, PageService } from '../model/protocol.ts';
 import type { View } from './address.ts';
 import type { State } from '../model/state.ts';
 import { shortName } from '../model/tally.ts';
@@ -93,10 +93,7 @@ function candidates(state: State, files: readonly FileRow[], wanted: string): re
 }
 
 /** `web.3` and `shop_web.3` lead to the service, which lists its tasks. */
-function taskOf(
-  service: { readonly id: string; readonly name: string; readonly stack?: string },
-  wanted: string,
-): readonly Found[] {
+function taskOf(service: PageService, wanted: string): readonly Found[] {
   const [, name, slot] = /^(.+)\.(\d+)$/.exec(wanted) ?? [];
   const short = shortName(service);
   if (name === undefined || ![short.toLowerCase(), service.name.toLowerCase()].includes(name))

@@ -93,7 +93,12 @@ export interface ApiTask {
   readonly CreatedAt: string;
   readonly DesiredState?: string;
   readonly JobIteration?: { readonly Index?: number };
-  readonly Status: { readonly State: string; readonly Message?: string; readonly Err?: string };
+  readonly Status: {
+    readonly State: string;
+    readonly Message?: string;
+    readonly Err?: string;
+    readonly ContainerStatus?: { readonly ContainerID?: string };
+  };
   readonly NodeID?: string;
 }
 
