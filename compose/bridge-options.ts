@@ -1,3 +1,4 @@
+import { mapped } from './kept-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
@@ -14,13 +15,12 @@ export const bridgeOption = (
 
 /** Applies `host_binding_ipv4`: the address of published ports that do not name one. */
 export function withDefaultAddresses(project: ComposeProject): ComposeProject {
-  const entries = Object.entries(project.services ?? {}).map(([name, service]) => {
+  const services = mapped(project.services ?? {}, (service) => {
     const address = bridgeOption(service, project, 'host_binding_ipv4').find(
       (one) => one !== '0.0.0.0',
     );
-    if (address === undefined || service.ports === undefined) return [name, service] as const;
-    const ports = service.ports.map((port) => ({ host_ip: address, ...port }));
-    return [name, { ...service, ports }] as const;
+    if (address === undefined || service.ports === undefined) return service;
+    return { ...service, ports: service.ports.map((port) => ({ host_ip: address, ...port })) };
   });
-  return { ...project, services: Object.fromEntries(entries) };
+  return { ...project, services };
 }

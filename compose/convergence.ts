@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { groupBy } from '../domain/maps.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { progressOf } from './progress.ts';
 import type { StackApi } from './stack-api.ts';
@@ -75,29 +76,15 @@ async function progress(
       Status.State === 'running' && /^(shutdown|remove)$/.test(DesiredState);
     const nodes =
       isRollback && tasks.some(isStopping) ? await api.get<readonly ApiNode[]>('/nodes') : [];
-    const stopping = nodes
-      .filter(
-        ({ ID, Status }) =>
-          Status.State === 'ready' && tasks.some((task) => task.NodeID === ID && isStopping(task)),
-      )
-      .map(
-        ({ ID, Description }): Named => [
-          Description?.Hostname ?? ID,
-          { state: 'waiting', text: 'stopping tasks' },
-        ],
-      );
+    const stopping = nodes.flatMap(({ ID, Status, Description }): Named[] =>
+      Status.State === 'ready' && tasks.some((task) => task.NodeID === ID && isStopping(task))
+        ? [[Description?.Hostname ?? ID, { state: 'waiting', text: 'stopping tasks' }]]
+        : [],
+    );
+    const own = groupBy(tasks, ({ ServiceID }) => ServiceID);
     return services
       .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
-      .map(
-        (service): Named => [
-          service.Spec.Name,
-          progressOf(
-            service,
-            tasks.filter(({ ServiceID }) => ServiceID === service.ID),
-            isRollback,
-          ),
-        ],
-      )
+      .map((one): Named => [one.Spec.Name, progressOf(one, own.get(one.ID) ?? [], isRollback)])
       .concat(stopping);
   } catch (error) {
     return [['the swarm', { state: 'waiting', text: userMessage(error) }]];

@@ -13,6 +13,12 @@ const isEmpty = (value: unknown): boolean =>
 export const filledOnly = (fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
 
+export const mapped = <T, U>(
+  all: Readonly<Record<string, T>>,
+  map: (one: T, name: string) => U,
+): Readonly<Record<string, U>> =>
+  Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
+
 /**
  * The fields that `docker stack deploy` applies. Each other one that is not handled elsewhere gets a note.
  * @param place where the value stands, as in the table of fields

@@ -7,6 +7,7 @@ import {
   sidecarLabel,
 } from '../domain/spec/compose-labels.ts';
 import { withEngineLabels } from './engine-fields.ts';
+import { mapped } from './kept-fields.ts';
 import type { ComposePort } from './ports.ts';
 import { canEnd } from './progress.ts';
 import { type ComposeService, type ComposeServices, isComposeJob } from './service.ts';
@@ -23,17 +24,14 @@ export interface LabelTarget {
 /** Replaces the fields that stack files lack by natswarm's labels for them. */
 export function withFieldsLabelled(project: ComposeProject, target: LabelTarget): ComposeProject {
   const services = withSidecarPortsMoved(project.services ?? {});
-  const entries = Object.entries(services).map(([name, given]) => {
+  const labelled = mapped(services, (given, name) => {
     const confined = withPrivileges(withRoutes(given));
     const bound = withPortBindings(target.hasEngineLabels ? withEngineLabels(confined) : confined);
     const service = asSidecar(withHostAlias(bound, services), services, target.stack);
     const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
-    return [
-      name,
-      isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service,
-    ] as const;
+    return isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service;
   });
-  return { ...project, services: Object.fromEntries(entries) };
+  return { ...project, services: labelled };
 }
 
 /**
@@ -57,12 +55,11 @@ function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
       ownerIn(one) === name ? portsIn(other) : [],
     ),
   ];
-  const entries = Object.entries(services).map(([name, given]) => {
+  return mapped(services, (given, name) => {
     const { ports: _, ...service } = given;
     const own = ownerIn(service) === undefined ? portsIn(name) : [];
-    return [name, own.length === 0 ? service : { ...service, ports: own }] as const;
+    return own.length === 0 ? service : { ...service, ports: own };
   });
-  return Object.fromEntries(entries);
 }
 
 /** Users of Compose are used to routes in container labels. */
@@ -128,11 +125,11 @@ function withHostAlias(service: ComposeService, services: ComposeServices): Comp
   const { hostname = '', networks } = service;
   if (networks === undefined || !/^[\w.-]+$/.test(hostname) || Object.hasOwn(services, hostname))
     return service;
-  const entries = Object.entries(networks).map(
-    ([name, use]) =>
-      [name, { ...use, aliases: [...new Set([...(use?.aliases ?? []), hostname])] }] as const,
-  );
-  return { ...service, networks: Object.fromEntries(entries) };
+  const aliased = mapped(networks, (use) => ({
+    ...use,
+    aliases: [...new Set([...(use?.aliases ?? []), hostname])],
+  }));
+  return { ...service, networks: aliased };
 }
 
 function asSidecar(

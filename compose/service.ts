@@ -1,7 +1,7 @@
 import { devicesOf } from '../domain/spec/access-labels.ts';
 import { isExpandable } from '../domain/spec/container.ts';
 import { isSecurityOption } from '../domain/spec/engine-labels.ts';
-import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
+import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
 import { type ComposePort, portsOf } from './ports.ts';
 
@@ -138,12 +138,11 @@ function whyIgnored(option: string): string {
 
 /** Swarm refuses values with `{{` that are not its templates, such as those of the container's own program. */
 function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
-  const entries = Object.entries(values).map(([name, value]) => {
-    if (value === null || isExpandable(value.replaceAll('$$', '$'))) return [name, value];
+  return mapped(values, (value, name) => {
+    if (value === null || isExpandable(value.replaceAll('$$', '$'))) return value;
     note(`environment ${name}`, 'not a Swarm template; passed to containers unchanged');
-    return [name, value.replaceAll('{{', '{{"{{"}}')];
+    return value.replaceAll('{{', '{{"{{"}}');
   });
-  return Object.fromEntries(entries) as Fields;
 }
 
 const completed = 'service_completed_successfully';
@@ -314,12 +313,10 @@ function networksOf(
   const aliases = new Set([...(alias === undefined ? [] : [alias]), ...linked]);
   aliases.delete(name);
   if (aliases.size === 0) return networks;
-  return Object.fromEntries(
-    Object.entries(networks ?? { default: null }).map(([network, use]) => [
-      network,
-      { ...use, aliases: [...(use?.aliases ?? []), ...aliases] },
-    ]),
-  );
+  return mapped(networks ?? { default: null }, (use) => ({
+    ...use,
+    aliases: [...(use?.aliases ?? []), ...aliases],
+  }));
 }
 
 function containerLabels(

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { entryIn, groupBy } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isRecord } from '../domain/same-data.ts';
-import { type Fields, filledOnly, keptFields, type Note } from './kept-fields.ts';
+import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { type ComposeServices, networkOfMode, stackService } from './service.ts';
 
 interface Named {
@@ -127,12 +127,10 @@ function namesOfNoted(all: readonly Noted[]): string {
 /** Compose writes the names that it gives by itself, which Docker's client derives from the name of the stack. */
 function withoutUsualNames(project: ComposeProject): ComposeProject {
   const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
-    Object.fromEntries(
-      Object.entries(all).map(([key, one]) => {
-        const { name, ...others } = one ?? {};
-        return [key, name === `${project.name}_${key}` ? others : one];
-      }),
-    ) as Readonly<Record<string, T>>;
+    mapped(all, (one, key) => {
+      const { name, ...others } = one ?? {};
+      return name === `${project.name}_${key}` ? (others as T) : one;
+    });
   const { networks, volumes, secrets, configs } = project;
   return {
     ...project,
@@ -142,11 +140,6 @@ function withoutUsualNames(project: ComposeProject): ComposeProject {
     configs: named(configs),
   };
 }
-
-const mapped = <T>(
-  all: Readonly<Record<string, T>>,
-  map: (one: T, name: string) => unknown,
-): Fields => Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
 
 /** Bridges are for the containers of one machine. */
 function stackNetwork(network: ComposeNetwork | null, note: Note): unknown {

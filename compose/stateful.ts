@@ -6,7 +6,7 @@ import type { ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { isNodeLocal, volumeLabels } from '../domain/spec/volume-labels.ts';
-import { type Fields, filledOnly } from './kept-fields.ts';
+import { type Fields, filledOnly, mapped } from './kept-fields.ts';
 import { type PinTarget, withPin } from './pin.ts';
 import { pathOfMount, pathWithin } from './project-path.ts';
 import type { ComposeService } from './service.ts';
@@ -44,7 +44,7 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
     .flatMap(({ volumes = [] }) => volumes)
     .filter((mount) => mount.type === 'bind' && pathWithin(target.projectDir, mount) === undefined)
     .map(pathOfMount);
-  const services = Object.entries(project.services ?? {}).map(([name, service]) => {
+  const services = mapped(project.services ?? {}, (service, name) => {
     const hasVolume = service.volumes?.some(({ type, source }) => type === 'volume' && source);
     const labelled = withDeployLabels(service, {
       [volumeLabels.policy]: hasVolume && !target.hasDefaultPolicy ? 'pinned' : undefined,
@@ -55,9 +55,9 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
     const deployed = deployedAs(target, name);
     const configured = withConfigs(labelled, deployed, target, configs);
     const request = { name, service: configured, deployed, hostPaths };
-    return [name, isEverywhere(service) ? configured : withPin(request, target)] as const;
+    return isEverywhere(service) ? configured : withPin(request, target);
   });
-  return { ...project, configs, services: Object.fromEntries(services) };
+  return { ...project, configs, services };
 }
 
 const isEverywhere = ({ deploy }: ComposeService): boolean =>

@@ -1,5 +1,6 @@
 import { engineLabels } from '../domain/spec/engine-labels.ts';
 import { volumeLabels } from '../domain/spec/volume-labels.ts';
+import { mapped } from './kept-fields.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
@@ -83,7 +84,7 @@ export function withVolumesFrom(project: ComposeProject, sharing: Sharing): Comp
   const shared = Object.keys(services)
     .flatMap((name) => sourcesOf(name, services))
     .filter(canShare);
-  const entries = Object.entries(services).map(([name, service]) => {
+  const mounting = mapped(services, (service, name) => {
     const sources = sourcesOf(name, services);
     for (const entry of service.volumes_from ?? [])
       if (sourceIn(entry, services) === undefined)
@@ -102,7 +103,7 @@ export function withVolumesFrom(project: ComposeProject, sharing: Sharing): Comp
       ...(shared.some((one) => one.name === name) && { [engineLabels.sharesVolumes]: 'true' }),
       ...service.labels,
     };
-    return [name, { ...service, labels, volumes: mountsOf(name, services) }] as const;
+    return { ...service, labels, volumes: mountsOf(name, services) };
   });
-  return { ...project, services: Object.fromEntries(entries) };
+  return { ...project, services: mounting };
 }
