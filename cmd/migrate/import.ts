@@ -5,10 +5,10 @@ import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { type Ask, asker, attempt, progress } from './ask.ts';
 import { readExport } from './folder.ts';
-import type { ApiCluster, ApiFile, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
+import type { ApiCluster, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
 import { replaceIngress } from './ingress.ts';
 import { labelNodes } from './nodes.ts';
-import { managerInfo } from './read.ts';
+import { idsOf, managerInfo } from './read.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
 import { type Moved, type MovedFile, withIds } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
@@ -98,11 +98,6 @@ async function makeFiles(
       );
   }
   return failed.length === before;
-}
-
-async function idsOf(ask: Ask, kind: 'secret' | 'config'): Promise<ReadonlyMap<string, string>> {
-  const files = await ask<ApiFile[]>('GET', `/${kind}s`);
-  return new Map(files.map(({ ID, Spec }) => [Spec.Name, ID]));
 }
 
 async function makeServices(ask: Ask, { Services }: Moved, failed: string[]): Promise<void> {

@@ -83,3 +83,12 @@ async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {
 
 export const swarmNetworks = (ask: Ask): Promise<ApiNetwork[]> =>
   ask('GET', filtered('/networks', { scope: ['swarm'] }));
+
+/** IDs of the secrets or configs, by name. */
+export async function idsOf(
+  ask: Ask,
+  kind: 'secret' | 'config',
+): Promise<ReadonlyMap<string, string>> {
+  const files = await ask<ApiFile[]>('GET', `/${kind}s`);
+  return new Map(files.map(({ ID, Spec }) => [Spec.Name, ID]));
+}

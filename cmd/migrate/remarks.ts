@@ -35,6 +35,9 @@ function networkRemarks(found: FoundSwarm): readonly string[] {
   ];
 }
 
+const about = (names: readonly string[], remark: string): readonly string[] =>
+  names.length === 0 ? [] : [`${names.join(', ')}: ${remark}`];
+
 export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
   const withSocket = services
@@ -48,21 +51,18 @@ export function remarksOn(found: FoundSwarm): string[] {
     .filter(({ Spec }) => /^[^/]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);
   return [
-    ...(volumes.length > 0
-      ? [
-          `${volumes.map(({ Name }) => Name).join(', ')}: never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one`,
-        ]
-      : []),
-    ...(withSocket.length > 0
-      ? [
-          `${withSocket.join(', ')}: cannot reach the swarm API through docker.sock; mount natswarm’s socket instead`,
-        ]
-      : []),
-    ...(foreign.length > 0
-      ? [
-          `${foreign.join(', ')}: private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE`,
-        ]
-      : []),
+    ...about(
+      volumes.map(({ Name }) => Name),
+      'never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one',
+    ),
+    ...about(
+      withSocket,
+      'cannot reach the swarm API through docker.sock; mount natswarm’s socket instead',
+    ),
+    ...about(
+      foreign,
+      'private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE',
+    ),
     ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true
       ? [
           'autolock is off in the new swarm: docker swarm update --autolock=true turns it on, with a new key',

@@ -60,51 +60,40 @@ export interface Translation {
 /** Networks that every engine has. */
 const predefined = ['host', 'bridge', 'none'];
 
+type Named = { readonly Name: string } | { readonly Spec: { readonly Name: string } };
+
 export function translate(found: FoundSwarm): Translation {
   const refused: string[] = [];
   const remarks: string[] = [];
-  const keep = <T, U>(items: readonly T[], name: (item: T) => string, move: (item: T) => U): U[] =>
+  const keep = <T extends Named, U>(kind: string, items: readonly T[], move: (item: T) => U): U[] =>
     items.flatMap((item) => {
       try {
         return [move(item)];
       } catch (error) {
-        refused.push(`${name(item)}: ${errorText(error)}`);
+        refused.push(`${kind} ${'Name' in item ? item.Name : item.Spec.Name}: ${errorText(error)}`);
         return [];
       }
     });
-  const files = (kind: DependencyKind, all: readonly ApiFile[]): readonly MovedFile[] =>
-    keep(
-      all,
-      ({ Spec }) => `${kind} ${Spec.Name}`,
-      (file) => fileFrom(kind, file),
-    );
   const ofUser = found.networks.filter(
     ({ Name, Ingress }) => Ingress !== true && !predefined.includes(Name),
   );
-  const [Ingress] = keep(
-    found.networks.filter((network) => network.Ingress && !isDefaultIngress(network, found)),
-    ({ Name }) => `network ${Name}`,
-    networkFrom,
-  );
+  const custom = found.networks.filter((one) => one.Ingress && !isDefaultIngress(one, found));
+  const [Ingress] = keep('network', custom, networkFrom);
   const moved: Moved = {
     Format: 1,
     ...(Ingress && { Ingress }),
     Cluster: clusterFrom(found),
     Nodes: nodesFrom(found.nodes, refused, remarks),
-    Networks: keep(ofUser, ({ Name }) => `network ${Name}`, networkFrom),
-    Secrets: files('secret', found.secrets),
-    Configs: files('config', found.configs),
-    Volumes: keep(
-      found.volumes,
-      ({ Name }) => `volume ${Name}`,
-      (volume) => volumeFrom(volume, found),
-    ),
+    Networks: keep('network', ofUser, networkFrom),
+    Secrets: keep('secret', found.secrets, (file) => fileFrom('secret', file)),
+    Configs: keep('config', found.configs, (file) => fileFrom('config', file)),
+    Volumes: keep('volume', found.volumes, (volume) => volumeFrom(volume, found)),
     // services with data first: no other task serves their clients meanwhile
     Services: keep(
+      'service',
       found.services
         .filter((service) => !isDone(service, remarks))
         .toSorted((a, b) => Number(hasData(b.Spec)) - Number(hasData(a.Spec))),
-      ({ Spec: { Name } }) => `service ${Name}`,
       (service) => serviceFrom(service, found, remarks),
     ),
   };

@@ -1,10 +1,10 @@
 import { volumeSpecFrom } from '../../domain/spec/volume.ts';
 import { type Ask, attempt } from './ask.ts';
-import type { ApiFile, ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
+import type { ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
 import { isPresent } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
-import { clusterVolumes } from './read.ts';
+import { clusterVolumes, idsOf } from './read.ts';
 
 /**
  * A volume of a CSI plugin. The new swarm takes it over with its ID, under which the nodes have mounted it, and unmounts it where the old
@@ -103,9 +103,7 @@ export async function makeVolumes(
   const nodes = new Map(
     (await ask<ApiNode[]>('GET', '/nodes')).map((node) => [hostnameOf(node), node.ID]),
   );
-  const secrets = new Map(
-    (await ask<ApiFile[]>('GET', '/secrets')).map(({ ID, Spec }) => [Spec.Name, ID]),
-  );
+  const secrets = await idsOf(ask, 'secret');
   const waiting: string[] = [];
   for (const { Body, After } of volumes.filter((one) => !there.has(one.Body.Name))) {
     const left = After.filter((name) => !nodes.has(name)).join(', ');
