@@ -1,6 +1,7 @@
 import { limits } from '../../domain/limits.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { Labels, TaskSpec } from '../../domain/model/spec.ts';
+import { isRecord } from '../../domain/same-data.ts';
 import { HttpError } from './errors.ts';
 
 type Values = ReadonlyMap<string, boolean>;
@@ -102,40 +103,22 @@ function parseJson(text: string): unknown {
   }
 }
 
+/** The two forms cannot be mixed. As in Go, null is the zero value at each level. */
 function fieldsOf(json: unknown): ReadonlyMap<string, Values> | undefined {
   if (json === null) return new Map();
-  if (typeof json !== 'object' || Array.isArray(json)) return undefined;
-  const entries = Object.entries(json);
-  return readAll(entries, valuesOfMap) ?? readAll(entries, valuesOfList);
+  if (!isRecord(json)) return undefined;
+  const all = Object.values(json).filter((value) => value !== null);
+  if (!all.every(isFlagMap) && !all.every(isTextList)) return undefined;
+  return new Map(Object.entries(json).map(([key, value]) => [key, valuesOf(value)]));
 }
 
-function readAll(
-  entries: readonly [string, unknown][],
-  read: (value: unknown) => Values | undefined,
-): ReadonlyMap<string, Values> | undefined {
-  const fields = new Map<string, Values>();
-  for (const [key, value] of entries) {
-    const values = value === null ? new Map<string, boolean>() : read(value);
-    if (values === undefined) return undefined;
-    fields.set(key, values);
-  }
-  return fields;
-}
+const isFlagMap = (value: unknown): boolean =>
+  isRecord(value) && Object.values(value).every((on) => typeof on === 'boolean' || on === null);
 
-function valuesOfMap(value: unknown): Values | undefined {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-  const values = new Map<string, boolean>();
-  for (const [text, on] of Object.entries(value))
-    if (typeof on === 'boolean' || on === null) values.set(text, on === true);
-    else return undefined;
-  return values;
-}
+const isTextList = (value: unknown): boolean =>
+  Array.isArray(value) && value.every((text) => typeof text === 'string' || text === null);
 
-function valuesOfList(value: unknown): Values | undefined {
-  if (!Array.isArray(value)) return undefined;
-  const values = new Map<string, boolean>();
-  for (const text of value as unknown[])
-    if (typeof text === 'string' || text === null) values.set(text ?? '', true);
-    else return undefined;
-  return values;
-}
+const valuesOf = (value: unknown): Values =>
+  Array.isArray(value)
+    ? new Map(value.map((text: string | null) => [text ?? '', true]))
+    : new Map(Object.entries(value ?? {}).map(([text, on]) => [text, on === true]));

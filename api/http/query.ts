@@ -4,11 +4,10 @@ import { HttpError } from './errors.ts';
 /** A query string, parsed like Go's `url.ParseQuery`: invalid pairs are skipped, and the first one is reported. */
 export class Query {
   readonly #values = new Map<string, string>();
-  readonly #problem: string | undefined;
+  #problem: string | undefined;
 
   constructor(text: string) {
-    let problem: string | undefined;
-    for (const pair of text === '' ? [] : text.split('&')) {
+    for (const pair of text.split('&')) {
       if (pair === '') continue;
       try {
         if (pair.includes(';')) throw new Error('invalid semicolon separator in query');
@@ -17,10 +16,9 @@ export class Query {
         const value = at === -1 ? '' : unescape(pair.slice(at + 1));
         if (!this.#values.has(key)) this.#values.set(key, value);
       } catch (error) {
-        problem ??= errorText(error);
+        this.#problem ??= errorText(error);
       }
     }
-    this.#problem = problem;
   }
 
   /** Throws Docker's 400 for an invalid query; only some of Docker's routes check it. */

@@ -1,3 +1,4 @@
+import { groupBy } from '../../domain/maps.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
 import type { View } from '../../domain/store/view.ts';
@@ -15,14 +16,14 @@ const nodeStates = ['unknown', 'down', 'ready', 'disconnected'];
 const reachabilities = ['unknown', 'reachable', 'unreachable'];
 const updateStates = ['updating', 'paused', 'rollback_started', 'rollback_paused'];
 
-const countBy = (words: readonly string[], found: Iterable<string | undefined>): Counts => {
-  const counts = new Map(words.map((word) => [word, 0]));
-  for (const word of found) {
-    const count = word === undefined ? undefined : counts.get(word);
-    if (word !== undefined && count !== undefined) counts.set(word, count + 1);
-  }
-  return Object.fromEntries(counts);
-};
+function countBy<T>(
+  words: readonly string[],
+  items: Iterable<T>,
+  wordOf: (item: T) => string | undefined,
+): Counts {
+  const groups = groupBy(items, wordOf);
+  return Object.fromEntries(words.map((word) => [word, groups.get(word)?.length ?? 0]));
+}
 
 /**
  * Counts what a manager's copy of the state holds.
@@ -36,33 +37,20 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     const { DesiredTasks, RunningTasks } = serviceStatus(service, view.tasksOfService(service.id));
     return Math.max(0, DesiredTasks - RunningTasks);
   });
-  const nodes = [...view.list('node')];
-  const states = [...view.list('task')].map(({ status }) => status.state);
+  const troubled = troubles({ ...figures, view }, now).flatMap(({ kind, ids }) =>
+    // troubles of the cluster or of this manager have no IDs
+    Array.from({ length: Math.max(1, ids.length) }, () => kind),
+  );
   return {
-    nodes: countBy(
-      nodeStates,
-      nodes.map(({ status }) => status.state),
-    ),
-    managers: countBy(
-      reachabilities,
-      [...view.managers()].map((n) => n.manager?.reachability),
-    ),
-    tasks: countBy(taskStates, states),
+    nodes: countBy(nodeStates, view.list('node'), ({ status }) => status.state),
+    managers: countBy(reachabilities, view.managers(), ({ manager }) => manager?.reachability),
+    tasks: countBy(taskStates, view.list('task'), ({ status }) => status.state),
     services: services.length,
     /** Services with fewer running tasks than they should have. */
     shortServices: missing.filter((count) => count > 0).length,
     missingTasks: missing.reduce((sum, count) => sum + count, 0),
-    updates: countBy(
-      updateStates,
-      services.map(({ updateStatus }) => updateStatus?.state),
-    ),
-    troubles: countBy(
-      troubleKinds,
-      troubles({ ...figures, view }, now).flatMap(({ kind, ids }) =>
-        // troubles of the cluster or of this manager have no IDs
-        Array.from({ length: Math.max(1, ids.length) }, () => kind),
-      ),
-    ),
+    updates: countBy(updateStates, services, ({ updateStatus }) => updateStatus?.state),
+    troubles: countBy(troubleKinds, troubled, (kind) => kind),
     volumes: listedHomes(view).map((home) => localVolumeView(view, home)),
     domains: domainsOf(view, now),
     networks: view.count('network'),

@@ -57,14 +57,14 @@ const openWarning = (
          Access to the remote API is equivalent to root access on the host: give the
          daemon --tls-dir instead of --insecure-tcp.`;
 
-/** The CLI lists the engine's labels, and no other text that is not a warning. */
-function withVersion(engine: Readonly<Record<string, unknown>>, version: string): typeof engine {
-  if (version === '') return engine;
-  const labels: unknown = engine['Labels'];
-  return {
-    ...engine,
-    Labels: [...(Array.isArray(labels) ? labels : []), `natswarm.version=${version}`],
-  };
+/** A list of the engine's /info with more items; nothing without any, so that the engine's own field stays. */
+function extended(
+  info: Readonly<Record<string, unknown>>,
+  key: string,
+  items: readonly string[],
+): object {
+  const before: unknown = info[key];
+  return items.length === 0 ? {} : { [key]: [...(Array.isArray(before) ? before : []), ...items] };
 }
 
 /**
@@ -78,20 +78,15 @@ export function mergeInfo(
   open: readonly string[] = [],
   version = builtVersion,
 ): object {
-  const own = withVersion(engine as Readonly<Record<string, unknown>>, version);
-  const options: unknown = own['SecurityOptions'];
-  const info =
-    encryptsNetworks === true
-      ? { ...own, SecurityOptions: [...(Array.isArray(options) ? options : []), encryption] }
-      : own;
+  const own = engine as Readonly<Record<string, unknown>>;
   const ofSwarm = 'Warnings' in swarm ? [twoManagersWarning] : [];
-  const warnings = [...open.map(openWarning), ...ofSwarm];
-  if (warnings.length === 0) return { ...info, Swarm: swarm };
-  const before: unknown = own['Warnings'];
   return {
-    ...info,
+    ...own,
+    // the CLI lists the engine's labels, and no other text that is not a warning
+    ...extended(own, 'Labels', version === '' ? [] : [`natswarm.version=${version}`]),
+    ...extended(own, 'SecurityOptions', encryptsNetworks === true ? [encryption] : []),
     Swarm: swarm,
-    Warnings: [...(Array.isArray(before) ? before : []), ...warnings],
+    ...extended(own, 'Warnings', [...open.map(openWarning), ...ofSwarm]),
   };
 }
 

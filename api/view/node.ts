@@ -55,15 +55,13 @@ export function nodeView(node: Node, leaderId: string) {
       ...filled('Message', textOf(manager?.['notice'] ?? status['message'])),
       ...filled('Addr', textOf(status['addr'])),
     },
-    ...(manager === undefined
-      ? {}
-      : {
-          ManagerStatus: {
-            ...(node.id === leaderId ? { Leader: true } : {}),
-            Reachability: textOf(manager['reachability']),
-            Addr: textOf(manager['addr']),
-          },
-        }),
+    ...(manager && {
+      ManagerStatus: {
+        ...(node.id === leaderId ? { Leader: true } : {}),
+        Reachability: textOf(manager['reachability']),
+        Addr: textOf(manager['addr']),
+      },
+    }),
   };
 }
 

@@ -93,9 +93,7 @@ export function serviceView(
   return {
     ...metaOf(service),
     Spec: specView(withDefaults ? insertDefaults(spec) : spec),
-    ...(previousSpec === undefined
-      ? {}
-      : { PreviousSpec: specView(readServiceSpec(previousSpec)) }),
+    ...(previousSpec !== undefined && { PreviousSpec: specView(readServiceSpec(previousSpec)) }),
     Endpoint: endpointView(spec, service.endpoint, networks),
     ...(updateStatus === undefined ? {} : { UpdateStatus: updateStatusView(updateStatus) }),
     ...(isJob({ spec }) && {
