@@ -16,13 +16,12 @@ const PAUSE_MS = 1000;
 export function useAnswer<Answer>(path: string | undefined, revision = ''): Asked<Answer> {
   const asked = useSignal<Asked<Answer> & { readonly path?: string; readonly at?: number }>({});
   useEffect(() => {
-    const from = server.value;
-    if (path === undefined || !from) return undefined;
+    if (path === undefined) return undefined;
     const scope = new AbortController();
     const { path: before, at = 0 } = asked.peek();
     const wait = before === path ? Math.max(0, at + PAUSE_MS - Date.now()) : 0;
     const timer = setTimeout(() => {
-      from
+      server
         .get<Answer>(path, scope.signal)
         .then((answer) => {
           asked.value = { path, answer, at: Date.now() };

@@ -20,8 +20,6 @@ function useLines(path: string): {
     lines: [],
   });
   useEffect(() => {
-    const from = server.value;
-    if (!from) return undefined;
     const scope = new AbortController();
     let waiting: PageLogLine[] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -35,7 +33,7 @@ function useLines(path: string): {
       waiting = [];
     };
     const read = async (): Promise<void> => {
-      for await (const line of from.lines<PageLogLine>(path, scope.signal)) {
+      for await (const line of server.lines<PageLogLine>(path, scope.signal)) {
         waiting.push(line);
         timer ??= setTimeout(flush, 100);
       }

@@ -1,9 +1,8 @@
-/** Starts the page: removes the token from the address, and follows the swarm while the page is visible. */
+/** Starts the page, and follows the swarm while the page is visible. */
 
 import { effect, signal } from '@preact/signals';
 import { render } from 'preact';
 import { pause, systemClock } from '../../lib/clock.ts';
-import { tokenIn } from './address.ts';
 import { App } from './app.tsx';
 import { follow } from './follow.ts';
 import {
@@ -17,19 +16,7 @@ import {
   verdict,
 } from './model.ts';
 import { followEvents, followMoment } from './past/follow.ts';
-import { serverAt } from './server.ts';
 import { tabTitle } from '../model/verdict.ts';
-
-const TOKEN = 'natswarm.token';
-
-/** The token stays in this tab, and out of addresses that are copied or logged. */
-function takeToken(): string {
-  const found = tokenIn(location.hash);
-  if (found === undefined) return sessionStorage.getItem(TOKEN) ?? '';
-  sessionStorage.setItem(TOKEN, found);
-  history.replaceState(null, '', location.pathname + location.search);
-  return found;
-}
 
 const root = document.documentElement;
 const query = new URLSearchParams(location.search);
@@ -66,18 +53,15 @@ function followWhileSeen(): void {
     if (document.hidden) scope?.abort();
     else if (!scope || scope.signal.aborted) {
       scope = new AbortController();
-      const from = server.peek();
-      if (from)
-        follow(from, seen, { now: Date.now, wait }, scope.signal, present.peek()).catch(
-          (error: unknown) => seen.connection({ kind: 'refused', message: String(error) }),
-        );
+      follow(server, seen, { now: Date.now, wait }, scope.signal, present.peek()).catch(
+        (error: unknown) => seen.connection({ kind: 'refused', message: String(error) }),
+      );
     }
   };
   document.addEventListener('visibilitychange', update);
   update();
 }
 
-server.value = serverAt(takeToken(), fetch.bind(globalThis));
 setInterval(() => {
   if (!document.hidden) now.value = Date.now() + offset;
 }, 1000);

@@ -2,17 +2,28 @@
 
 import { computed, effect, signal } from '@preact/signals';
 import type { Access, PastEvent, TroubleRow } from '../model/protocol.ts';
-import { type Address, formatAddress, parseAddress, type View } from './address.ts';
+import { type Address, formatAddress, parseAddress, tokenIn, type View } from './address.ts';
 import type { Note } from './map/scene.ts';
-import type { Server } from './server.ts';
+import { serverAt } from './server.ts';
 import type { Load, State } from '../model/state.ts';
 import { numberOf } from '../model/state.ts';
 import { countRunning } from '../model/tally.ts';
 import { type Connection, verdictOf } from '../model/verdict.ts';
 
+const TOKEN = 'natswarm.token';
+
+/** The token stays in this tab, and out of addresses that are copied or logged. */
+function takeToken(): string {
+  const found = tokenIn(location.hash);
+  if (found === undefined) return sessionStorage.getItem(TOKEN) ?? '';
+  sessionStorage.setItem(TOKEN, found);
+  window.history.replaceState(null, '', location.pathname + location.search);
+  return found;
+}
+
+export const server = serverAt(takeToken(), fetch.bind(globalThis));
 export const connection = signal<Connection>({ kind: 'connecting' });
 export const access = signal<Access>({ kind: 'access', mayWrite: false, hasLogs: true });
-export const server = signal<Server | undefined>(undefined);
 export const present = signal<State | undefined>(undefined);
 /** The state at `address.at`, once it is reconstructed. */
 export const past = signal<State | undefined>(undefined);
@@ -130,17 +141,9 @@ export function keepLoad(state: State): void {
 }
 
 /** Follows the address bar. */
-export function followAddress(): () => void {
-  const read = (): void => {
-    address.value = parseAddress(location.hash);
-  };
-  addEventListener('hashchange', read);
-  read();
-  const stop = effect(() => {
+export function followAddress(): void {
+  addEventListener('hashchange', () => (address.value = parseAddress(location.hash)));
+  effect(() => {
     document.documentElement.classList.toggle('is-open', address.value.view.kind !== 'overview');
   });
-  return () => {
-    removeEventListener('hashchange', read);
-    stop();
-  };
 }

@@ -41,7 +41,7 @@ function usePreview(action: Action | undefined, close: () => void) {
   const error = useSignal('');
   const isBusy = useSignal(false);
   const show = async (signal?: AbortSignal): Promise<void> => {
-    if (action) preview.value = await server.value?.post<Preview>('preview', action, signal);
+    if (action) preview.value = await server.post<Preview>('preview', action, signal);
   };
   useEffect(() => {
     const scope = new AbortController();
@@ -64,7 +64,7 @@ function usePreview(action: Action | undefined, close: () => void) {
     if (!action || !preview.value) return;
     isBusy.value = true;
     try {
-      await server.value?.post('actions', { ...action, version: preview.value.version });
+      await server.post('actions', { ...action, version: preview.value.version });
       close();
     } catch (reason) {
       error.value = errorText(reason);

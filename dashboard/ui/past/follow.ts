@@ -10,16 +10,13 @@ import { stateAt } from './replay.ts';
 const EVERY_MS = 5000;
 
 /** Requests new events when the state has changed, at most every 5 s. */
-export function followEvents(): () => void {
-  let scope: AbortController | undefined;
+export function followEvents(): void {
   let known = -1;
   const load = async (): Promise<void> => {
-    const from = server.value;
     const state = present.value;
-    if (!from || !state || state.index === known || document.hidden) return;
+    if (!state || state.index === known || document.hidden) return;
     known = state.index;
-    scope = new AbortController();
-    events.value = await lastDay(from, now.value, scope.signal);
+    events.value = await lastDay(server, now.value);
   };
   const again = (): void => {
     load().catch(() => {
@@ -27,24 +24,18 @@ export function followEvents(): () => void {
       known = -1;
     });
   };
-  const timer = setInterval(again, EVERY_MS);
-  const first = effect(() => {
+  setInterval(again, EVERY_MS);
+  effect(() => {
     if (present.value && known < 0) again();
   });
-  return () => {
-    clearInterval(timer);
-    first();
-    scope?.abort();
-  };
 }
 
-export function followMoment(): () => void {
-  return effect(() => {
+export function followMoment(): void {
+  effect(() => {
     const { at } = address.value;
-    const from = server.value;
     const hasState = present.value !== undefined;
     past.value = undefined;
-    if (at === undefined || !from || !hasState) return undefined;
+    if (at === undefined || !hasState) return undefined;
     const scope = new AbortController();
     notice.value = 'Reconstructing the state at that time …';
     replay(at, scope.signal).catch((error: unknown) => {
@@ -55,9 +46,11 @@ export function followMoment(): () => void {
 }
 
 async function replay(at: number, signal: AbortSignal): Promise<void> {
-  const from = server.peek();
-  if (!from) return;
-  const { events: all, isWhole } = await eventsSince(from, { since: at, most: EVENTS_MAX }, signal);
+  const { events: all, isWhole } = await eventsSince(
+    server,
+    { since: at, most: EVENTS_MAX },
+    signal,
+  );
   const state = present.peek();
   if (signal.aborted || !state) return;
   if (!isWhole) {

@@ -35,12 +35,8 @@ export async function eventsSince(
 }
 
 /** Changes and failures of the last day, newest first. */
-export async function lastDay(
-  server: Server,
-  now: number,
-  signal?: AbortSignal,
-): Promise<readonly PastEvent[]> {
+export async function lastDay(server: Server, now: number): Promise<readonly PastEvent[]> {
   const query = new URLSearchParams({ since: String(now - DAY), only: ONLY, newest: '1' });
-  const { events } = await server.get<PastEvents>(`events?${query}`, signal);
+  const { events } = await server.get<PastEvents>(`events?${query}`);
   return events.toReversed();
 }
