@@ -34,7 +34,7 @@ interface Seen {
 }
 
 export function verdictOf({ state, connection, count, past }: Seen): Verdict {
-  const own = ofConnection(connection, state);
+  const own = ofConnection(connection);
   if (own) return own;
   if (!state) return { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
   if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
@@ -71,8 +71,7 @@ function leaderless({ nodes }: State): Verdict {
     reachable < needed
       ? `${reachable} of ${many(managers.length, 'manager')} reachable, ${needed} needed. `
       : '';
-  const more = `${count}Tasks keep running; nothing can be changed or replaced.`;
-  return { tone: 'wrong', sign: 'failed', title: 'No leader', more };
+  return wrong('No leader', `${count}Tasks keep running; nothing can be changed or replaced.`);
 }
 
 const wrong = (title: string, more: string): Verdict => ({
@@ -82,10 +81,9 @@ const wrong = (title: string, more: string): Verdict => ({
   more,
 });
 
-function ofConnection(connection: Connection, state: State | undefined): Verdict | undefined {
+function ofConnection(connection: Connection): Verdict | undefined {
   switch (connection.kind) {
     case 'connecting':
-      return state ? undefined : { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
     case 'live':
       return undefined;
     case 'offline': {

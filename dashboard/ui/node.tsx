@@ -2,7 +2,7 @@ import { useSignal } from '@preact/signals';
 import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
 import { NodeActions } from './act/buttons.tsx';
 import { useAnswer } from './answer.ts';
-import { roleOf } from './map/scene.ts';
+import { availabilityOf, roleOf } from './map/scene.ts';
 import { hrefOf, isPast, shown, troubles } from './model.ts';
 import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
 import { Sign } from './sign.tsx';
@@ -24,7 +24,7 @@ export function Node({ id }: { readonly id: string }) {
   const words = [
     roleOf(state, number, node) || 'worker',
     node.state,
-    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    availabilityOf(node),
     node.addr,
   ];
   return (

@@ -18,9 +18,9 @@ export function Age({ at = NaN }: { readonly at?: number | undefined }) {
   );
 }
 
-export const Back = ({ children = 'Overview' }: { readonly children?: ComponentChildren }) => (
+export const Back = () => (
   <a class="back" href={hrefOf({ kind: 'overview' })}>
-    ‹ {children}
+    ‹ Overview
   </a>
 );
 

@@ -5,7 +5,7 @@ import { bytes, duration, many, percent } from '../../model/words.ts';
 import type { Layout, PlacedRow } from './layout.ts';
 import type { Ink, Pen } from './pen.ts';
 import type { MapRow } from './rows.ts';
-import { isDown, roleOf, type Scene } from './scene.ts';
+import { availabilityOf, isDown, roleOf, type Scene } from './scene.ts';
 
 export function paintName(
   pen: Pen,
@@ -46,8 +46,7 @@ export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, nod
     const ink = isMuted ? 'quiet' : 'bad';
     pen.text(`${node.state}${age}`, x, mid, { ink, weight: isMuted ? 400 : 600, most });
   } else if (node.availability !== undefined) {
-    const words = { pause: 'paused', drain: 'drained' };
-    pen.text(words[node.availability], x, mid, { ink: 'quiet', most });
+    pen.text(availabilityOf(node), x, mid, { ink: 'quiet', most });
   } else {
     const load = state.load.get(row.key);
     if (!load) return;
@@ -87,7 +86,7 @@ export function paintBoxHead(
   const after = wide + 10;
   const words = [
     isDown(node) && `${node.state}${node.since ? ` ${duration(now - node.since)}` : ''}`,
-    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    availabilityOf(node),
     roleOf(state, row.key, node),
     node.cpus > 0 && many(node.cpus, 'CPU'),
     node.memory > 0 && bytes(node.memory),
@@ -96,20 +95,9 @@ export function paintBoxHead(
   if (most > 30) pen.text(words.join(', '), after, mid, { ink: 'quiet', most });
   if (!hasRoom) return;
   const samples = history.get(row.key) ?? [load];
-  paintHour(
-    pen,
-    width - 336,
-    at.y + 4,
-    samples.map(({ cpu }) => cpu),
-    'CPU',
-  );
-  paintHour(
-    pen,
-    width - 164,
-    at.y + 4,
-    samples.map(({ memory }) => memory),
-    'Memory',
-  );
+  const sharesOf = (of: 'cpu' | 'memory'): readonly number[] => samples.map((one) => one[of]);
+  paintHour(pen, width - 336, at.y + 4, sharesOf('cpu'), 'CPU');
+  paintHour(pen, width - 164, at.y + 4, sharesOf('memory'), 'Memory');
 }
 
 const SAMPLES_MIN = 6;

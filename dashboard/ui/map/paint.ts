@@ -57,7 +57,7 @@ function paintPending(pen: Pen, scene: Scene): void {
     return;
   }
   pen.text('Pending', 0, mid, { ink: 'wait', weight: 600, size });
-  const shown = rows.pending.slice(0, count > band.perLine ? band.perLine : count);
+  const shown = rows.pending.slice(0, band.perLine);
   shown.forEach((cell, i) => {
     const isFocused = focus?.has(state.cells.service[cell] ?? -1);
     pen.on.globalAlpha = focus && !isFocused ? 0.25 : 1;

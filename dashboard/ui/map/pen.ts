@@ -69,14 +69,12 @@ export class Pen {
     this.on.stroke();
   }
 
-  text(words: string, x: number, y: number, style: TextStyle = {}): number {
+  text(words: string, x: number, y: number, style: TextStyle = {}): void {
     const { ink = 'ink', size = 12, weight = 400, align = 'left', most = Infinity } = style;
     this.on.font = `${weight} ${size}px ${this.inks.font}`;
     this.on.fillStyle = this.inks[ink];
     this.on.textAlign = align;
-    const shown = this.#cut(words, most);
-    this.on.fillText(shown, x, y);
-    return most === Infinity ? this.on.measureText(shown).width : most;
+    this.on.fillText(this.#cut(words, most), x, y);
   }
 
   widthOf(words: string, size = 12, weight = 400): number {
@@ -97,7 +95,7 @@ export class Pen {
 }
 
 /** Sets the canvas' resolution to its size on the screen, and clears it. */
-export function fitCanvas(canvas: HTMLCanvasElement, zoom = 1): { width: number; height: number } {
+export function fitCanvas(canvas: HTMLCanvasElement, zoom = 1): void {
   const { clientWidth, clientHeight } = canvas;
   const scale = (window.devicePixelRatio || 1) * zoom;
   const width = clientWidth / zoom;
@@ -109,5 +107,4 @@ export function fitCanvas(canvas: HTMLCanvasElement, zoom = 1): { width: number;
   on?.setTransform(scale, 0, 0, scale, 0, 0);
   on?.clearRect(0, 0, width, height);
   if (on) on.textBaseline = 'middle';
-  return { width, height };
 }

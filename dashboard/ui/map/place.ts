@@ -7,6 +7,7 @@ import { type Sign, signOf } from '../../model/verdict.ts';
 import { duration, many, percent, tagOf } from '../../model/words.ts';
 import { cellAt, type Layout } from './layout.ts';
 import type { MapRows } from './rows.ts';
+import { availabilityOf } from './scene.ts';
 
 export interface Place {
   readonly row: number;
@@ -83,7 +84,7 @@ export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: num
   const bad = row.cells.filter((each) => (state.cells.state[each] ?? 0) >= cellState.waits).length;
   const words = [
     node.state,
-    node.availability === 'drain' ? 'drained' : node.availability === 'pause' && 'paused',
+    availabilityOf(node),
     many(row.count, 'task'),
     bad > 0 && node.state === 'ready' && `${bad} failed`,
     load && `CPU ${percent(load.cpu)}, memory ${percent(load.memory)}`,

@@ -45,3 +45,7 @@ export function worstOf(state: State, row: MapRow, node: PageNode | null | undef
 /** The node's role, as in the docker CLI; '' for a worker. */
 export const roleOf = (state: State, number: number, node: PageNode): string =>
   state.swarm.leader === number ? 'leader' : node.manager === undefined ? '' : 'manager';
+
+/** '' for an active node. */
+export const availabilityOf = ({ availability }: PageNode): string =>
+  availability === undefined ? '' : { pause: 'paused', drain: 'drained' }[availability];

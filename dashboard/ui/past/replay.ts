@@ -120,7 +120,7 @@ function troublesThen({ nodes, services, cells, at }: State): readonly TroubleRo
     // tasks that were lost with a node are the node's trouble
     if (doesRun(state) || state === cellState.lost) running[service] = (running[service] ?? 0) + 1;
   });
-  const short = services.flatMap((service, number): readonly TroubleRow[] => {
+  const short = services.flatMap((service, number) => {
     const count = running[number] ?? 0;
     if (!service || isJob(service) || count >= service.wanted) return [];
     const what = `had ${count} of ${many(service.wanted, 'task')}`;
@@ -130,33 +130,29 @@ function troublesThen({ nodes, services, cells, at }: State): readonly TroubleRo
           (_, i) => cells.service[i] === number && !doesRun(cells.state[i] ?? 0),
         ),
       ) * 1000;
-    return [
-      {
-        key: `past ${service.id}`,
-        kind: 'service-short',
-        services: [number],
-        title: shortName(service),
-        what,
-        since: Number.isFinite(since) ? since : at,
-        why: '',
-      },
-    ];
+    return {
+      key: `past ${service.id}`,
+      kind: 'service-short',
+      services: [number],
+      title: shortName(service),
+      what,
+      since: Number.isFinite(since) ? since : at,
+      why: '',
+    };
   });
-  const down = nodes.flatMap((node, number): readonly TroubleRow[] => {
+  const down = nodes.flatMap((node, number) => {
     if (!node || !isDown(node.state)) return [];
     const had = cells.node.filter((each) => each === number).length;
     const why = had > 0 ? `It had ${many(had, 'task')}.` : '';
-    return [
-      {
-        key: `past ${node.id}`,
-        kind: 'node-down',
-        nodes: [number],
-        title: node.name,
-        what: `was ${node.state}`,
-        since: node.since ?? at,
-        why,
-      },
-    ];
+    return {
+      key: `past ${node.id}`,
+      kind: 'node-down',
+      nodes: [number],
+      title: node.name,
+      what: `was ${node.state}`,
+      since: node.since ?? at,
+      why,
+    };
   });
   return [...short, ...down];
 }
