@@ -1,7 +1,5 @@
-import { type ExecException, execFile } from 'node:child_process';
+import { type Exit, failureOf, runProcess } from '../lib/process.ts';
 
-/** Limit of a program's output, bytes: lists of devices and rules. */
-const answerBytesMax = 64 * 2 ** 20;
 /** Timeout of a program, ms: they change the kernel's tables and end at once. */
 const limitMs = 30_000;
 
@@ -11,28 +9,20 @@ export type RunProgram = (
   input?: string,
 ) => Promise<string>;
 
-export const run: RunProgram = ([program, ...args], input = '') =>
-  new Promise((resolve, reject) => {
-    const child = execFile(
-      program,
-      args,
-      { maxBuffer: answerBytesMax, timeout: limitMs },
-      (error, stdout, stderr) => {
-        if (error === null) return resolve(stdout);
-        const complaint = stderr.trim() || error.message;
-        reject(new Error(`${program}: ${complaint}`, { cause: error }));
-      },
-    );
-    // A program that ends before it has read everything reports the reason itself.
-    child.stdin?.on('error', () => undefined);
-    child.stdin?.end(input);
-  });
+export const run: RunProgram = async (command, input) => {
+  const [program] = command;
+  const { stdout, ...exit } = await runProcess(command, { input, timeoutMs: limitMs }).catch(
+    (cause: Error) => Promise.reject(new Error(`${program}: ${cause.message}`, { cause })),
+  );
+  if (exit.code === 0 && !exit.isTimedOut) return stdout;
+  throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
+};
 
 /** Whether a program ended without a result: it lacked permissions, or timed out. */
 export function isInconclusive(error: unknown): boolean {
   const { message, cause } = error as Error;
   return (
-    (cause as ExecException | undefined)?.killed === true ||
+    (cause as Exit | undefined)?.isTimedOut === true ||
     /permission denied|not permitted|must be root/i.test(message)
   );
 }

@@ -1,6 +1,5 @@
-import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { boundCommand } from '../../lib/bound-command.ts';
+import { failureOf, startProcess } from '../../lib/process.ts';
 import { heldChainIn } from './held.ts';
 
 export interface ArrivalListener {
@@ -10,25 +9,16 @@ export interface ArrivalListener {
   readonly onFailure: (error: Error) => void;
 }
 
-const complaintCharsMax = 1_000;
-
 /** Follows the kernel's traces of packets, by a program that ends with this process. Returns the function that stops it. */
 export function watchArrivals({ onArrival, onFailure }: ArrivalListener): () => void {
-  const [program, ...args] = boundCommand(['nft', 'monitor', 'trace'], process.pid);
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  let complaint = '';
-  const complain = (text: string): void => {
-    complaint = `${complaint}${text}`.slice(-complaintCharsMax);
-  };
-  child.on('error', ({ message }) => complain(message));
-  child.stderr.setEncoding('utf8').on('data', complain);
+  const child = startProcess(['nft', 'monitor', 'trace'], { isBound: true });
   createInterface(child.stdout).on('line', (line) => {
     const chain = heldChainIn(line);
     if (chain !== undefined) onArrival(chain);
   });
-  child.on('close', (code, signal) => {
-    if (child.killed) return;
-    onFailure(new Error(`nft monitor trace ended: ${complaint.trim() || (signal ?? code)}`));
-  });
+  const fail = (why: string): void => {
+    if (!child.killed) onFailure(new Error(`nft monitor trace ended: ${why}`));
+  };
+  child.ended.then(failureOf, ({ message }: Error) => message).then(fail, fail);
   return () => child.kill('SIGKILL');
 }

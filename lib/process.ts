@@ -1,0 +1,102 @@
+// The only file that starts processes. No shell interprets a command.
+
+import { type ChildProcessWithoutNullStreams, type SpawnOptions, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { boundCommand } from './bound-command.ts';
+
+export interface ProcessOptions
+  extends Pick<SpawnOptions, 'cwd' | 'env' | 'stdio' | 'detached' | 'killSignal'> {
+  /** Kills the process when it ends; by default with SIGKILL. */
+  readonly scope?: AbortSignal | undefined;
+  /** Kills the process after this time. */
+  readonly timeoutMs?: number;
+  /** The process does not outlive this one. Needs Linux. */
+  readonly isBound?: boolean;
+  /** The number of characters to keep from the end of the error output. */
+  readonly stderrMax?: number;
+}
+
+export interface Exit {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  /** The end of the error output, trimmed. */
+  readonly stderr: string;
+  readonly isTimedOut: boolean;
+}
+
+/** A stream is null unless `stdio` makes it a pipe, which is the default. */
+export type Child = ChildProcessWithoutNullStreams & {
+  /**
+   * Settles when the process has exited and its error output is closed; it need not be awaited. Rejects if the process could not
+   * start, or with the reason of the scope.
+   */
+  readonly ended: Promise<Exit>;
+};
+
+const outputMax = 64 * 2 ** 20;
+
+/** Throws if the scope has ended. */
+export function startProcess(
+  command: readonly string[],
+  { scope, timeoutMs, isBound, stderrMax = 1_000, ...options }: ProcessOptions = {},
+): Child {
+  scope?.throwIfAborted();
+  const [program = '', ...args] = isBound ? boundCommand(command, process.pid) : command;
+  const child = spawn(program, args, options);
+  // the exit code explains a broken pipe
+  for (const emitter of [child, ...child.stdio]) emitter?.on('error', () => undefined);
+  let said = '';
+  child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
+    said = (said + chunk).slice(-stderrMax - 1);
+  });
+  const kill = (): boolean => child.kill(options.killSignal ?? 'SIGKILL');
+  let isTimedOut = false;
+  const expire = (): void => {
+    isTimedOut = true;
+    kill();
+    // its own children may keep the pipes open
+    for (const stream of child.stdio) stream?.destroy();
+  };
+  const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
+  child.once('close', () => clearTimeout(timer));
+  scope?.addEventListener('abort', kill);
+  const ended = Promise.all([once(child, 'exit'), child.stderr && once(child.stderr, 'close')])
+    .finally(() => scope?.removeEventListener('abort', kill))
+    .then((): Exit => {
+      scope?.throwIfAborted();
+      // a part of a word could be the end of a URL's password
+      const stderr = (said.length > stderrMax ? said.replace(/^\S*/, '…') : said).trim();
+      return { code: child.exitCode, signal: child.signalCode, stderr, isTimedOut };
+    });
+  ended.catch(() => undefined);
+  return Object.assign(child as ChildProcessWithoutNullStreams, { ended });
+}
+
+export interface Outcome extends Exit {
+  readonly stdout: string;
+}
+
+/** Writes the input, and waits for the output and the exit. Rejects like `ended`, and if the output exceeds 64 MiB. */
+export async function outcomeOf(child: Child, input?: string | Uint8Array): Promise<Outcome> {
+  child.stdin?.end(input);
+  let stdout = '';
+  child.stdout?.setEncoding('utf8').on('data', (chunk: string) => {
+    stdout += chunk;
+    if (stdout.length <= outputMax) return;
+    child.kill('SIGKILL');
+    child.stdout.destroy(new Error(`the output of ${child.spawnfile} is too long`));
+  });
+  const [exit] = await Promise.all([child.ended, child.stdout && once(child.stdout, 'close')]);
+  return { ...exit, stdout };
+}
+
+/** Runs a program to its end, and keeps up to a million characters of its error output. */
+export const runProcess = async (
+  command: readonly string[],
+  { input, ...options }: ProcessOptions & { readonly input?: string | undefined } = {},
+): Promise<Outcome> =>
+  outcomeOf(startProcess(command, { stderrMax: 1_000_000, ...options }), input);
+
+/** Explains a failure: the error output, or else how the process ended. */
+export const failureOf = ({ code, signal, stderr, isTimedOut }: Exit): string =>
+  stderr || (isTimedOut ? 'timed out' : (signal ?? `exit code ${code}`));
