@@ -1,10 +1,11 @@
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { pipeline, type Readable, Transform } from 'node:stream';
+import { pipeline, Transform } from 'node:stream';
 import { entryIn } from '../domain/maps.ts';
+import { within } from '../lib/async.ts';
+import { type Child, outcomeOf as processOutcome, startProcess } from '../lib/process.ts';
 import {
   destinationOf,
   loginFailure,
@@ -14,7 +15,6 @@ import {
   sshArguments,
 } from './ssh-address.ts';
 
-export type Child = ChildProcessWithoutNullStreams;
 export interface Outcome {
   readonly code: number;
   readonly stdout: string;
@@ -27,20 +27,21 @@ const outputLengthMax = 1_000_000;
 
 /** Waits for a process, and returns the end of its output. */
 export async function outcomeOf(child: Child, input?: Buffer): Promise<Outcome> {
-  const tail = async (stream: Readable): Promise<string> => {
-    let text = '';
-    for await (const chunk of stream.setEncoding('utf8'))
-      text = (text + String(chunk)).slice(-outputLengthMax);
-    return printable(text);
+  const { code, stdout, stderr } = await processOutcome(child, input);
+  return {
+    code: code ?? sshFailed,
+    stdout: printable(stdout.slice(-outputLengthMax)),
+    stderr: printable(stderr),
   };
-  child.stdin.on('error', () => undefined).end(input);
-  const [stdout, stderr, [code]] = await Promise.all([
-    tail(child.stdout),
-    tail(child.stderr),
-    once(child, 'close'),
-  ]);
-  return { code: (code as number | null) ?? sshFailed, stdout, stderr };
 }
+
+const startSsh = (args: readonly string[], detached: boolean, scope?: AbortSignal): Child =>
+  startProcess(['ssh', ...args], {
+    detached,
+    scope,
+    killSignal: 'SIGTERM',
+    stderrMax: outputLengthMax,
+  });
 
 /** After the login and its prompts, the master moves to the background, where Ctrl+C does not reach it. */
 const masterOptions = [
@@ -104,7 +105,7 @@ export class SshConnection {
   }
 
   async #logIn(address: SshAddress, { isBatch = false, signal }: LoginOptions): Promise<this> {
-    const guard = spawn('/bin/sh', ['-c', cleanup, 'sh', this.#dir], {
+    const guard = startProcess(['/bin/sh', '-c', cleanup, 'sh', this.#dir], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
     });
@@ -113,8 +114,9 @@ export class SshConnection {
     const options = [...this.#control, ...masterOptions, ...(isBatch ? ['-oBatchMode=yes'] : [])];
     const args = [...options, ...sshArguments(address), `echo ${marker}`];
     // BatchMode does not apply to a jump host, but a detached process has no terminal to prompt on
-    const child = spawn('ssh', args, { detached: isBatch, signal });
-    const { code, stdout, stderr } = await outcomeOf(child);
+    const login = outcomeOf(startSsh(args, isBatch, signal));
+    // a jump host's process may outlast ssh
+    const { code, stdout, stderr } = await (signal ? within(signal, login) : login);
     this.#loginOutput = stdout;
     if (code === 0) return this;
     throw new Error(
@@ -153,7 +155,7 @@ export class SshConnection {
     const path = this.#newSocket();
     const server = createServer({ allowHalfOpen: true }, (client) => {
       const child = start(['docker', '--host', `unix://${remote}`, 'system', 'dial-stdio']);
-      child.on('error', () => client.destroy()).stderr.resume();
+      child.on('error', () => client.destroy());
       client.pipe(child.stdin).on('error', () => undefined);
       pipeline(child.stdout, client, () => client.resume());
       client.on('close', () => child.kill());
@@ -170,6 +172,6 @@ export class SshConnection {
   /** Without the `ProxyCommand`, ssh would open another connection when the master is gone. */
   #client(...args: readonly string[]): Child {
     const options = ['-F', '/dev/null', '-oProxyCommand=false', ...this.#control];
-    return spawn('ssh', [...options, ...args], { detached: true });
+    return startSsh([...options, ...args], true);
   }
 }

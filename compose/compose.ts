@@ -1,8 +1,6 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { type Outcome, runProcess } from '../lib/process.ts';
 import { dockerAt } from './stack-deploy.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
 
@@ -29,25 +27,8 @@ const howToInstall =
   'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
   'docker stack deploy and natswarm plan read stack files without it.';
 
-interface Answer {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-async function run(
-  [program, ...first]: Program,
-  args: readonly string[],
-  env = process.env,
-): Promise<Answer> {
-  const child = spawn(program, [...first, ...args], { env, stdio: ['inherit', 'pipe', 'pipe'] });
-  const [stdout, stderr, [code]] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, 'close'),
-  ]);
-  return { code: code as number, stdout, stderr };
-}
+const run = (program: Program, args: readonly string[], env = process.env): Promise<Outcome> =>
+  runProcess([...program, ...args], { env, stdio: ['inherit', 'pipe', 'pipe'] });
 
 /** Finds the plugin of the docker CLI, or the program by itself. Versions before 2.26 read other files. */
 export async function findCompose(): Promise<Program> {
@@ -119,7 +100,7 @@ function plainLine(line: string): readonly string[] {
 }
 
 /** Adds what Compose's messages leave open. */
-const plainError = (said: string, code: number): string =>
+const plainError = (said: string, code: number | null): string =>
   said.replace(
     'no configuration file provided: not found',
     `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,

@@ -1,6 +1,5 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import type { DaemonHost } from '../client/host.ts';
+import { outcomeOf, startProcess } from '../lib/process.ts';
 import { dockerAt } from './stack-deploy.ts';
 import type { Program, ReadProject } from './compose.ts';
 import type { ComposeService } from './service.ts';
@@ -18,7 +17,7 @@ export const builtServices = ({ name: project, services = {} }: ComposeProject):
 
 /** Builds the images of services with `build` in the engine behind the daemon. Rejects if one fails; Compose has shown why. */
 export async function buildImages(
-  [program, ...first]: Program,
+  program: Program,
   { project, projectDir }: ReadProject,
   envFile: readonly string[],
   host: DaemonHost,
@@ -27,7 +26,7 @@ export async function buildImages(
   if (built.length === 0) return;
   const args = envFile.flatMap((one) => ['--env-file', one]);
   args.push('--project-directory', projectDir, '--file', '-', 'build');
-  const child = spawn(program, [...first, ...args], {
+  const child = startProcess([...program, ...args], {
     // with attestations, an image that is built again from the same files is another one
     env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
     stdio: ['pipe', 'inherit', 'inherit'],
@@ -36,8 +35,7 @@ export async function buildImages(
   const services = Object.fromEntries(
     built.map(([of, { build, image, platform }]) => [of, { build, image, platform }]),
   );
-  child.stdin.on('error', () => undefined).end(JSON.stringify({ name, services, secrets }));
-  const [code] = (await once(child, 'close')) as [number];
+  const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
   if (code !== 0) throw new Error('image build failed; nothing was deployed');
 }
 

@@ -1,7 +1,5 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { text } from 'node:stream/consumers';
 import type { DaemonHost } from '../client/host.ts';
+import { startProcess } from '../lib/process.ts';
 
 export interface StackDeployOptions {
   readonly composeFile: readonly string[];
@@ -30,10 +28,11 @@ export async function stackDeploy(
   for (const file of composeFile) args.push('--compose-file', file);
   if (prune === true) args.push('--prune');
   if (withRegistryAuth === true) args.push('--with-registry-auth');
-  const child = spawn('docker', [...args, '--', stack], {
+  const child = startProcess(['docker', ...args, '--', stack], {
     env: { ...process.env, ...dockerAt(host) },
     stdio: ['inherit', stdout, 'pipe'],
     detached: true,
+    stderrMax: 1_000_000,
   });
   // a plan's output is read by scripts, so its progress goes to a terminal only
   const output = stdout === 'inherit' ? process.stdout : process.stderr;
@@ -41,7 +40,7 @@ export async function stackDeploy(
   const progress = isShown ? lookupProgress((line) => output.write(line)) : undefined;
   const stop = (): boolean => child.kill();
   process.once('exit', stop);
-  const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'close')])
+  const { code, stderr } = await child.ended
     .catch((error: Error) => {
       throw new Error(`the docker CLI is required, but could not be started: ${error.message}`);
     })
@@ -49,8 +48,8 @@ export async function stackDeploy(
       clearInterval(progress);
       process.off('exit', stop);
     });
-  if (code !== 0) throw new Error(said.trim() || `docker stack deploy exited with code ${code}`);
-  return withoutWrapping(said);
+  if (code !== 0) throw new Error(stderr || `docker stack deploy exited with code ${code}`);
+  return withoutWrapping(stderr && `${stderr}\n`);
 }
 
 /** The docker CLI prints nothing while it waits for a registry. */

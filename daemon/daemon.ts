@@ -86,8 +86,8 @@ async function serve(
   logSettings(config, logger);
   const sockets = apiSockets(config, takeInheritedSockets());
   const files = new NodeFiles(config.stateDir);
-  claimDirectory('state-dir', config.stateDir);
-  claimDirectory('run-dir', config.runDir);
+  await claimDirectory('state-dir', config.stateDir);
+  await claimDirectory('run-dir', config.runDir);
   const executor =
     parts.executor ??
     createDockerExecutor({

@@ -1,15 +1,15 @@
-import { spawnSync } from 'node:child_process';
 import { closeSync, constants, mkdirSync, openSync, statSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
+import { runProcess } from '../lib/process.ts';
 
 /** A daemon that was just killed may leave a child that still has its files open. */
 const heldSeconds = 1;
 /** A network file system that does not answer would block forever. On a busy machine a program takes seconds to start. */
 const lockLimitMs = 30_000;
 
-/** Two daemons on one state would destroy it. Throws an Error that names the setting. Returns how to unlock it. */
-export function claimDirectory(setting: string, dir: string): () => void {
+/** Two daemons on one state would destroy it. Rejects with an Error that names the setting. Resolves with how to unlock it. */
+export async function claimDirectory(setting: string, dir: string): Promise<() => void> {
   try {
     makeDirectory(dir);
     requireWritable(dir);
@@ -58,14 +58,13 @@ function requireWritable(dir: string): void {
 }
 
 /** flock(1) sets the lock on the inherited descriptor, because Node has no call for it. It ends with the process. */
-function lock(dir: string, refusal: string): () => void {
+async function lock(dir: string, refusal: string): Promise<() => void> {
   const fd = openSync(dir, constants.O_RDONLY | constants.O_DIRECTORY);
-  const { status, error } = spawnSync('flock', ['--timeout', String(heldSeconds), '3'], {
-    stdio: ['ignore', 'ignore', 'ignore', fd],
-    timeout: lockLimitMs,
-  });
-  if (status === 0) return () => closeSync(fd);
+  const { code, stderr, isTimedOut } = await runProcess(
+    ['flock', '--timeout', String(heldSeconds), '3'],
+    { stdio: ['ignore', 'ignore', 'ignore', fd], timeoutMs: lockLimitMs },
+  ).catch(({ message }: Error) => ({ code: null, stderr: message, isTimedOut: false }));
+  if (code === 0) return () => closeSync(fd);
   closeSync(fd);
-  if (error !== undefined) throw new Error(`cannot run flock: ${error.message}`, { cause: error });
-  throw new Error(refusal);
+  throw new Error(stderr || isTimedOut ? `cannot run flock: ${stderr || 'timed out'}` : refusal);
 }

@@ -1,10 +1,9 @@
-import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
 import { entryIn } from '../domain/maps.ts';
 import { Queue } from '../lib/async.ts';
+import { startProcess } from '../lib/process.ts';
 
 /** The constant SO_PEERCRED of the kernel. */
 const peerCredentials = process.arch === 'ppc64' ? 21 : 17;
@@ -30,17 +29,16 @@ type Helper = (fd?: number) => Promise<string | undefined>;
 
 function startHelper(first: number): Helper {
   // not as its standard input, which would make the connection a blocking one
-  const perl = spawn('perl', ['-e', script], { stdio: ['pipe', 'pipe', 'ignore', first] });
+  const perl = startProcess(['perl', '-e', script], { stdio: ['pipe', 'pipe', 'ignore', first] });
   // its output ends after any error
-  for (const emitter of [perl, perl.stdin]) emitter?.on('error', () => undefined);
-  const lines = createInterface(perl.stdout as Readable)[Symbol.asyncIterator]();
+  const lines = createInterface(perl.stdout)[Symbol.asyncIterator]();
   for (const handle of [perl, perl.stdin as Socket, perl.stdout as Socket]) handle.unref();
   const end = (): boolean => perl.kill('SIGKILL');
   const idle = setTimeout(end, helperMs.idle).unref();
   return async (fd) => {
     const late = setTimeout(end, helperMs.answer);
     idle.refresh();
-    if (fd !== undefined) perl.stdin?.write(`${fd}\n`);
+    if (fd !== undefined) perl.stdin.write(`${fd}\n`);
     return (await lines.next().finally(() => clearTimeout(late))).value as string | undefined;
   };
 }

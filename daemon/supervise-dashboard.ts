@@ -1,7 +1,5 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { text } from 'node:stream/consumers';
 import { pause, systemClock } from '../lib/clock.ts';
+import { startProcess } from '../lib/process.ts';
 import { background, type Report } from '../lib/report.ts';
 import type { Config } from './config.ts';
 
@@ -9,7 +7,6 @@ import type { Config } from './config.ts';
 const pausesMs = [1_000, 5_000, 30_000] as const;
 /** After this time, the pauses start from the first one again, ms. */
 const soundMs = 60_000;
-const textMax = 1_000;
 
 export const tokenFileOf = ({ stateDir }: Pick<Config, 'stateDir'>): string =>
   `${stateDir}/dashboard-token`;
@@ -51,22 +48,21 @@ async function keepRunning(
     const error = await runOnce(args, scope);
     if (scope.aborted) return;
     if (performance.now() - began > soundMs) tries = 0;
-    log('dashboard_ended', { error: error.slice(-textMax) }, 'warn');
+    log('dashboard_ended', { error }, 'warn');
     await pause(systemClock, pausesMs[Math.min(tries, pausesMs.length - 1)] ?? 0, scope);
   }
 }
 
 /** Resolves with its error output. Never rejects. */
 async function runOnce(args: readonly string[], scope: AbortSignal): Promise<string> {
-  // the IPC channel ends the child with this process
-  const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
   try {
-    const child = spawn(process.execPath, args, { stdio: [...stdio], signal: scope });
-    const [written] = await Promise.all([
-      text(child.stderr as NodeJS.ReadableStream),
-      once(child, 'exit'),
-    ]);
-    return written.trim();
+    const { ended } = startProcess([process.execPath, ...args], {
+      // the IPC channel ends the child with this process
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      scope,
+      killSignal: 'SIGTERM',
+    });
+    return (await ended).stderr;
   } catch (error) {
     return String(error);
   }

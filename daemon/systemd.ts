@@ -1,5 +1,5 @@
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { runProcess } from '../lib/process.ts';
 
 const limitMs = 1_000;
 
@@ -7,13 +7,12 @@ const limitMs = 1_000;
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
 /** Whether systemd is shutting this machine down. False without systemd, as in a container, and then no program is started. */
-export const isShuttingDown = (
+export const isShuttingDown = async (
   systemctl = 'systemctl',
   isManaged = hasSystemd(),
 ): Promise<boolean> =>
-  new Promise((resolve) => {
-    if (!isManaged) return resolve(false);
-    execFile(systemctl, ['is-system-running'], { timeout: limitMs }, (_, stdout) =>
-      resolve(stdout.trim() === 'stopping'),
-    );
-  });
+  isManaged &&
+  runProcess([systemctl, 'is-system-running'], { timeoutMs: limitMs }).then(
+    ({ stdout }) => stdout.trim() === 'stopping',
+    () => false,
+  );

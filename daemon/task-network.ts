@@ -1,8 +1,8 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
+import { failureOf, startProcess } from '../lib/process.ts';
 import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
 import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 
@@ -60,27 +60,14 @@ export async function connectFrom(
 ): Promise<Duplex> {
   const { namespace, resolvConf } = await taskSandbox(engineSocket, taskId);
   const nameservers = nameserversIn(await readFile(resolvConf, 'utf8').catch(() => ''));
-  const child = spawn(
-    'nsenter',
-    [
-      `--net=${namespace}`,
-      '--',
-      process.execPath,
-      '--eval',
-      relay,
-      '--',
-      host === 'localhost' ? '127.0.0.1' : host,
-      String(port),
-      ...nameservers,
-    ],
-    { stdio: 'pipe', signal, killSignal: 'SIGKILL' },
-  );
-  // `once` rejects with the first error; an end by the signal may be another one
-  child.on('error', () => undefined);
-  const [said] = (await Promise.race([once(child.stderr, 'data'), once(child, 'close')])) as [
-    Buffer | number | null,
-  ];
-  if (String(said) !== 'connected') throw new Error(String(said).trim());
+  const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', relay, '--'];
+  const address = [host === 'localhost' ? '127.0.0.1' : host, String(port)];
+  const child = startProcess([...node, ...address, ...nameservers], { scope: signal });
+  const said = await Promise.race([
+    once(child.stderr, 'data').then(String),
+    child.ended.then(failureOf),
+  ]);
+  if (said !== 'connected') throw new Error(said.trim());
   const socket = Duplex.from({ readable: child.stdout, writable: child.stdin });
   return socket.on('close', () => child.kill('SIGKILL'));
 }

@@ -14,6 +14,8 @@ export interface ProcessOptions
   readonly isBound?: boolean;
   /** The number of characters to keep from the end of the error output. */
   readonly stderrMax?: number;
+  /** Kills the process as soon as its error output matches, and ignores the rest. */
+  readonly giveUpOn?: RegExp | undefined;
 }
 
 export interface Exit {
@@ -35,27 +37,51 @@ export type Child = ChildProcessWithoutNullStreams & {
 
 const outputMax = 64 * 2 ** 20;
 
+/** The end of a text that arrives in pieces. */
+export class Tail {
+  readonly #max: number;
+  #text = '';
+
+  constructor(max = 1_000) {
+    this.#max = max;
+  }
+
+  add(piece: string): void {
+    this.#text = (this.#text + piece).slice(-this.#max - 1);
+  }
+
+  get text(): string {
+    // a part of a word could be the end of a URL's password
+    return (this.#text.length > this.#max ? this.#text.replace(/^\S*/, '…') : this.#text).trim();
+  }
+}
+
 /** Throws if the scope has ended. */
 export function startProcess(
   command: readonly string[],
-  { scope, timeoutMs, isBound, stderrMax = 1_000, ...options }: ProcessOptions = {},
+  { scope, timeoutMs, isBound, stderrMax, giveUpOn, ...options }: ProcessOptions = {},
 ): Child {
   scope?.throwIfAborted();
   const [program = '', ...args] = isBound ? boundCommand(command, process.pid) : command;
   const child = spawn(program, args, options);
   // the exit code explains a broken pipe
-  for (const emitter of [child, ...child.stdio]) emitter?.on('error', () => undefined);
-  let said = '';
+  for (const emitter of [child, ...(child.stdio ?? [])]) emitter?.on('error', () => undefined);
+  const kill = (): void => {
+    child.kill(options.killSignal ?? 'SIGKILL');
+    // its own children may keep the pipe open
+    child.stdout?.destroy();
+  };
+  const said = new Tail(stderrMax);
   child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
-    said = (said + chunk).slice(-stderrMax - 1);
+    if (giveUpOn?.test(said.text)) return;
+    said.add(chunk);
+    if (giveUpOn?.test(said.text)) kill();
   });
-  const kill = (): boolean => child.kill(options.killSignal ?? 'SIGKILL');
   let isTimedOut = false;
   const expire = (): void => {
     isTimedOut = true;
     kill();
-    // its own children may keep the pipes open
-    for (const stream of child.stdio) stream?.destroy();
+    child.stderr?.destroy();
   };
   const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
   child.once('close', () => clearTimeout(timer));
@@ -64,9 +90,7 @@ export function startProcess(
     .finally(() => scope?.removeEventListener('abort', kill))
     .then((): Exit => {
       scope?.throwIfAborted();
-      // a part of a word could be the end of a URL's password
-      const stderr = (said.length > stderrMax ? said.replace(/^\S*/, '…') : said).trim();
-      return { code: child.exitCode, signal: child.signalCode, stderr, isTimedOut };
+      return { code: child.exitCode, signal: child.signalCode, stderr: said.text, isTimedOut };
     });
   ended.catch(() => undefined);
   return Object.assign(child as ChildProcessWithoutNullStreams, { ended });

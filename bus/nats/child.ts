@@ -1,14 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { boundCommand } from '../../lib/bound-command.ts';
 import { replaceFile } from '../durable-file.ts';
 import { ServerError } from './errors.ts';
-
-export interface ServerExit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
 
 /** Identifies a process: its ID alone could be reused. `start` is in ticks since boot. */
 interface ProcessId {
@@ -19,21 +12,6 @@ interface ProcessId {
 interface ServerRecord {
   readonly server: ProcessId;
   readonly daemon: ProcessId;
-}
-
-/** Starts a program that dies with this process. In its own session it gets no signals of a terminal. */
-export function spawnBound(
-  command: readonly string[],
-  env: Readonly<Record<string, string>>,
-): ChildProcess {
-  const [program, ...args] = boundCommand(command, process.pid);
-  return spawn(program, args, {
-    // To find the programs; nothing else of the environment is passed on.
-    env: { PATH: process.env['PATH'] ?? '', ...env },
-    cwd: '/',
-    stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
-  });
 }
 
 /** Saves the started process, for `clearStale` of a later daemon. */

@@ -1,4 +1,3 @@
-import type { ChildProcess } from 'node:child_process';
 import { createHmac, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -6,9 +5,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Latch, Queue } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
+import { type Child, type Exit, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { replaceFile } from '../durable-file.ts';
-import { clearStale, recordChild, type ServerExit, spawnBound } from './child.ts';
+import { clearStale, recordChild } from './child.ts';
 import {
   type ClusterOptions,
   type ConfigOptions,
@@ -23,6 +23,7 @@ import { connectLink, type NatsLink } from './link.ts';
 import type { OwnUsers } from './users.ts';
 
 export type { ClusterOptions, WebSocketOptions } from './config.ts';
+type ServerExit = Pick<Exit, 'code' | 'signal'>;
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 export interface ServerOptions extends Omit<ConfigOptions, 'serverName' | 'tlsFiles' | 'users'> {
@@ -94,7 +95,7 @@ export class NatsServer {
   readonly exited: Promise<ServerExit>;
   readonly #storeLost = new Latch();
   readonly #removed = new Latch();
-  readonly #process: ChildProcess;
+  readonly #process: Child;
   readonly #files: Files;
   /** The options with which the server runs. */
   #options: ServerOptions;
@@ -109,21 +110,23 @@ export class NatsServer {
     this.address = localAddress(options);
     this.#files = files;
     this.#options = options;
-    const env = { [storeKeyVariable]: storeKeyValue(options.storeKey) };
-    this.#process = spawnBound([options.binary, '-c', files.config], env);
-    this.#readLines(options.logger);
-    this.exited = new Promise((resolve) => {
-      const end = (exit: ServerExit): void => {
-        this.#ended = true;
-        resolve(exit);
-      };
-      this.#process.once('error', (error) => {
-        this.#complaint = error.message;
-        end({ code: null, signal: null });
-      });
-      // 'close' follows the last line of output
-      this.#process.once('close', (code, signal) => end({ code, signal }));
+    this.#process = startProcess([options.binary, '-c', files.config], {
+      env: { PATH: process.env['PATH'], [storeKeyVariable]: storeKeyValue(options.storeKey) },
+      cwd: '/',
+      isBound: true,
+      // in its own session it gets no signals of a terminal
+      detached: true,
     });
+    this.#readLines(options.logger);
+    this.exited = this.#process.ended
+      .catch((error: Error) => {
+        this.#complaint = error.message;
+        return { code: null, signal: null };
+      })
+      .then(({ code, signal }) => {
+        this.#ended = true;
+        return { code, signal };
+      });
   }
 
   get pid(): number {
@@ -218,7 +221,6 @@ export class NatsServer {
 
   #readLines(logger: ServerOptions['logger']): void {
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
-      if (stream === null) continue;
       createInterface({ input: stream }).on('line', (line) => {
         const { level: told, text } = parseLine(line);
         const isExpected = text.startsWith(pinsInstead) || text.includes(takenOut);

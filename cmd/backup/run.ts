@@ -53,7 +53,7 @@ export async function restore(
 ): Promise<string> {
   const config = readConfig(command);
   const sealed = readFileSync(file);
-  const release = claimDirectory('state-dir', config.stateDir);
+  const release = await claimDirectory('state-dir', config.stateDir);
   try {
     const files = new NodeFiles(config.stateDir);
     const addresses = await prepareRestore(files, config);

@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process';
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,6 +10,7 @@ import { actorLog, createLogger } from '../../daemon/log.ts';
 import { Daemon } from '../../client/daemon.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
+import { startProcess } from '../../lib/process.ts';
 
 export interface DashboardFlags {
   readonly host?: string;
@@ -116,7 +116,5 @@ async function start(
 function openBrowser(address: string): void {
   const isMac = process.platform === 'darwin';
   if (!isMac && !process.env['DISPLAY'] && !process.env['WAYLAND_DISPLAY']) return;
-  spawn(isMac ? 'open' : 'xdg-open', [address], { stdio: 'ignore', detached: true })
-    .on('error', () => undefined)
-    .unref();
+  startProcess([isMac ? 'open' : 'xdg-open', address], { stdio: 'ignore', detached: true }).unref();
 }

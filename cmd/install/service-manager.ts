@@ -1,14 +1,12 @@
-import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { promisify } from 'node:util';
 import { sync as writeFile } from 'write-file-atomic';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { askJson, socketHost } from '../../client/ask-daemon.ts';
+import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
-const run = promisify(execFile);
 /** Limit for an engine with many containers, ms. */
 const limitsMs = { systemctl: 180_000, answer: 60_000, retry: 250 } as const;
 
@@ -19,6 +17,17 @@ function remove(path: string): void {
   if (dir.endsWith('.d') && existsSync(dir) && readdirSync(dir).length === 0) rmdirSync(dir);
 }
 
+export async function systemctl(...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await runProcess(['systemctl', ...args], {
+    timeoutMs: limitsMs.systemctl,
+    env: { ...process.env, LC_ALL: 'C' },
+    // in a separate session: Ctrl-C must only reach this command, which then undoes its work
+    detached: true,
+  });
+  if (code !== 0) throw new Error(`systemctl ${args.join(' ')}: ${stderr || 'no answer'}`);
+  return stdout;
+}
+
 /** @param isAgreed answers every question with yes */
 export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   read: (path) => (existsSync(path) ? readFileSync(path, 'utf8') : ''),
@@ -27,18 +36,7 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
     mkdirSync(dirname(path), { recursive: true });
     writeFile(path, text);
   },
-  async systemctl(...args) {
-    const options = { timeout: limitsMs.systemctl, env: { ...process.env, LC_ALL: 'C' } };
-    try {
-      // in a separate session: Ctrl-C must only reach this command, which then undoes its work
-      return (await run('setsid', ['--wait', 'systemctl', ...args], options)).stdout;
-    } catch (error) {
-      const { stderr = '' } = error as { stderr?: string };
-      throw new Error(`systemctl ${args.join(' ')}: ${stderr.trim() || 'no answer'}`, {
-        cause: error,
-      });
-    }
-  },
+  systemctl,
   commandOf: (pid) => {
     const file = `/proc/${pid}/cmdline`;
     return existsSync(file) ? readFileSync(file, 'utf8').replaceAll('\0', ' ') : '';

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -8,6 +7,7 @@ import { filtered } from '../../domain/model/docker-api.ts';
 import { askHost, askJson, socketHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
+import { systemctl } from './service-manager.ts';
 import { unitFile } from './take-socket.ts';
 
 interface Options {
@@ -46,7 +46,7 @@ async function uninstall({ containers, state, engine }: Options): Promise<string
       'natswarm is serving the Docker socket; run `natswarm install --return-socket` first',
     );
   const socket = engine.replace(/^unix:\/\//, '');
-  removeService();
+  await removeService();
   if ((containers === true || state === true) && (await answers(ownSocket)))
     throw new Error(
       `${ownSocket} is served by a daemon that deploy/install did not start; stop it and try again`,
@@ -74,15 +74,15 @@ function empty(dir: string): void {
   say(`removed the contents of ${dir}`);
 }
 
-function removeService(): void {
+async function removeService(): Promise<void> {
   const files = unitFiles.filter((file) => existsSync(file));
   if (files.length === 0) return;
   if (hasSystemd()) {
     say('stopping natswarm; containers keep running');
-    execFileSync('systemctl', ['--quiet', 'disable', '--now', ...units], { stdio: 'inherit' });
+    await systemctl('--quiet', 'disable', '--now', ...units);
   }
   for (const file of [...files, ownSocket]) remove(file);
-  if (hasSystemd()) execFileSync('systemctl', ['daemon-reload']);
+  if (hasSystemd()) await systemctl('daemon-reload');
 }
 
 const answers = (socketPath: string): Promise<boolean> =>

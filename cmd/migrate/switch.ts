@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
+import { runProcess } from '../../lib/process.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
@@ -49,7 +49,7 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
     await leave(old, { Name, Swarm }, rest.isForced);
   }
   const ask = asker(natswarm);
-  startDaemon();
+  await startDaemon();
   const info = await waitFor(`natswarm daemon at ${natswarm.url} (start it now)`, () =>
     ask<ApiInfo>('GET', '/info').catch(() => undefined),
   );
@@ -204,8 +204,8 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
 }
 
 /** The daemon ends while the engine has its own swarm, and systemd stops restarting it after a few attempts. */
-function startDaemon(): void {
+async function startDaemon(): Promise<void> {
   if (!hasSystemd()) return;
   for (const verb of ['reset-failed', 'start'])
-    spawnSync('systemctl', [verb, 'natswarm.service'], { stdio: 'ignore' });
+    await runProcess(['systemctl', verb, 'natswarm.service']).catch(() => undefined);
 }

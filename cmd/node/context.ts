@@ -1,17 +1,16 @@
-import { spawn } from 'node:child_process';
 import { defaultSocket } from '../../client/host.ts';
-import { type Outcome, outcomeOf } from '../../client/ssh.ts';
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
+import { type Outcome, runProcess } from '../../lib/process.ts';
 import { progress } from '../migrate/ask.ts';
 
 const dockerContext = (...args: readonly string[]): Promise<Outcome> =>
-  outcomeOf(spawn('docker', ['context', ...args])).catch(() => {
+  runProcess(['docker', 'context', ...args]).catch(() => {
     throw new Error('--init needs the docker CLI on this machine to create a context; install it');
   });
 
 async function change(...args: readonly string[]): Promise<void> {
   const { code, stderr } = await dockerContext(...args);
-  if (code !== 0) throw new Error(`docker context ${args[0]} failed: ${stderr.trim()}`);
+  if (code !== 0) throw new Error(`docker context ${args[0]} failed: ${stderr}`);
 }
 
 /** Checks that a manager can get a Docker context. The returned function creates and selects it. */

@@ -1,5 +1,6 @@
 import { readPassword } from '../confirm.ts';
-import { type Child, outcomeOf, type SshConnection } from '../../client/ssh.ts';
+import { outcomeOf, type SshConnection } from '../../client/ssh.ts';
+import type { Child } from '../../lib/process.ts';
 
 export type Start = (argv: readonly string[]) => Child;
 

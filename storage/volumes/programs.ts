@@ -1,10 +1,8 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
-import { boundCommand } from '../../lib/bound-command.ts';
+import { type Exit, failureOf, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { type Sandbox, sandboxed } from './sandbox.ts';
 
@@ -30,54 +28,36 @@ export interface Launched {
   readonly done: Promise<void>;
 }
 
-const errorBytesMax = 1_000;
+/** Throws unless the exit code is 0 or `tolerated`. */
+export function requireSuccess(name: string, exit: Exit, tolerated = 0): void {
+  if (exit.code !== 0 && exit.code !== tolerated) throw failure(name, exit);
+}
+
+const failure = (name: string, exit: Exit): Error =>
+  new Error(`${name} failed: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`);
 
 /** Starts a program that ends with the scope, and with this process. */
 export function launch(
   command: readonly string[],
-  { scope, cwd, env, name = command[0], tolerated = 0, giveUpOn, sandbox }: LaunchOptions,
+  { scope, cwd, env, name = command[0] ?? '', tolerated, giveUpOn, sandbox }: LaunchOptions,
 ): Launched {
-  scope.throwIfAborted();
-  const [program, ...args] = boundCommand(
-    sandbox ? sandboxed(command, sandbox) : command,
-    process.pid,
-  );
-  const child = spawn(program, args, {
+  const child = startProcess(sandbox ? sandboxed(command, sandbox) : command, {
     cwd,
     env: { PATH: process.env['PATH'], ...env },
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
+    scope,
+    isBound: true,
+    giveUpOn,
   });
-  const channel = child.stdio[3] as Socket;
-  const kill = (): void => {
-    child.kill('SIGKILL');
-    child.stdout.destroy();
-    stdout.end();
-  };
-  const stdout = child.stdout.pipe(new PassThrough());
-  scope.addEventListener('abort', kill);
-  let said = '';
-  let hasGivenUp = false;
-  child.stderr.on('data', (chunk: Buffer) => {
-    if (hasGivenUp) return;
-    said = (said + chunk.toString()).slice(-errorBytesMax - 1);
-    hasGivenUp = giveUpOn?.test(said) ?? false;
-    if (hasGivenUp) kill();
-  });
-  // the exit code explains a broken pipe
-  for (const stream of [child.stdin, channel, stdout]) stream.on('error', () => undefined);
-  const done = Promise.all([once(child, 'exit'), once(child.stderr, 'close')]).then(([[code]]) => {
-    scope.removeEventListener('abort', kill);
-    scope.throwIfAborted();
-    if (!hasGivenUp && (code === 0 || code === tolerated)) return;
-    // a part of a line could be the end of a URL's password
-    const tail = said.length > errorBytesMax ? said.replace(/^\S*/, '…') : said;
-    throw new Error(
-      `${name} failed: ${tail.trim().replaceAll(/\s+/g, ' ') || `exit code ${String(code)}`}`,
-    );
+  const stdout = child.stdout.pipe(new PassThrough()).on('error', () => undefined);
+  child.stdout.on('close', () => child.stdout.readableEnded || stdout.end());
+  const done = child.ended.then((exit) => {
+    if (giveUpOn?.test(exit.stderr)) throw failure(name, exit);
+    requireSuccess(name, exit, tolerated);
   });
   // callers may read the output first
   done.catch(() => undefined);
-  return { stdin: child.stdin, stdout, channel, done };
+  return { stdin: child.stdin, stdout, channel: child.stdio[3] as Socket, done };
 }
 
 export async function outputOf(

@@ -12,31 +12,31 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true }));
 
-test('a directory is made for its owner alone', () => {
+test('a directory is made for its owner alone', async () => {
   const dir = join(base, 'a', 'b');
-  claimDirectory('state-dir', dir)();
+  (await claimDirectory('state-dir', dir))();
   expect(statSync(dir).mode & 0o777).toBe(0o700);
 });
 
-test('one daemon has it at a time', () => {
-  const release = claimDirectory('state-dir', base);
-  expect(() => claimDirectory('state-dir', base)).toThrow(
+test('one daemon has it at a time', async () => {
+  const release = await claimDirectory('state-dir', base);
+  await expect(claimDirectory('state-dir', base)).rejects.toThrow(
     `--state-dir ${base} is in use by another natswarm daemon`,
   );
   release();
-  claimDirectory('state-dir', base)();
+  (await claimDirectory('state-dir', base))();
 });
 
 test('one that was just ended may have it for a moment still', async () => {
   const holder = spawn('flock', [base, 'sh', '-c', 'echo held; sleep 0.2']);
   await once(holder.stdout, 'data');
-  claimDirectory('state-dir', base)();
+  (await claimDirectory('state-dir', base))();
 });
 
-test('what cannot be used is told with its setting', () => {
+test('what cannot be used is told with its setting', async () => {
   const file = join(base, 'file');
   writeFileSync(file, '');
-  expect(() => claimDirectory('run-dir', file)).toThrow(
+  await expect(claimDirectory('run-dir', file)).rejects.toThrow(
     new RegExp(`^cannot use --run-dir ${file}: ${file} is not a directory$`),
   );
 });
@@ -46,13 +46,13 @@ test.each([
   ['/proc/natswarm/below', 'files cannot be created there'],
   ['/proc', 'files cannot be created there'],
   ['/sys/natswarm', 'operation not permitted'],
-])('%s cannot hold anything, and that is said at once', (dir, why) => {
-  expect(() => claimDirectory('state-dir', dir)).toThrow(
+])('%s cannot hold anything, and that is said at once', async (dir, why) => {
+  await expect(claimDirectory('state-dir', dir)).rejects.toThrow(
     new RegExp(`^cannot use --state-dir ${dir}: (${why}|permission denied|read-only file system)$`),
   );
 });
 
-test('nothing is left of the look at a directory', () => {
-  claimDirectory('state-dir', base)();
+test('nothing is left of the look at a directory', async () => {
+  (await claimDirectory('state-dir', base))();
   expect(readdirSync(base)).toEqual([]);
 });

@@ -25,6 +25,12 @@ test('only the end of the error output is kept, without a part of a word', async
   expect((await ended).stderr).toBe('… failed');
 });
 
+test('a program is killed at the error output that it should not get past', async () => {
+  const command = sh('echo refused >&2; exec sleep 300');
+  const outcome = await runProcess(command, { giveUpOn: /refused/ });
+  expect(outcome).toMatchObject({ signal: 'SIGKILL', stderr: 'refused' });
+});
+
 test('endless output kills the program', async () => {
   await expect(runProcess(['yes'])).rejects.toThrow('the output of yes is too long');
 });
