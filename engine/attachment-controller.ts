@@ -14,6 +14,7 @@ import type { Task } from '../domain/model/objects.ts';
 import { shortIdOf } from '../domain/model/container-id.ts';
 import { attachmentLabel } from '../domain/network/stand-in.ts';
 import { localNetworks } from '../domain/spec/networks.ts';
+import { backoffMs } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 
 interface Place {
@@ -30,7 +31,6 @@ interface Engine {
 
 /** Interval at which the engine is checked for the container, and how long a new one may take to appear, ms. */
 const lookMs = 2_000;
-const firstLookMs = 100;
 const comesMs = 60_000;
 
 /**
@@ -66,10 +66,10 @@ export class AttachmentController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
     const end = this.#engine.clock.now() + comesMs;
     // short at first, or a container that comes and goes quickly would be missed
-    for (let pauseMs = firstLookMs; this.#engine.clock.now() < end; pauseMs *= 2) {
+    for (let looks = 1; this.#engine.clock.now() < end; looks++) {
       const [place] = await this.#places(scope);
       if (place !== undefined) return runOf(place).container;
-      await this.#pause(scope, Math.min(pauseMs, lookMs));
+      await this.#pause(scope, backoffMs({ firstMs: 100, maxMs: lookMs }, looks));
     }
     throw new EngineError('no container uses the address', false);
   }

@@ -2,13 +2,13 @@ import type Docker from 'dockerode';
 import { abortedError, type EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { entryIn } from '../domain/maps.ts';
+import { backoffMs } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { linesOf } from '../lib/lines.ts';
 import { background, type Report } from '../lib/report.ts';
 import { swarmLabels } from './docker-config.ts';
 
-const reconnectMinMs = 50;
-const reconnectMaxMs = 2_000;
+const reconnect = { firstMs: 50, maxMs: 2_000 } as const;
 
 const filters = JSON.stringify({
   type: ['container'],
@@ -92,17 +92,16 @@ export class EngineEvents {
 
   /** Never rejects. Ends with the executor's scope, or when the stream breaks without waiters. */
   async #run(): Promise<void> {
-    let delayMs = reconnectMinMs;
+    let failures = 0;
     do {
       try {
         await this.#follow(() => {
-          delayMs = reconnectMinMs;
+          failures = 0;
         });
       } catch {
         // the engine is away; waiters continue
       }
-      await pause(this.#clock, delayMs, this.#scope);
-      delayMs = Math.min(delayMs * 2, reconnectMaxMs);
+      await pause(this.#clock, backoffMs(reconnect, ++failures), this.#scope);
     } while (this.#waiters.size > 0 && !this.#scope.aborted);
     this.#isOpen = false;
     if (this.#scope.aborted) for (const waiter of this.#all()) waiter.fail(abortedError());

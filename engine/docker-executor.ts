@@ -21,7 +21,7 @@ import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
 import { type BackupPlan, backupPlanOf } from '../domain/spec/backup-labels.ts';
-import { Queue } from '../lib/async.ts';
+import { backoffMs, Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
 import { firstToEnd } from '../lib/scopes.ts';
@@ -49,8 +49,7 @@ import { EngineClient } from './engine-client.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
 
-const readyMinMs = 50;
-const readyMaxMs = 1_000;
+const readyRetry = { firstMs: 50, maxMs: 1_000 } as const;
 const pingMs = 2_000;
 
 export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
@@ -201,13 +200,13 @@ class DockerExecutor implements Executor {
   }
 
   async ready(scope: AbortSignal): Promise<void> {
-    for (let delayMs = readyMinMs; ; delayMs = Math.min(delayMs * 2, readyMaxMs)) {
+    for (let failures = 1; ; failures++) {
       if (scope.aborted) throw abortedError();
       try {
         return await this.check(firstToEnd([scope, timeoutSignal(pingMs)]));
       } catch {
         // not ready yet
-        await pause(systemClock, delayMs, scope);
+        await pause(systemClock, backoffMs(readyRetry, failures), scope);
       }
     }
   }

@@ -124,14 +124,20 @@ export class Rounds<T> {
 export interface Backoff {
   readonly firstMs: number;
   readonly maxMs: number;
+  /** By default 2. */
+  readonly factor?: number;
 }
 
 /**
- * The pause before another attempt: none without a failure, then doubled with each failure in a row up to the maximum.
+ * The pause before another attempt: none without a failure, then multiplied with each failure in a row up to the maximum.
  * @param random 0 ≤ x < 1 spreads it over its upper half; left out, the pause is whole
  */
-export const backoffMs = ({ firstMs, maxMs }: Backoff, failures: number, random = 1): number =>
-  failures <= 0 ? 0 : Math.min(maxMs, firstMs * 2 ** (failures - 1)) * (0.5 + random / 2);
+export const backoffMs = (
+  { firstMs, maxMs, factor = 2 }: Backoff,
+  failures: number,
+  random = 1,
+): number =>
+  failures <= 0 ? 0 : Math.min(maxMs, firstMs * factor ** (failures - 1)) * (0.5 + random / 2);
 
 /** The pause before another look at something that may be back at any moment: it adds a small part to the time waited so far. */
 export const pollMs = ({ firstMs, maxMs }: Backoff, waitedMs: number): number =>

@@ -1,3 +1,4 @@
+import { backoffMs } from './async.ts';
 import type { Report } from './report.ts';
 
 export interface ThrottleOptions {
@@ -52,13 +53,13 @@ export class Throttle {
 
 interface Attempts {
   nextAt: number;
-  pauseMs: number;
+  reports: number;
   /** The number held back since the last report. */
   held: number;
 }
 
 /** First and longest pause between two reports of one repeated attempt, ms. */
-const tellMs = { least: 1_000, max: 60_000 } as const;
+const pauses = { firstMs: 1_000, maxMs: 60_000 } as const;
 /** Number of separate series; all further attempts share one. */
 const seriesMax = 256;
 
@@ -70,12 +71,8 @@ export class Repeats {
   pass(name: string, nowMs: number): number | undefined {
     const key = this.#series.has(name) || this.#series.size < seriesMax ? name : '';
     const known = this.#series.get(key);
-    if (known === undefined || nowMs > known.nextAt + 2 * tellMs.max) {
-      this.#series.set(key, {
-        nextAt: nowMs + tellMs.least,
-        pauseMs: tellMs.least,
-        held: 0,
-      });
+    if (known === undefined || nowMs > known.nextAt + 2 * pauses.maxMs) {
+      this.#series.set(key, { nextAt: nowMs + pauses.firstMs, reports: 1, held: 0 });
       return 0;
     }
     if (nowMs < known.nextAt) {
@@ -83,8 +80,7 @@ export class Repeats {
       return undefined;
     }
     const { held } = known;
-    known.pauseMs = Math.min(tellMs.max, 2 * known.pauseMs);
-    known.nextAt = nowMs + known.pauseMs;
+    known.nextAt = nowMs + backoffMs(pauses, ++known.reports);
     known.held = 0;
     return held;
   }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { requestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
@@ -20,8 +21,7 @@ export interface ClientCertificate {
 }
 
 const lookEveryMs = 6 * 3_600_000;
-/** Pause after a failure; doubled with each further one. */
-const retryMs = 60_000;
+const retry = { firstMs: 120_000, maxMs: lookEveryMs } as const;
 
 /**
  * Checks after each connection, and every few hours, whether the client needs a new certificate, and gets it. A rotation of the cluster's
@@ -45,7 +45,7 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
     );
     // it may have been closed meanwhile
     if (end.signal.aborted) return;
-    const waitMs = failures === 0 ? lookEveryMs : Math.min(lookEveryMs, retryMs * 2 ** failures);
+    const waitMs = failures === 0 ? lookEveryMs : backoffMs(retry, failures);
     await pause(systemClock, waitMs, wake.signal);
   }
 }

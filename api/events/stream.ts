@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { limits } from '../../domain/limits.ts';
+import { backoffMs } from '../../lib/async.ts';
 import { aborted, pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { Deps } from '../call.ts';
@@ -25,8 +26,7 @@ export interface EventStreamOptions extends Pick<Deps, 'engine' | 'recorder' | '
   readonly cutOff: () => void;
 }
 
-const reconnectMsMin = 100;
-const reconnectMsMax = 5_000;
+const reconnect = { firstMs: 100, maxMs: 5_000 } as const;
 
 /** Docker's event stream: the engine's own events (scope `local`), if it runs, merged with the swarm's. */
 export class EventStream {
@@ -110,20 +110,16 @@ export class EventStream {
 
   async #followEngine(signal: AbortSignal): Promise<void> {
     const { engine } = this.#options;
-    for (
-      let delayMs = reconnectMsMin;
-      !signal.aborted;
-      delayMs = Math.min(delayMs * 2, reconnectMsMax)
-    ) {
+    for (let failures = 1; !signal.aborted; failures++) {
       try {
         const path = this.#path(this.#sent + 1n);
         const answer = await engine.fetch({ method: 'GET', path, signal });
-        if (answer.statusCode === 200) delayMs = reconnectMsMin;
+        if (answer.statusCode === 200) failures = 1;
         await this.#relay(answer);
       } catch {
         // away, or disconnected: the request continues where it stopped
       }
-      await pause(systemClock, delayMs, signal);
+      await pause(systemClock, backoffMs(reconnect, failures), signal);
     }
   }
 

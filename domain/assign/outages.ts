@@ -1,3 +1,4 @@
+import { backoffMs } from '../../lib/async.ts';
 import type { Node, Outage } from '../model/objects.ts';
 
 /** Outages within this time count for the flap cooldown, ms, and at most this many are kept. */
@@ -5,8 +6,7 @@ const flapWindowMs = 10 * 60_000;
 const outagesKept = 10;
 /** After more outages, a node that returns gets no new tasks for a while, which doubles each time. */
 const outagesTolerated = 2;
-const restMsMin = 15_000;
-const restMsMax = 240_000;
+const rest = { firstMs: 15_000, maxMs: 240_000 } as const;
 
 /** Nodes that are lost within this time are lost together, ms. */
 const massWindowMs = 60_000;
@@ -20,9 +20,7 @@ export const withOutage = (outages: readonly Outage[], last: Outage): readonly O
 /** The flap cooldown: how long a node that returns gets no new tasks, ms. */
 export function restMs(outages: readonly Outage[], now: number): number {
   const recent = outages.filter(({ at }) => at > now - flapWindowMs).length;
-  return recent <= outagesTolerated
-    ? 0
-    : Math.min(restMsMax, restMsMin * 2 ** (recent - outagesTolerated - 1));
+  return backoffMs(rest, recent - outagesTolerated);
 }
 
 /**

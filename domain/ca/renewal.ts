@@ -1,11 +1,12 @@
 /** When a node renews its certificate. */
+import { backoffMs } from '../../lib/async.ts';
 import type { NodeRole } from '../model/spec.ts';
 import type { IssuerId } from './ports.ts';
 
 /** How long before their issuance certificates become valid (swarm-compat §4.9), ms. */
 const backdateMs = 3_600_000;
 const lifeShare = { least: 0.5, most: 0.8, late: 0.9 } as const;
-const retryMs = { first: 5_000, most: 3_600_000 } as const;
+const retry = { firstMs: 5_000, maxMs: 3_600_000 } as const;
 
 export interface HeldCertificate {
   readonly notBefore: number;
@@ -68,10 +69,9 @@ export function renewalRetryAt(
   now: number,
   random: number,
 ): number {
-  const pause = Math.min(retryMs.first * 2 ** Math.max(0, failures - 1), retryMs.most);
-  const spread = pause * (1 - random / 2);
+  const spread = backoffMs(retry, Math.max(1, failures), 1 - random);
   const left = notAfter - now;
   return Math.round(
-    now + (left > 0 ? Math.min(spread, Math.max(retryMs.first, left / 2)) : spread),
+    now + (left > 0 ? Math.min(spread, Math.max(retry.firstMs, left / 2)) : spread),
   );
 }

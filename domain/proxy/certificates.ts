@@ -1,3 +1,4 @@
+import { backoffMs } from '../../lib/async.ts';
 import { limits } from '../limits.ts';
 import type { Dependency } from '../model/dependency.ts';
 import { type Domain, proxyId, type SiteCertificate } from '../model/proxy.ts';
@@ -24,7 +25,7 @@ const hour = 3_600_000;
 const waitMsMax = 7 * 24 * hour;
 
 /** 15 s, 1 min, 4 min and so on. Let's Encrypt allows five failed validations of a hostname in an hour. */
-const backoffMs = (attempts: number): number => Math.min(6 * hour, 15_000 * 4 ** (attempts - 1));
+const retry = { firstMs: 15_000, maxMs: 6 * hour, factor: 4 } as const;
 
 const renewalTime = ({ notBefore, notAfter }: SiteCertificate): number =>
   notAfter - (notAfter - notBefore) / 3;
@@ -90,7 +91,7 @@ function attempted(view: View, order: Order, now: number): Change {
   const attempts = compact({
     source,
     count: count + 1,
-    retryAt: now + backoffMs(count + 1),
+    retryAt: now + backoffMs(retry, count + 1),
     error,
   });
   return view.get('domain', id)
@@ -120,7 +121,10 @@ export function orderEnded(
   if (attempts === undefined) return [];
   const patch = { op: 'patch', kind: 'domain', id: order.host } as const;
   if ('error' in result) {
-    const waitMs = Math.max(backoffMs(attempts.count), Math.min(result.waitMs ?? 0, waitMsMax));
+    const waitMs = Math.max(
+      backoffMs(retry, attempts.count),
+      Math.min(result.waitMs ?? 0, waitMsMax),
+    );
     const error = printableLine(result.error.slice(0, limits.statusTextLengthMax));
     const isRateLimited = result.waitMs !== undefined;
     return [

@@ -1,4 +1,5 @@
 import { type ActorRefFrom, assign, fromCallback, fromPromise, setup } from 'xstate';
+import { backoffMs } from '../../../lib/async.ts';
 import type { Report } from '../../../lib/report.ts';
 import { inScope } from '../../../lib/scopes.ts';
 import { provided, providedCallback, providedStep } from '../../../supervisors/provided.ts';
@@ -183,7 +184,7 @@ export const leadershipLogic = (steps: LeadershipSteps): typeof leadershipMachin
     },
     guards: { isAlone: steps.isAlone, hears: () => steps.silenceMs() < termMs.silence },
     delays: {
-      backoff: ({ context }) => Math.min(2_000, 50 * 2 ** Math.min(context.failures, 6)),
+      backoff: ({ context }) => backoffMs({ firstMs: 50, maxMs: 2_000 }, context.failures + 1),
       silence: () => silenceLeft(steps.silenceMs()) + steps.random() * termMs.silenceJitter,
       hurry: () => steps.random() * hurryMsMax,
       succession: () => successionMs + steps.random() * hurryMsMax,

@@ -1,5 +1,6 @@
 import { Fault } from '../../../../domain/errors.ts';
 import type { JoinRequest } from '../../../../domain/members/requests.ts';
+import { backoffMs } from '../../../../lib/async.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import type { OwnAddresses } from '../../identity.ts';
 
@@ -8,7 +9,7 @@ export type JoinAttempt<T> = (addr: string, scope: AbortSignal) => Promise<T>;
 
 /** Attempts while a client waits, and the pauses between them, ms; as Docker's daemon has them. */
 const triesMin = 5;
-const pauseMs = { first: 2_000, max: 30_000 } as const;
+const retry = { firstMs: 2_000, maxMs: 30_000 } as const;
 
 /**
  * Repeats the request while no manager replies. While a client waits, it fails after `triesMin` attempts if the managers refuse
@@ -30,8 +31,7 @@ export async function persist<T>(
       if (isFinal || scope.aborted || (tries >= triesMin && isAwaited())) throw error;
       onFailure(error);
     }
-    const slower = 2 ** Math.max(0, tries - triesMin);
-    await pause(clock, Math.min(pauseMs.max, pauseMs.first * slower), scope);
+    await pause(clock, backoffMs(retry, Math.max(1, tries - triesMin + 1)), scope);
     scope.throwIfAborted();
   }
 }
