@@ -9,7 +9,7 @@ import { wireFault } from '../../bus/wire-fault.ts';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Report } from '../../lib/report.ts';
-import { boundConnections } from './connection-limit.ts';
+import { boundConnections } from '../../sockets/connection-limit.ts';
 import { answerJoin } from './join-routes.ts';
 import { readAtMost } from '../../domain/read-at-most.ts';
 

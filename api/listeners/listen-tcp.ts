@@ -3,7 +3,7 @@ import { createServer as createTlsServer, TLSSocket } from 'node:tls';
 import { limits } from '../../domain/limits.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { Report } from '../../lib/report.ts';
-import { boundConnections } from './connection-limit.ts';
+import { boundConnections } from '../../sockets/connection-limit.ts';
 import { forward } from './relay.ts';
 
 /** PEM. */

@@ -4,7 +4,7 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import { answerHead } from './answer-head.ts';
 import { hasBody, requestHeaders } from '../http/headers.ts';
 import { type BodyReader, bodyOf, ChunkedBody } from './hijack-body.ts';
-import { pump, reread, type Write } from './pump.ts';
+import { pump, reread, type Write } from '../../sockets/pump.ts';
 
 const download = /^\/(?:images\/(?:.+\/)?get|containers\/[^/]+\/(?:export|archive))$/s;
 const upload = /^(?:POST \/(?:images\/(?:load|create)|build)|PUT \/containers\/[^/]+\/archive)$/;

@@ -8,7 +8,7 @@ import { answerHeaders, hasOneLength, requestHeaders } from '../http/headers.ts'
 import { type BodyReader, bodyOf } from './hijack-body.ts';
 import { isOwnPath } from '../own-paths.ts';
 import { parseTarget } from '../http/path.ts';
-import { pump, reread, unread } from './pump.ts';
+import { pump, reread, unread } from '../../sockets/pump.ts';
 import { forwardPath, forwardToTask } from '../routes/forward.ts';
 import { containerPlace, mayBeTasks } from './task-containers.ts';
 import { splitVersion } from '../http/version.ts';

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import type { TLSSocket } from 'node:tls';
-import { boundConnections } from '../../api/listeners/connection-limit.ts';
+import { boundConnections } from '../../sockets/connection-limit.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { errorText } from '../../domain/errors.ts';

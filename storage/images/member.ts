@@ -1,7 +1,11 @@
-import type { TLSSocket } from 'node:tls';
+import type { OnReadOpts } from 'node:net';
+import { connect, type TLSSocket } from 'node:tls';
+import type { BusTls } from '../../bus/nats/dialer.ts';
 import { cachedRoots, pemEncode, readCertificate, verifyNodeCertificate } from '../../pki/mod.ts';
 
-type Connection = Pick<TLSSocket, 'getPeerCertificate'>;
+interface Connection {
+  getPeerCertificate(): { readonly raw?: Buffer };
+}
 
 /** Returns the node's ID for a certificate of the cluster that is a node's; undefined for programs and strangers. */
 export type MemberOf = (connection: Connection) => string | undefined;
@@ -19,8 +23,7 @@ export function memberReader(
     const at = now();
     const known = verified.get(connection);
     if (known !== undefined && known.from <= at && at <= known.until) return known.nodeId;
-    // Node's types omit that the certificate is empty without one
-    const { raw } = connection.getPeerCertificate() as { readonly raw?: Buffer };
+    const { raw } = connection.getPeerCertificate();
     if (raw === undefined) return undefined;
     const { clusterId = '' } = readCertificate(files.certificate('node'));
     const found = verifyNodeCertificate(pemEncode('CERTIFICATE', raw), roots(), clusterId, at);
@@ -29,4 +32,30 @@ export function memberReader(
     verified.set(connection, { nodeId, from: at, until: Math.min(at + verifiedMs, notAfterMs) });
     return nodeId;
   };
+}
+
+/** Connects to another node's image port. The handshake compares the node's ID in place of its address, so no other node gets data. */
+export function dialPeer(
+  { addr, port, nodeId }: { readonly addr: string; readonly port: number; readonly nodeId: string },
+  tls: BusTls,
+  memberOf: MemberOf,
+  onread?: OnReadOpts,
+): TLSSocket {
+  const checkServerIdentity = (_: string, certificate: { raw: Buffer }): Error | undefined => {
+    try {
+      if (memberOf({ getPeerCertificate: () => certificate }) === nodeId) return undefined;
+      return new Error('a different node responded at its address');
+    } catch (error) {
+      // thrown from here, it would end the daemon
+      return error as Error;
+    }
+  };
+  const options = {
+    ...tls,
+    host: addr.replaceAll(/[[\]]/g, ''),
+    port,
+    onread,
+    checkServerIdentity,
+  };
+  return connect(options).setNoDelay();
 }

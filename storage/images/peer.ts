@@ -1,7 +1,5 @@
 import { open } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
-import { Agent, request } from 'node:https';
-import { createSecureContext, type TLSSocket } from 'node:tls';
+import { Agent, type IncomingMessage, request } from 'node:http';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import type { ImageSource } from '../../domain/images/offer.ts';
 import type { PieceRun } from '../../domain/images/pieces.ts';
@@ -12,7 +10,7 @@ import { firstToEnd } from '../../lib/scopes.ts';
 import type { Blob } from './blob.ts';
 import { gathered, writeAt } from './gathered.ts';
 import { chunksHeader, piecesHeader } from './image-listener.ts';
-import type { MemberOf } from './member.ts';
+import { dialPeer, type MemberOf } from './member.ts';
 
 /** Limits of a request without a body, of a manifest, whose image may have to be exported first, and of some pieces, ms. */
 const patienceMs = { head: 10_000, manifest: 30_000, pieces: 120_000 } as const;
@@ -36,21 +34,11 @@ export class NotGiven extends Error {
 export class ImagePeer {
   /** As it was last offered. */
   source: ImageSource;
-  readonly #agent: Agent;
-  readonly #memberOf: MemberOf;
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: limits.imageFetchesMax * 2 });
 
   constructor(source: ImageSource, tls: BusTls, memberOf: MemberOf) {
     this.source = source;
-    this.#memberOf = memberOf;
-    this.#agent = new Agent({
-      secureContext: createSecureContext(tls),
-      keepAlive: true,
-      // a resumed session has no certificate to look at
-      maxCachedSessions: 0,
-      maxSockets: limits.imageFetchesMax * 2,
-      // `#open` compares the node's ID, whatever its address
-      checkServerIdentity: () => undefined,
-    });
+    this.#agent.createConnection = () => dialPeer(this.source, tls, memberOf);
   }
 
   manifest(scope: AbortSignal): Promise<Buffer> {
@@ -123,7 +111,7 @@ export class ImagePeer {
     scope: AbortSignal,
     range?: string,
   ): Promise<IncomingMessage> {
-    const { addr, port, id, ticket, nodeId } = this.source;
+    const { addr, port, id, ticket } = this.source;
     return new Promise((resolve, reject) => {
       const req = request(
         {
@@ -136,11 +124,7 @@ export class ImagePeer {
           headers: { authorization: `Bearer ${ticket}`, ...(range !== undefined && { range }) },
           signal: firstToEnd([scope, timeoutSignal(limitMs)]),
         },
-        (res) => {
-          if (this.#memberOf(res.socket as TLSSocket) === nodeId) return resolve(res);
-          res.destroy();
-          reject(new Error('a different node responded at its address'));
-        },
+        resolve,
       );
       req.on('error', reject);
       // others may have what it does not send

@@ -2,18 +2,17 @@ import { once } from 'node:events';
 import { get, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type OnReadOpts, Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
-import { connect, type TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import type { JobRun } from '../../actors/agent/ports/storage.ts';
-import { reread } from '../../api/proxy/pump.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import type { VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { isDataId } from '../../domain/spec/volume-labels.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
-import type { MemberOf } from '../images/member.ts';
+import { batchingPump, reread } from '../../sockets/pump.ts';
+import { dialPeer, type MemberOf } from '../images/member.ts';
 import { flushDisk, launch, type LaunchOptions, withPrograms } from './programs.ts';
-import { Relay } from './relay.ts';
 import {
   attributeRefused,
   copyingVolume,
@@ -131,7 +130,7 @@ async function sendFiles(socket: Socket, options: LaunchOptions): Promise<void> 
     // rsync's daemon insists on setting its groups
     { ...options, sandbox: { ...copyingVolume, capabilities: [...readingFiles, 'setgid'] } },
   );
-  const relay = new Relay(() => rsync, socket);
+  const relay = batchingPump(() => rsync, socket);
   const rsync: Socket = reread(channel, relay).on('error', () => undefined);
   options.scope.addEventListener('abort', () => rsync.destroy());
   socket.write(`HTTP/1.1 101 Switching Protocols\r\n${upgrade}`);
@@ -156,26 +155,19 @@ async function sendChanges(
 /** The connection ends with the scope. */
 async function connectPeer(
   { tls, memberOf }: PeerPorts,
-  { addr, port, nodeId }: Peer,
+  peer: Peer,
   scope: AbortSignal,
   onread?: OnReadOpts,
 ): Promise<TLSSocket> {
-  // the node's ID is compared in place of its address
-  const options = {
-    ...tls(),
-    host: addr,
-    port,
-    onread,
-    timeout: connectMs,
-    checkServerIdentity: () => undefined,
-  };
-  const socket = connect(options).on('error', () => undefined);
+  const socket = dialPeer(peer, tls(), memberOf, onread).setTimeout(connectMs);
+  socket.on('error', () => undefined);
   socket.on('timeout', () => socket.destroy(new Error('no response')));
   scope.addEventListener('abort', () => socket.destroy());
   await once(socket, 'secureConnect', { signal: scope }).catch((error: unknown) => {
-    throw new Error(`cannot reach the source at ${addr}, port ${port}/tcp: ${errorText(error)}`);
+    throw new Error(
+      `cannot reach the source at ${peer.addr}, port ${peer.port}/tcp: ${errorText(error)}`,
+    );
   });
-  if (memberOf(socket) !== nodeId) throw new Error(`another node responds at ${addr}`);
   return socket.setTimeout(silenceMs);
 }
 
@@ -247,12 +239,12 @@ async function receiveFiles(
     tolerated: isFinal ? 0 : vanished,
   });
   stdout.resume();
-  const relay = new Relay(() => socket, channel);
+  const relay = batchingPump(() => socket, channel);
   let head = '';
   const callback = (size: number, data: Uint8Array): boolean => {
     if (head !== '') return relay.callback(size, data);
     // the source sends the head as one TLS record
-    head = relay.buffer.toString('latin1', 0, size);
+    head = Buffer.from(data.subarray(0, size)).toString('latin1');
     channel.pipe(socket);
     return true;
   };

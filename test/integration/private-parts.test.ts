@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import type { Msg } from 'nats';
-import { pump, reread } from '../../api/proxy/pump.ts';
+import { pump, reread } from '../../sockets/pump.ts';
 import { socketOf } from '../../bus/nats/dialer.ts';
 import { TestBus } from '../support/nats.ts';
 

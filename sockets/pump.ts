@@ -1,27 +1,64 @@
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
-import { limits } from '../../domain/limits.ts';
+import { limits } from '../domain/limits.ts';
 
 /** Writes, and calls `sent` when the last of it has gone to the system. */
 export type Write = (data: Buffer, sent: () => void) => void;
 
-/** Forwards data through one reused buffer: one for each read would keep the garbage collector busy. */
+/**
+ * Forwards data through one reused buffer: one for each read would keep the garbage collector busy.
+ * @param pendingBytesMax reading pauses while more is unsent; only a `write` that copies the data may allow any
+ */
 export function pump(
   from: () => Socket,
   to: () => Socket,
   write: Write = (data, sent) => {
     to().write(data, sent);
   },
+  pendingBytesMax = 0,
 ): OnReadOpts & { readonly send: (data: Buffer) => boolean } {
   const buffer = Buffer.allocUnsafeSlow(limits.pumpBufferBytes);
   const resume = (): void => {
-    from().resume();
+    if (pendingBytesMax === 0 || to().writableLength <= pendingBytesMax) from().resume();
   };
   const send = (data: Buffer): boolean => {
     write(data, resume);
     // the buffer is free again when all of it was written
-    return to().destroyed || to().writableLength === 0;
+    return to().destroyed || to().writableLength <= pendingBytesMax;
   };
   return { buffer, callback: (size) => send(buffer.subarray(0, size)), send };
+}
+
+const slabBytes = 256 * 1_024;
+
+/**
+ * A pump from or to TLS. It copies the data, because a paused TLS socket still delivers what it has decrypted, and joins the records
+ * into large writes from recycled buffers. Call `flush` before ending `to`.
+ */
+export function batchingPump(
+  from: () => Socket,
+  to: Socket,
+): ReturnType<typeof pump> & { readonly flush: () => void } {
+  const spare: Buffer[] = [];
+  let slab: Buffer = Buffer.allocUnsafeSlow(slabBytes);
+  let length = 0;
+  let sent: () => void;
+  const flush = (): void => {
+    if (length === 0) return;
+    const full = slab;
+    to.write(full.subarray(0, length), () => {
+      spare.push(full);
+      sent();
+    });
+    slab = spare.pop() ?? Buffer.allocUnsafeSlow(slabBytes);
+    length = 0;
+  };
+  const write: Write = (data, resume) => {
+    sent = resume;
+    if (length + data.length > slabBytes) flush();
+    if (length === 0) setImmediate(flush);
+    length += data.copy(slab, length);
+  };
+  return { ...pump(from, () => to, write, 4 * slabBytes), flush };
 }
 
 /** Data that arrived before there was a reader. */
