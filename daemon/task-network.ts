@@ -69,5 +69,6 @@ export async function connectFrom(
   ]);
   if (said !== 'connected') throw new Error(said.trim());
   const socket = Duplex.from({ readable: child.stdout, writable: child.stdin });
-  return socket.on('close', () => child.kill('SIGKILL'));
+  // readers and writers receive the error
+  return socket.on('error', () => undefined).on('close', () => child.kill('SIGKILL'));
 }

@@ -22,6 +22,7 @@ import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
 import { tracer } from '../lib/tracer.ts';
 import { exitError } from '../actors/agent/task-status.ts';
+import { removeContainer } from './engine-containers.ts';
 import {
   containerBody,
   type ContainerBody,
@@ -166,7 +167,7 @@ export class DockerController implements Controller {
   async remove(scope: AbortSignal): Promise<void> {
     await this.#pending;
     if ((await this.#find(scope)) !== undefined) {
-      await removeContainer(this.#container(), scope);
+      await removeContainer(this.#shared, this.#id ?? containerName(this.#task), scope);
       this.#isNew = false;
     }
   }
@@ -379,12 +380,3 @@ export const containersWith = (
   scope: AbortSignal,
 ): Promise<readonly ContainerInfo[]> =>
   docker.listContainers({ all: true, filters: { label: [label] }, abortSignal: scope });
-
-/** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
-export async function removeContainer(container: Container, scope: AbortSignal): Promise<void> {
-  try {
-    await container.remove({ force: true, v: true, abortSignal: scope });
-  } catch (error) {
-    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
-  }
-}

@@ -49,6 +49,11 @@ export function replyError(status: number, body: string): EngineReply {
 export const hasStatus = (error: unknown, status: number): boolean =>
   error instanceof EngineReply && error.status === status;
 
+/** A rejection handler: undefined for an object that the engine does not have. */
+export function ifAbsent(error: unknown): undefined {
+  if (!hasStatus(error, 404)) throw error;
+}
+
 /** Only create reports this; a missing container is `No such container`. */
 export const isMissingImage = (error: unknown): error is EngineReply =>
   error instanceof EngineReply && error.status === 404 && /^no such image/i.test(error.message);

@@ -27,12 +27,7 @@ import type { Report } from '../lib/report.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { AttachmentController } from './attachment-controller.ts';
 import { swarmLabels } from './docker-config.ts';
-import {
-  containersWith,
-  DockerController,
-  removeContainer,
-  type Shared,
-} from './docker-controller.ts';
+import { containersWith, DockerController, type Shared } from './docker-controller.ts';
 import { EngineEvents } from './docker-events.ts';
 import {
   descriptionOf,
@@ -46,6 +41,7 @@ import { type ImageOptions, Images } from './docker-images.ts';
 import { containerLog } from './docker-logs.ts';
 import { followEvents } from './engine-changes.ts';
 import { EngineClient } from './engine-client.ts';
+import { removeContainer } from './engine-containers.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
 
@@ -170,7 +166,7 @@ class DockerExecutor implements Executor {
     await this.#plugins.release(taskId, scope);
     const { docker } = this.#client;
     for (const { Id } of await containersWith(docker, `${swarmLabels.taskId}=${taskId}`, scope))
-      await removeContainer(docker.getContainer(Id), scope);
+      await removeContainer(this.#client, Id, scope);
   }
 
   async *logs(

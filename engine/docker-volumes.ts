@@ -5,25 +5,39 @@ import type { Task } from '../domain/model/objects.ts';
 import type { Labels, Mount } from '../domain/model/spec.ts';
 import { sameData } from '../domain/same-data.ts';
 import { anonymousVolumeName, isVolumeName } from '../domain/spec/volume-labels.ts';
-import { hasStatus } from './docker-errors.ts';
+import { ifAbsent } from './docker-errors.ts';
+import type { EngineClient } from './engine-client.ts';
 import { isEmptyDir, readNote } from './volume-notes.ts';
 import { cleanTarget, previousVolumes, takeOver } from './volume-takeover.ts';
 
 export interface EngineVolume {
+  readonly Name: string;
   readonly Driver: string;
   readonly Mountpoint: string;
   readonly Labels: Labels | null;
   readonly Options: Labels | null;
 }
 
-export async function findVolume(docker: Docker, name: string): Promise<EngineVolume | undefined> {
-  try {
-    return await docker.getVolume(encodeURIComponent(name)).inspect();
-  } catch (error) {
-    if (hasStatus(error, 404)) return undefined;
-    throw error;
-  }
-}
+type Engine = Pick<EngineClient, 'docker'>;
+
+export const findVolume = ({ docker }: Engine, name: string): Promise<EngineVolume | undefined> =>
+  docker.getVolume(encodeURIComponent(name)).inspect().catch(ifAbsent);
+
+export const listVolumes = async (
+  { docker }: Engine,
+  label?: string,
+): Promise<readonly EngineVolume[]> =>
+  (await docker.listVolumes(label ? { filters: { label: [label] } } : {})).Volumes ?? [];
+
+/** Leaves an existing volume as it is. */
+export const createVolume = (
+  engine: EngineClient,
+  Name: string,
+  Labels: Labels,
+): Promise<unknown> => engine.post('/volumes/create', { Name, Labels });
+
+export const removeVolume = (engine: EngineClient, name: string): Promise<unknown> =>
+  engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch(ifAbsent);
 
 /** Any container that mounts a deleted volume makes the engine create an empty one, even `docker run` to look for the data. */
 async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
@@ -40,7 +54,7 @@ export async function checkTaskVolumes(
 ): Promise<readonly string[]> {
   const warnings: string[] = [];
   for (const { name, isRequired, dataId } of localVolumes) {
-    const volume = await findVolume(docker, name);
+    const volume = await findVolume({ docker }, name);
     if (volume && !(await isEmptyStandIn(volume, dataId))) continue;
     if (isRequired)
       throw new EngineError(
@@ -52,7 +66,7 @@ export async function checkTaskVolumes(
   for (const { Source, VolumeOptions } of mounts) {
     const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
     const found =
-      Source && wanted && (driver || 'local') === 'local' && (await findVolume(docker, Source));
+      Source && wanted && (driver || 'local') === 'local' && (await findVolume({ docker }, Source));
     if (found && !sameData(wanted, found.Options ?? {}))
       warnings.push(`volume ${Source} already exists with other options, which still apply`);
   }

@@ -1,7 +1,9 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { type ApiContainer, filtered, type ApiNetwork } from '../domain/model/docker-api.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import { EngineClient } from './engine-client.ts';
+import type { InspectedContainer } from './engine-containers.ts';
 
 /** What the daemon needs to know of its engine. Rejects if it does not answer. */
 export async function engineFacts(socketPath: string, signal: AbortSignal) {
@@ -16,6 +18,26 @@ export async function engineFacts(socketPath: string, signal: AbortSignal) {
   };
 }
 export type EngineFacts = Awaited<ReturnType<typeof engineFacts>>;
+
+/** The engine's data directory. */
+export const engineRootDir = async (
+  engine: Pick<EngineClient, 'json'>,
+  scope?: AbortSignal,
+): Promise<string> =>
+  ((await engine.json('/info', scope)) as { readonly DockerRootDir: string }).DockerRootDir;
+
+/** The headers with which the engine answers a ping. */
+export const pingHeaders = async (
+  engine: EngineClient,
+  signal: AbortSignal,
+): Promise<IncomingHttpHeaders> =>
+  (await engine.fetch({ method: 'HEAD', path: '/_ping', signal })).resume().headers;
+
+export const oldestApiVersion = async (
+  engine: EngineClient,
+  signal: AbortSignal,
+): Promise<unknown> =>
+  ((await engine.json('/version', signal)) as { readonly MinAPIVersion?: unknown }).MinAPIVersion;
 
 /** The container of one of this machine's tasks, and the gateway's address, which alone reaches the cluster's networks. */
 export async function taskPlace(
@@ -43,12 +65,6 @@ async function containerOf(
 ): Promise<ApiContainer | undefined> {
   const path = filtered('/containers/json', { label: [`com.docker.swarm.task.id=${taskId}`] });
   return (await get<readonly ApiContainer[]>(socketPath, path, signal))[0];
-}
-
-interface InspectedContainer {
-  readonly ResolvConfPath: string;
-  readonly Mounts: readonly { readonly Source: string; readonly Destination: string }[];
-  readonly NetworkSettings: { readonly SandboxKey: string };
 }
 
 /**

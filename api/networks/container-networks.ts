@@ -1,6 +1,6 @@
 import { localLabel } from '../../domain/network/stand-in.ts';
 import type { Deps } from '../call.ts';
-import { clusterIdOf, engineNetworks } from './engine-networks.ts';
+import { clusterIdOf, engineNetworks } from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';
 import { type KnownNetwork, knownNetworks } from './known-networks.ts';
 import { readNetworkSpec } from '../view/readable.ts';

@@ -2,7 +2,7 @@ import type { Network } from '../../domain/model/objects.ts';
 import { standInLabel } from '../../domain/network/stand-in.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Deps } from '../call.ts';
-import { clusterIdOf, engineNetworks, type NetworkResource } from './engine-networks.ts';
+import { clusterIdOf, engineNetworks, type NetworkResource } from '../../engine/engine-networks.ts';
 import { pick, required } from '../resolve.ts';
 import { readNetworkSpec } from '../view/readable.ts';
 

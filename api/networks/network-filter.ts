@@ -1,4 +1,4 @@
-import type { NetworkResource } from './engine-networks.ts';
+import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';
 import type { Filters } from '../http/filters.ts';
 

@@ -1,5 +1,5 @@
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { clusterIdOf, engineNetworks } from './engine-networks.ts';
+import { clusterIdOf, engineNetworks } from '../../engine/engine-networks.ts';
 
 /** A network's ID, as the engine's answers about containers have it, and as its events have it. */
 const ofContainer = /"NetworkID":"([0-9a-f]{64})"/g;

@@ -1,6 +1,7 @@
 import { Fault } from '../../domain/errors.ts';
 import type { Network } from '../../domain/model/objects.ts';
 import { standInLabel } from '../../domain/network/stand-in.ts';
+import { pruneEngineNetworks } from '../../engine/engine-networks.ts';
 import { type Caller, type Deps, senderIn } from '../call.ts';
 import { Filters } from '../http/filters.ts';
 import { readNetworkSpec, readServiceSpec } from '../view/readable.ts';
@@ -17,19 +18,14 @@ export async function pruneNetworks(
   return [...(await pruneCluster(deps, caller, filters)), ...ofEngine];
 }
 
-async function pruneEngine({ engine }: Deps, filters: Filters): Promise<readonly string[]> {
-  const asked = {
+function pruneEngine({ engine }: Deps, filters: Filters): Promise<readonly string[]> {
+  return pruneEngineNetworks(engine, {
     ...valuesOf(filters, 'until'),
     ...valuesOf(filters, 'label'),
     // Stand-ins for the cluster's networks stay. With labels of the user's, the engine would keep only networks that have all labels; a
     // stand-in that is removed then has no containers, and is created again when needed.
     'label!': filters.has('label!') ? filters.get('label!') : [standInLabel],
-  };
-  const query = new URLSearchParams({ filters: JSON.stringify(asked) });
-  const report = (await engine.json(`/networks/prune?${query.toString()}`, undefined, 'POST')) as {
-    readonly NetworksDeleted: readonly string[] | null;
-  };
-  return report.NetworksDeleted ?? [];
+  });
 }
 
 const valuesOf = (filters: Filters, key: string): Readonly<Record<string, readonly string[]>> =>

@@ -1,3 +1,4 @@
+import { tagImage } from '../../engine/engine-images.ts';
 import type { Deps, Routes } from '../call.ts';
 import { passThrough } from '../proxy/passthrough.ts';
 
@@ -10,8 +11,7 @@ export const imageTagRoutes = (deps: Deps): Routes => ({
     }
     const [repo, tag] = [query.get('repo'), query.get('tag') || 'latest'];
     const record = await deps.trackImage(`${repo}:${tag}`);
-    const path = `/images/${encodeURIComponent(id)}/tag`;
-    await deps.engine.send({ method: 'POST', path, query: { repo, tag } });
+    await tagImage(deps.engine, id, repo, tag);
     await record();
     return { status: 201 };
   },

@@ -4,6 +4,8 @@ import type { TableRow } from '../../domain/network/rows.ts';
 import { tableOf } from '../../domain/network/table.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
+import { type InspectedContainer, inspectContainer } from '../../engine/engine-containers.ts';
+import { managedPlugin } from '../../engine/plugins/engine-plugins.ts';
 import {
   addressesIn,
   aliasesIn,
@@ -30,10 +32,11 @@ import type {
 import { listRequest, ok, okList } from '../call.ts';
 import { clusterNetworksAmong, requireAttachable } from '../networks/container-networks.ts';
 import {
+  disconnectContainer,
   engineNetwork,
   engineNetworks,
-  type NetworkResource,
-} from '../networks/engine-networks.ts';
+  removeEngineNetwork,
+} from '../../engine/engine-networks.ts';
 import { HttpError } from '../http/errors.ts';
 import { type KnownNetwork, knownNetworks } from '../networks/known-networks.ts';
 import { networkFilter } from '../networks/network-filter.ts';
@@ -228,16 +231,15 @@ async function createByPlugin(
     : undefined;
   if (reply !== undefined) return reply;
   const made = (await engine.post(raw, spec)) as { readonly Id: string };
-  const { Scope } = (await engine.json(`/networks/${made.Id}`)) as NetworkResource;
-  if (Scope !== 'global') return { status: 201, body: made };
-  await engine.json(`/networks/${made.Id}`, undefined, 'DELETE');
+  if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
+    return { status: 201, body: made };
+  await removeEngineNetwork(engine, made.Id);
   if (!manager) throw fromWorker();
-  await engine.json(`/plugins/${encodeURIComponent(driver)}/json`).catch(() => {
+  if ((await managedPlugin(engine, driver)) === undefined)
     throw new Fault(
       'InvalidArgument',
       `legacy plugin ${driver} of type NetworkDriver is not supported in swarm mode`,
     );
-  });
   throw new HttpError(
     404,
     `plugin ${driver} has global scope but is not installed on the leader: install it on every manager`,
@@ -298,42 +300,28 @@ async function connect(deps: Deps, { req, res, raw, id, version }: RouteCall): P
     addresses: addressesIn(json, [network]),
   });
   // a stopped container exchanges its old addresses for the new ones
-  if (former !== undefined) await leave(deps, container, former);
+  if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
   const [name = network.name] = Object.keys(place.endpoints);
   const spoken = isBefore(version, firstWithAddresses) ? firstWithAddresses : version;
   const path = `/v${spoken}/networks/${encodeURIComponent(name)}/connect`;
   passThrough(deps, req, res, path, Buffer.from(JSON.stringify(connectBody(json, place))));
 }
 
-interface Container {
-  readonly Id: string;
-  readonly Name: string;
-  readonly State?: { readonly Running?: boolean };
-  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, object>> | null };
-}
-
-async function containerIn({ engine }: Deps, body: unknown): Promise<Container> {
+function containerIn({ engine }: Deps, body: unknown): Promise<InspectedContainer> {
   const given = fieldsByName(body).get('container');
-  const word = typeof given === 'string' ? given : '';
-  return (await engine.json(`/containers/${encodeURIComponent(word)}/json`)) as Container;
+  return inspectContainer(engine, typeof given === 'string' ? given : '');
 }
 
-const nameOf = ({ Name }: Container): string => Name.replace(/^\//, '');
+const nameOf = ({ Name }: InspectedContainer): string => Name.replace(/^\//, '');
 
 /** The engine's name of the network if the container is already on it. */
 const placeOf = (
-  { NetworkSettings }: Container,
+  { NetworkSettings }: InspectedContainer,
   { id, name, here, more = [] }: KnownNetwork,
 ): string | undefined => {
   const names = [id, name, here?.Name, ...more.map(({ Name }) => Name)];
   return Object.keys(NetworkSettings?.Networks ?? {}).find((one) => names.includes(one));
 };
-
-const leave = ({ engine }: Deps, { Id }: Container, network: string): Promise<unknown> =>
-  engine.post(`/networks/${encodeURIComponent(network)}/disconnect`, {
-    Container: Id,
-    Force: true,
-  });
 
 /** The engine has other IDs for the cluster's networks. */
 async function disconnect(

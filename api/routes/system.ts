@@ -1,6 +1,7 @@
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { View } from '../../domain/store/view.ts';
+import { oldestApiVersion, pingHeaders } from '../../engine/engine-facts.ts';
 import { type Deps, ok, type Routes, type RouteCall, type RouteReply } from '../call.ts';
 import { describeError, HttpError } from '../http/errors.ts';
 import { EventStream } from '../events/stream.ts';
@@ -25,14 +26,12 @@ export function systemRoutes(deps: Deps): Routes {
 export async function meetEngine({ engine, identity }: Deps): Promise<void> {
   const signal = AbortSignal.timeout(limits.enginePingMs);
   try {
-    const answer = await engine.fetch({ method: 'HEAD', path: '/_ping', signal });
-    answer.resume();
+    const headers = await pingHeaders(engine, signal);
     const before = identity.headers['Server'];
-    identity.learn(answer.headers);
+    identity.learn(headers);
     if (identity.headers['Server'] === before && isKnown.has(identity)) return;
     isKnown.add(identity);
-    const version = (await engine.json('/version', signal)) as { readonly MinAPIVersion?: unknown };
-    identity.learnOldest(version.MinAPIVersion);
+    identity.learnOldest(await oldestApiVersion(engine, signal));
   } catch {
     // the swarm's part of the API works without the engine
   }

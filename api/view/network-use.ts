@@ -1,7 +1,7 @@
 import type { Network } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import type { NodeRow, ServiceRow, TableRow, TaskRow } from '../../domain/network/rows.ts';
-import type { NetworkResource } from '../networks/engine-networks.ts';
+import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled } from './meta.ts';
 import { networkView } from './network.ts';
 import { readNetworkSpec } from './readable.ts';

@@ -7,7 +7,7 @@ import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
 import { localLabel, networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
-import type { NetworkResource } from '../networks/engine-networks.ts';
+import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled, goTime, metaOf, sorted } from './meta.ts';
 import {
   fieldsOrNone,

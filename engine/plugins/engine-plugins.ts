@@ -52,11 +52,17 @@ export async function findPlugin(
 const notFound = (name: string): Fault =>
   new Fault('Unknown', `plugin ${JSON.stringify(name)} not found`);
 
+export const managedPlugins = (
+  engine: Pick<EngineClient, 'json'>,
+  scope: AbortSignal,
+): Promise<readonly ManagedPlugin[]> =>
+  engine.json('/plugins', scope) as Promise<readonly ManagedPlugin[]>;
+
 /** Undefined if the engine manages no plugin with this name. */
 export async function managedPlugin(
   engine: Pick<EngineClient, 'json'>,
   name: string,
-  scope: AbortSignal,
+  scope?: AbortSignal,
 ): Promise<ManagedPlugin | undefined> {
   try {
     return (await engine.json(`/plugins/${encodeURIComponent(name)}/json`, scope)) as ManagedPlugin;

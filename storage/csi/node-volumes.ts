@@ -6,6 +6,8 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import type { NodeVolume } from '../../domain/assign/node-volume.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import { listContainers } from '../../engine/engine-containers.ts';
+import { engineRootDir } from '../../engine/engine-facts.ts';
 import { KeyedQueue, within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
@@ -16,7 +18,6 @@ import {
   type PluginDirs,
   pluginDirs,
 } from '../../engine/plugins/engine-plugins.ts';
-import { engineRootDir } from '../engine-root.ts';
 import { capabilityOf, isCapable, withCsi } from './csi.ts';
 import type { CsiPlugin } from './csi-client.ts';
 import { stagesVolumes } from './csi-protocol.ts';
@@ -27,7 +28,7 @@ const places = { staged: '/data/staged', published: '/data/published' } as const
 
 /** Where the calls of a node's plugins go, and which volumes they have mounted. */
 interface Mounting {
-  readonly engine: Pick<EngineClient, 'json'>;
+  readonly engine: Pick<EngineClient, 'json' | 'send'>;
   readonly mounted: StoredList<MountedVolume>;
   readonly dirs: PluginDirs;
 }
@@ -83,7 +84,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
 
 /** The engine's CSI plugins for this node (`docker.csinode/1.0`). */
 export function nodeVolumes(
-  engine: Pick<EngineClient, 'json'>,
+  engine: Pick<EngineClient, 'json' | 'send'>,
   report: Report,
   mounted: StoredList<MountedVolume>,
   dirs: PluginDirs = pluginDirs,
@@ -129,13 +130,11 @@ export function nodeVolumes(
 }
 
 async function isMounted(
-  engine: Pick<EngineClient, 'json'>,
+  engine: Pick<EngineClient, 'json' | 'send'>,
   path: string,
   scope: AbortSignal,
 ): Promise<boolean> {
-  const running = (await engine.json('/containers/json', scope)) as readonly {
-    readonly Mounts?: readonly { readonly Source?: string }[];
-  }[];
+  const running = await listContainers(engine, {}, scope);
   return running.some(({ Mounts = [] }) => Mounts.some(({ Source }) => Source === path));
 }
 

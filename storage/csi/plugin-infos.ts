@@ -8,7 +8,11 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
-import type { ManagedPlugin, PluginDirs } from '../../engine/plugins/engine-plugins.ts';
+import {
+  type ManagedPlugin,
+  managedPlugins,
+  type PluginDirs,
+} from '../../engine/plugins/engine-plugins.ts';
 import { withCsi } from './csi.ts';
 
 interface NodeInfo {
@@ -38,7 +42,7 @@ export function pluginInfos(
   };
   return async (scope) => {
     try {
-      const all = (await engine.json('/plugins', scope)) as readonly ManagedPlugin[];
+      const all = await managedPlugins(engine, scope);
       // the engine's filter leaves out plugins that are controllers, too
       const found = all.filter(
         ({ Enabled, Config }) =>

@@ -14,10 +14,18 @@ import { sameData } from '../../domain/same-data.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { listContainers } from '../../engine/engine-containers.ts';
+import { engineRootDir } from '../../engine/engine-facts.ts';
 import type { Report } from '../../lib/report.ts';
 import { spaceOf } from '../disk-space.ts';
-import { engineRootDir } from '../engine-root.ts';
-import { inspectImage, keyOf, type ListedImage, listImages, variantsOf } from './engine-image.ts';
+import {
+  inspectImage,
+  keyOf,
+  type ListedImage,
+  listImages,
+  removeImage,
+  variantsOf,
+} from '../../engine/engine-images.ts';
 
 type Engine = Pick<EngineClient, 'send' | 'json'>;
 
@@ -74,10 +82,7 @@ export class ImageCleanup {
   async removable(keep?: CleanupAsk['keep']): Promise<ImageList['images']> {
     const images = await this.#recordedImages();
     if (images.length === 0) return [];
-    const containers = (await this.#engine.send({
-      path: '/containers/json',
-      query: { all: 1 },
-    })) as readonly { readonly ImageID: string }[];
+    const containers = await listContainers(this.#engine, { all: true });
     const isUsed = referredToBy(keep?.references ?? []);
     const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
     const records = this.#records.read();
@@ -102,11 +107,12 @@ export class ImageCleanup {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
-    await this.#delete(name);
+    await removeImage(this.#engine, name, { noprune: 1 });
     // a reference by digest may be left
     const rest = await inspectImage(this.#engine, image.Id);
     const isLeftOver = rest !== undefined && tagsOf(rest).length === 0;
-    if (isLeftOver && name !== image.Id) await this.#delete(image.Id).catch(ignoreRefusal);
+    if (isLeftOver && name !== image.Id)
+      await removeImage(this.#engine, image.Id, { noprune: 1 }).catch(ignoreRefusal);
     const left = isLeftOver ? await inspectImage(this.#engine, image.Id) : rest;
     this.#records.write(
       this.#records.read().flatMap((one) => (one.id === image.Id ? currentRecord(one, left) : one)),
@@ -153,12 +159,6 @@ export class ImageCleanup {
     const image = keys.length === 0 ? undefined : await inspectImage(this.#engine, id);
     const variants = image === undefined ? [] : await variantsOf(this.#engine, image);
     return variants.some((one) => keys.includes(keyOf(one)));
-  }
-
-  /** Never with `force`, so the engine protects containers and other tags too. */
-  #delete(name: string): Promise<unknown> {
-    const path = `/images/${encodeURIComponent(name)}`;
-    return this.#engine.send({ method: 'DELETE', path, query: { noprune: 1 } });
   }
 }
 

@@ -1,14 +1,12 @@
-import type { IncomingMessage } from 'node:http';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { ImageProgress } from '../../actors/agent/ports/images.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { limits } from '../../domain/limits.ts';
-import { linesOf } from '../../lib/lines.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { BlobStore } from './blob-store.ts';
 import type { Blob } from './blob.ts';
-import { inspectImage, variantsOf } from './engine-image.ts';
+import { inspectImage, pullImage, variantsOf } from '../../engine/engine-images.ts';
 import { serveEngine } from './engine-registry.ts';
 import type { SharedImage } from './image-listener.ts';
 import { loadLayers } from './load-layers.ts';
@@ -179,16 +177,11 @@ export class ImageFetch implements SharedImage {
       },
     });
     const fromImage = `${registry.repository}@${digest}`;
-    const call = { method: 'POST', path: '/images/create', query: { fromImage }, isStream: true };
     try {
-      const answer = await engine.send({ ...call, signal: this.#scope });
-      for await (const line of linesOf(answer as IncomingMessage)) {
-        const { error } = JSON.parse(line) as { readonly error?: string };
-        if (error === undefined) continue;
-        report('image_not_fetched', { error, reason: this.#failure });
-        throw new EngineError(this.#failure || error, false);
-      }
-      return fromImage;
+      const error = await pullImage(engine, fromImage, this.#scope);
+      if (error === undefined) return fromImage;
+      report('image_not_fetched', { error, reason: this.#failure });
+      throw new EngineError(this.#failure || error, false);
     } finally {
       registry.close();
     }

@@ -32,7 +32,7 @@ import {
   listImages,
   renameImage,
   variantsOf,
-} from './engine-image.ts';
+} from '../../engine/engine-images.ts';
 import { ExportedImage } from './exported-image.ts';
 import { ImageFetch } from './fetch-image.ts';
 import type { SharedImage } from './image-listener.ts';

@@ -1,10 +1,8 @@
-import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { pack } from 'tar-stream';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { loadImage } from '../../engine/engine-images.ts';
 import type { Blob } from './blob.ts';
 import type { Manifest } from './manifest.ts';
 
@@ -32,12 +30,5 @@ export async function loadLayers(
     archive.entry({ name: 'oci-layout' }, JSON.stringify({ imageLayoutVersion: '1.0.0' }));
     archive.finalize();
   };
-  const request = engine.open({ method: 'POST', path: '/images/load?quiet=1', signal });
-  const [[response]] = await Promise.all([
-    once(request, 'response') as Promise<[IncomingMessage]>,
-    pipeline(archive, request),
-    write(),
-  ]);
-  const result = await text(response);
-  if (response.statusCode !== 200 || result.includes('"errorDetail"')) throw new Error(result);
+  await Promise.all([loadImage(engine, archive, signal), write()]);
 }

@@ -1,5 +1,4 @@
 import { writeFile } from 'node:fs/promises';
-import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -9,6 +8,7 @@ import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { isOfRegistry } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
+import { exportImage } from '../../engine/engine-images.ts';
 import type { BlobStore } from './blob-store.ts';
 import { gathered } from './gathered.ts';
 import { exportedFrom } from './manifest.ts';
@@ -33,8 +33,7 @@ export async function packImage(
   store: BlobStore,
   scope: AbortSignal,
 ): Promise<PackedImage> {
-  const path = `/images/${encodeURIComponent(id)}/get`;
-  const archive = (await engine.send({ path, isStream: true, signal: scope })) as IncomingMessage;
+  const archive = await exportImage(engine, id, scope);
   const digests = new Set<string>();
   let index: Buffer | undefined;
   const unpacked = extract();

@@ -23,6 +23,7 @@ import {
 } from '../../domain/volumes/snapshots.ts';
 import { findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { inspectContainer } from '../../engine/engine-containers.ts';
 import { copyDump, copyTarDump, launchDump } from './dump.ts';
 import { containersUsing, directoryOf, untilUnused } from './engine-volumes.ts';
 import { dataIdOf, isEmptyDir } from '../../engine/volume-notes.ts';
@@ -86,7 +87,7 @@ export class BackupController implements Controller {
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const { volume: name, method } = this.#plan;
-    const volume = await findVolume(this.#engine.docker, name);
+    const volume = await findVolume(this.#engine, name);
     const dir = directoryOf(name, volume);
     const dataId = (volume && (await dataIdOf(volume))) ?? initialHistory;
     const [secret] = (await this.#files(scope)).files ?? [];
@@ -191,7 +192,7 @@ export class BackupController implements Controller {
 
   async #requireNoStart(since: number): Promise<void> {
     for (const { Id } of await containersUsing(this.#engine, this.#plan.volume)) {
-      const { Name, State } = await this.#engine.docker.getContainer(Id).inspect();
+      const { Name, State } = await inspectContainer(this.#engine, Id);
       if (State.Running || Date.parse(State.StartedAt) >= since)
         throw new Error(`container ${Name.slice(1)} started during the backup`);
     }

@@ -1,18 +1,20 @@
 import { randomUUID } from 'node:crypto';
-import type { Writable } from 'node:stream';
+import { PassThrough, type Writable } from 'node:stream';
 import { errorText } from '../../domain/errors.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
 import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { execIn } from '../../engine/engine-containers.ts';
+import { within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { gunzipped, isEmptyGzip, listArchive, Trailer } from './archive.ts';
 import { containersUsing, isActiveContainer } from './engine-volumes.ts';
 import { eachFile, readListing } from './layout.ts';
-import { launch, type Launched, outputOf, writeTo } from './programs.ts';
+import { type Launched, requireSuccess, writeTo } from './programs.ts';
 
 /** Runs the dump command of a backup, and checks that its output can be restored. */
 
-export interface Dump extends Launched {
+export interface Dump extends Pick<Launched, 'stdout' | 'done'> {
   readonly warning?: string;
 }
 
@@ -35,24 +37,38 @@ export async function launchDump(
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
   const mark = `NATSWARM_DUMP=${randomUUID()}`;
-  const docker = ['docker', '--host', `unix://${engine.socketPath}`, 'exec'];
-  const exec = [...docker, `--env=${mark}`, container];
+  const env = [mark];
   // the engine cannot end an exec; a container without these programs keeps it
   const end = (): unknown =>
-    outputOf([...docker, container, 'sh', '-c', endScript, mark], {
+    execIn(engine, container, ['sh', '-c', endScript, mark], {
       scope: timeoutSignal(endTimeoutMs),
     }).catch(() => undefined);
-  const start = (command: readonly string[], tolerated?: number): Launched => {
-    const dump = launch([...exec, ...command], { scope, name: 'the dump command', tolerated });
-    dump.done.catch(end);
-    return dump;
+  const start = (command: readonly string[], tolerated?: number): Dump => {
+    const stdout = new PassThrough().on('error', () => undefined);
+    const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
+    const done = execIn(engine, container, command, { scope, env, onOutput })
+      .finally(() => stdout.end())
+      .then(
+        (exit) => requireSuccess('the dump command', exit, tolerated),
+        (error: unknown) => {
+          scope.throwIfAborted();
+          throw new Error(`the dump command failed: ${errorText(error)}`);
+        },
+      );
+    done.catch(end);
+    return { stdout, done };
   };
   const [program, flag, script = ''] = plan.command;
   const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
   if (!hasPipeline) return start(plan.command);
   for (const shell of strictShells) {
-    const [probe] = await Promise.allSettled([outputOf([...exec, ...shell, '-c', ':'], { scope })]);
-    if (probe.status === 'fulfilled')
+    const probe = execIn(engine, container, [...shell, '-c', ':'], { scope });
+    if (
+      await probe.then(
+        ({ code }) => code === 0,
+        () => false,
+      )
+    )
       return start([...shell, ...plan.command.slice(1)], brokenPipe);
   }
   const warning =
@@ -81,9 +97,8 @@ async function containerFor(
   return id;
 }
 
-export async function copyDump(dump: Launched, to: Writable): Promise<void> {
+export async function copyDump(dump: Dump, to: Writable): Promise<void> {
   let head = Buffer.alloc(0);
-  dump.stdin.end();
   for await (const data of dump.stdout as AsyncIterable<Buffer>) {
     if (head.length < 1_024) head = Buffer.concat([head, data.subarray(0, 1_024)]);
     await writeTo(to, data);
@@ -95,7 +110,7 @@ export async function copyDump(dump: Launched, to: Writable): Promise<void> {
 
 /** Copies a tar archive without its gzip compression. Resolves with its place in the volume `dir`, or why it has none. */
 export async function copyTarDump(
-  dump: Launched,
+  dump: Dump,
   to: Writable,
   dir: string,
   scope: AbortSignal,
@@ -104,7 +119,6 @@ export async function copyTarDump(
   const trailer = new Trailer();
   const tar = listArchive(scope);
   const copy = async (): Promise<void> => {
-    dump.stdin.end();
     for await (const data of gunzipped(dump.stdout)) {
       trailer.add(data);
       // tar's exit code explains why it has stopped reading

@@ -3,10 +3,10 @@ import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
 import { refusals } from '../../domain/volumes/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
-import { removeContainer } from '../../engine/docker-controller.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
-import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
+import { type EngineVolume, findVolume, removeVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { listContainers, removeContainer } from '../../engine/engine-containers.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
 import { outputOf } from './programs.ts';
@@ -32,8 +32,7 @@ export function directoryOf(name: string, volume: EngineVolume | undefined): str
 }
 
 /** A volume whose directory belongs to the engine. */
-export async function plainVolume({ docker }: EngineClient, name: string): Promise<EngineVolume> {
-  const volume = await findVolume(docker, name);
+export function requirePlain(name: string, volume: EngineVolume | undefined): EngineVolume {
   if (volume?.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0) return volume;
   throw volumeRefusal(
     volume
@@ -41,6 +40,9 @@ export async function plainVolume({ docker }: EngineClient, name: string): Promi
       : `volume ${name} does not exist on its node`,
   );
 }
+
+export const plainVolume = async (engine: EngineClient, name: string): Promise<EngineVolume> =>
+  requirePlain(name, await findVolume(engine, name));
 
 export async function requireSpace(dir: string, bytes: number): Promise<void> {
   const { free } = await spaceOf(dir);
@@ -52,8 +54,8 @@ export async function requireSpace(dir: string, bytes: number): Promise<void> {
 }
 
 /** The containers that mount the volume, running or not. */
-export const containersUsing = ({ docker }: EngineClient, name: string) =>
-  docker.listContainers({ all: true, filters: { volume: [name] } });
+export const containersUsing = (engine: EngineClient, name: string) =>
+  listContainers(engine, { all: true, filters: { volume: [name] } });
 
 export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
   !['created', 'exited', 'dead'].includes(State);
@@ -88,7 +90,7 @@ export async function eraseVolume(
   scope: AbortSignal,
   { dataId, mustBeUnchanged }: Expected = {},
 ): Promise<void> {
-  const volume = await findVolume(engine.docker, name);
+  const volume = await findVolume(engine, name);
   if (volume === undefined) return;
   // the engine deletes the files first, so one that is half erased still has its identity, or no files
   if (dataId && existsSync(volume.Mountpoint) && (await readNote(volume, 'id')) !== dataId)
@@ -100,11 +102,10 @@ export async function eraseVolume(
   const foreign = containers.find(({ Labels }) => Labels[swarmLabels.taskId] === undefined);
   if (foreign)
     throw volumeRefusal(`container ${foreign.Names[0]?.slice(1)} refers to volume ${name}`);
-  for (const { Id } of containers) await removeContainer(engine.docker.getContainer(Id), scope);
+  for (const { Id } of containers) await removeContainer(engine, Id, scope);
   // an interrupted deletion must not pass for a change
   await writeNote(volume, 'sent', undefined);
-  await engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch((error: unknown) => {
-    if (hasStatus(error, 404)) return;
+  await removeVolume(engine, name).catch((error: unknown) => {
     if (!(error instanceof EngineReply)) throw error;
     throw volumeRefusal(
       hasStatus(error, 409) ? error.message : `${refusals.partlyErased}: ${error.message}`,

@@ -12,17 +12,18 @@ import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
 import { completeSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
-import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
+import { type EngineVolume, findVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
+import { engineRootDir } from '../../engine/engine-facts.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
-import { engineRootDir } from '../engine-root.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import {
   directoryOf,
   eraseVolume,
   plainVolume,
+  requirePlain,
   requireSpace,
   stopTimeoutMs,
   untilUnused,
@@ -85,35 +86,35 @@ export class LocalVolumes implements VolumeStorage {
 
   async list(): ReturnType<VolumeStorage['list']> {
     await this.#spares.recover();
-    const { Volumes } = await this.#engine.docker.listVolumes();
-    return (Volumes ?? [])
+    return (await listVolumes(this.#engine))
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
       .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
   }
 
   async measure(name: string): Promise<Observation> {
     await this.#spares.recover();
-    const volume = await findVolume(this.#engine.docker, name);
+    const volume = await findVolume(this.#engine, name);
     if (volume === undefined) this.#sizes.delete(name);
     if (volume === undefined || !isNodeLocal(volume.Driver, volume.Options))
       return { size: volume ? 'shared' : 'missing' };
-    const size = await this.#size(name);
+    const dir = async (): Promise<string> => directoryOf(name, volume);
+    const size = await this.#size(name, dir);
     // what cannot be read stays unknown
     const dataId = await dataIdOf(volume).catch(() => undefined);
-    const isEmpty = await this.#dir(name)
+    const isEmpty = await dir()
       .then(isEmptyDir)
       .catch(() => undefined);
     return { size, dataId, isEmpty };
   }
 
-  async #size(name: string): Promise<Observation['size']> {
+  async #size(name: string, dir: () => Promise<string>): Promise<Observation['size']> {
     const { known = 'unknown', until = 0 } = this.#sizes.get(name) ?? {};
     if (systemClock.now() < until) return known;
     this.#sizes.set(name, { known, until: Number.POSITIVE_INFINITY });
     const next = this.#measuring.run(async () => {
       const since = systemClock.now();
-      const size = await this.#dir(name)
-        .then((dir) => diskUsage(dir, this.#forever))
+      const size = await dir()
+        .then((path) => diskUsage(path, this.#forever))
         .catch(() => 'unknown' as const);
       this.#sizes.set(name, {
         known: size,
@@ -147,7 +148,11 @@ export class LocalVolumes implements VolumeStorage {
 
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
     if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#forever);
-    if (use !== 'import') return archiveOf(await this.#dir(volume), use === 'snapshot');
+    if (use !== 'import')
+      return archiveOf(
+        directoryOf(volume, await findVolume(this.#engine, volume)),
+        use === 'snapshot',
+      );
     const stream = this.#imports.get(volume);
     if (stream === undefined) throw new Error(`no import of volume ${volume} waits here`);
     this.#imports.delete(volume);
@@ -162,12 +167,13 @@ export class LocalVolumes implements VolumeStorage {
     await this.#spares.recover();
     this.sender.withdraw(name);
     this.#sizes.delete(name);
-    const presentDir = (await findVolume(this.#engine.docker, to.volume))?.Mountpoint;
+    const present = await findVolume(this.#engine, to.volume);
+    const presentDir = present?.Mountpoint;
     switch (job.do) {
       case 'inspect':
         return this.#inspect(name, scope);
       case 'prepare':
-        return this.#prepare(to, job, scope);
+        return this.#prepare(to, present, job, scope);
       case 'pull':
         return this.#pull(to, job, run);
       case 'import':
@@ -196,10 +202,6 @@ export class LocalVolumes implements VolumeStorage {
     }
   }
 
-  async #dir(name: string): Promise<string> {
-    return directoryOf(name, await findVolume(this.#engine.docker, name));
-  }
-
   async #inspect(name: string, scope: AbortSignal): Promise<JobResult> {
     const volume = await plainVolume(this.#engine, name);
     const [dir, at] = [directoryOf(name, volume), Date.now()];
@@ -212,12 +214,16 @@ export class LocalVolumes implements VolumeStorage {
     };
   }
 
-  async #prepare(to: Destination, job: JobOf<'prepare'>, scope: AbortSignal): Promise<JobResult> {
+  async #prepare(
+    to: Destination,
+    target: EngineVolume | undefined,
+    job: JobOf<'prepare'>,
+    scope: AbortSignal,
+  ): Promise<JobResult> {
     const engine = this.#engine;
     await requireSpace(join(await engineRootDir(engine, scope), 'volumes'), job.bytes);
     if (job.isMove) await requireRsync('target', scope);
-    const target =
-      (await findVolume(engine.docker, to.volume)) && (await plainVolume(engine, to.volume));
+    if (target) requirePlain(to.volume, target);
     const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
     if (!isEmpty && !job.mayOverwrite)
       throw volumeRefusal(

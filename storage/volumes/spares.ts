@@ -4,12 +4,18 @@ import { dirname } from 'node:path';
 import type { JobResult } from '../../actors/agent/ports/storage.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { compact } from '../../domain/spec/compact.ts';
-import { type EngineVolume, findVolume } from '../../engine/docker-volumes.ts';
+import {
+  createVolume,
+  type EngineVolume,
+  findVolume,
+  listVolumes,
+} from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import {
   eraseVolume,
   plainVolume,
+  requirePlain,
   requireSpace,
   stopTimeoutMs,
   untilUnused,
@@ -55,12 +61,12 @@ export class Spares {
   /** Leaves an existing spare as it is. */
   async create(name: string, of: string, labels: Labels): Promise<EngineVolume> {
     const Labels = { [spareLabels.of]: of, [spareLabels.labels]: JSON.stringify(labels) };
-    await this.#engine.post('/volumes/create', { Name: name, Labels });
+    await createVolume(this.#engine, name, Labels);
     return this.get(name, of);
   }
 
   async get(name: string, of: string): Promise<EngineVolume> {
-    const spare = await findVolume(this.#engine.docker, name);
+    const spare = await findVolume(this.#engine, name);
     if (spare?.Labels?.[spareLabels.of] === of) return spare;
     throw volumeRefusal(`volume ${name}, which holds the incoming data, was removed`);
   }
@@ -81,11 +87,9 @@ export class Spares {
   }
 
   async #recover(): Promise<void> {
-    const { Volumes } = await this.#engine.docker.listVolumes({
-      filters: { label: [spareLabels.of] },
-    });
+    const spares = await listVolumes(this.#engine, spareLabels.of);
     // one that fails here fails again when the leader repeats its request
-    await Promise.allSettled((Volumes ?? []).map((spare) => this.#complete(spare)));
+    await Promise.allSettled(spares.map((spare) => this.#complete(spare)));
   }
 
   /** Exchanges the contents of the spare and the volume `of`, once for each transfer. It refuses only before it has changed anything. */
@@ -100,7 +104,7 @@ export class Spares {
       if ((await readNote(spare, 'intent')) === undefined)
         await this.#begin(name, spare, of, transferId, scope);
     }
-    const spare = await findVolume(this.#engine.docker, name);
+    const spare = await findVolume(this.#engine, name);
     if (spare) await this.#complete(spare);
     return compact({
       dataId: await dataIdOf(await plainVolume(this.#engine, of)),
@@ -111,7 +115,7 @@ export class Spares {
   }
 
   async isExchanged(of: string, transferId: string): Promise<boolean> {
-    const target = await findVolume(this.#engine.docker, of);
+    const target = await findVolume(this.#engine, of);
     return target !== undefined && (await readNote(target, 'transfer')) === transferId;
   }
 
@@ -122,8 +126,8 @@ export class Spares {
     transferId: string,
     scope: AbortSignal,
   ): Promise<void> {
-    const target =
-      (await findVolume(this.#engine.docker, of)) && (await plainVolume(this.#engine, of));
+    const target = await findVolume(this.#engine, of);
+    if (target) requirePlain(of, target);
     await untilUnused(this.#engine, of, stopTimeoutMs, scope);
     await untilUnused(this.#engine, name, 0, scope);
     if (target && (await isOnOtherDisk(spare, target))) {
@@ -146,7 +150,7 @@ export class Spares {
     if (text === undefined) return;
     const { transferId, incomingId, outgoingId, sent } = JSON.parse(text) as Intent;
     const of = spare.Labels?.[spareLabels.of] ?? '';
-    await this.#engine.post('/volumes/create', { Name: of, Labels: labelsIn(spare) });
+    await createVolume(this.#engine, of, labelsIn(spare));
     const target = await plainVolume(this.#engine, of);
     const incoming = besideData(spare, `incoming-${transferId}`);
     if ((await readNote(target, 'transfer')) !== transferId) {

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { EngineClient } from '../../engine/engine-client.ts';
 import { ImageCleanup } from '../../storage/images/cleanup.ts';
-import { inspectImage, keyOf } from '../../storage/images/engine-image.ts';
+import { inspectImage, keyOf } from '../../engine/engine-images.ts';
 import { storedList } from '../../storage/stored-list.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';

@@ -73,6 +73,7 @@ beforeEach(() => {
 /** An engine with this plugin, and what its containers have mounted. */
 let mounted: string[] = [];
 const engine = {
+  send: ({ path }: { readonly path: string }): Promise<unknown> => engine.json(path),
   json: async (path: string): Promise<unknown> => {
     const plugin = {
       Id: 'id',

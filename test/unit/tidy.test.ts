@@ -76,6 +76,14 @@ test('subjects of the bus are built in bus/subjects.ts only', () => {
   expect(linesWith(others, /natswarm\.(v\d|[*>])/)).toEqual([]);
 });
 
+test('api/ and storage/ call the engine through engine/, except to forward a client’s request', () => {
+  const callers = sources.filter((file) => /^(?:api\/(?!proxy\/)|storage\/)/.test(file));
+  const call =
+    /\bengine\s*\.(?:docker|send|open|socketPath|(?:json|post)\(\s*['`]|fetch\([^)]*path: ['`])/;
+  const direct = callers.filter((file) => call.test(readProjectFile(file)));
+  expect(direct).toEqual(['api/routes/registry.ts']);
+});
+
 test('no file names a path of the machine that it was written on', () => {
   const home = /(?<![\w.$}-])\/(home|work|Users|build|builds|workspace)\/[\w.-]+/;
   expect(linesWith(texts, home)).toEqual([]);

@@ -1,7 +1,8 @@
-import { hasStatus } from '../../engine/docker-errors.ts';
-import type { EngineClient } from '../../engine/engine-client.ts';
-import type { Labels } from '../../domain/model/spec.ts';
-import { networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
+import { ifAbsent } from './docker-errors.ts';
+import type { EngineClient } from './engine-client.ts';
+import { filtered } from '../domain/model/docker-api.ts';
+import type { Labels } from '../domain/model/spec.ts';
+import { networkOfStandIn, standInLabel } from '../domain/network/stand-in.ts';
 
 /** A network of this node's engine, as its API gives it. */
 export interface NetworkResource {
@@ -30,14 +31,27 @@ export async function engineNetworks(engine: EngineClient): Promise<readonly Net
 }
 
 /** One network with its containers; undefined if it no longer exists. */
-export async function engineNetwork(
+export const engineNetwork = (
   engine: EngineClient,
   id: string,
-): Promise<NetworkResource | undefined> {
-  try {
-    return (await engine.json(`/networks/${id}`)) as NetworkResource;
-  } catch (error) {
-    if (hasStatus(error, 404)) return undefined;
-    throw error;
-  }
+): Promise<NetworkResource | undefined> =>
+  (engine.json(`/networks/${id}`) as Promise<NetworkResource>).catch(ifAbsent);
+
+export const removeEngineNetwork = (engine: EngineClient, id: string): Promise<unknown> =>
+  engine.json(`/networks/${id}`, undefined, 'DELETE');
+
+export const disconnectContainer = (
+  engine: EngineClient,
+  Container: string,
+  network: string,
+): Promise<unknown> =>
+  engine.post(`/networks/${encodeURIComponent(network)}/disconnect`, { Container, Force: true });
+
+/** Resolves with the names of the removed networks. */
+export async function pruneEngineNetworks(
+  engine: EngineClient,
+  filters: Parameters<typeof filtered>[1],
+): Promise<readonly string[]> {
+  const report = await engine.json(filtered('/networks/prune', filters), undefined, 'POST');
+  return (report as { readonly NetworksDeleted: readonly string[] | null }).NetworksDeleted ?? [];
 }

@@ -1,13 +1,19 @@
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
 import {
   aliasOf,
   type InspectedImage,
   likeness,
   type PinnedImage,
-} from '../../domain/images/offer.ts';
-import { withTag } from '../../engine/docker-config.ts';
-import { hasStatus } from '../../engine/docker-errors.ts';
-import type { EngineClient } from '../../engine/engine-client.ts';
+} from '../domain/images/offer.ts';
+import { linesOf } from '../lib/lines.ts';
+import { withTag } from './docker-config.ts';
+import { hasStatus, ifAbsent } from './docker-errors.ts';
+import type { EngineClient } from './engine-client.ts';
 
 type Engine = Pick<EngineClient, 'send'>;
 
@@ -36,19 +42,59 @@ export const listImages = (engine: Engine, query: object = {}): Promise<readonly
   engine.send({ path: '/images/json', query }) as Promise<readonly ListedImage[]>;
 
 /** Resolves with undefined if the engine does not have the image. */
-export async function inspectImage(
-  engine: Engine,
-  name: string,
-): Promise<InspectedImage | undefined> {
-  try {
-    return (await engine.send({
+export const inspectImage = (engine: Engine, name: string): Promise<InspectedImage | undefined> =>
+  (
+    engine.send({
       path: `${pathOf(name)}/json`,
       query: { manifests: 1 },
-    })) as InspectedImage;
-  } catch (error) {
-    if (hasStatus(error, 404)) return undefined;
-    throw error;
+    }) as Promise<InspectedImage>
+  ).catch(ifAbsent);
+
+export const tagImage = (
+  engine: Engine,
+  name: string,
+  repo: string,
+  tag: string,
+): Promise<unknown> =>
+  engine.send({ method: 'POST', path: `${pathOf(name)}/tag`, query: { repo, tag } });
+
+/** Never with `force`, so the engine protects containers and other tags. */
+export const removeImage = (
+  engine: Engine,
+  name: string,
+  query: { readonly noprune?: 1 } = {},
+): Promise<unknown> => engine.send({ method: 'DELETE', path: pathOf(name), query });
+
+/** The image as a tar archive. */
+export const exportImage = (engine: Engine, id: string, signal: AbortSignal): Promise<Readable> =>
+  engine.send({ path: `${pathOf(id)}/get`, isStream: true, signal }) as Promise<Readable>;
+
+export async function loadImage(
+  engine: Pick<EngineClient, 'open'>,
+  archive: Readable,
+  signal: AbortSignal,
+): Promise<void> {
+  const request = engine.open({ method: 'POST', path: '/images/load?quiet=1', signal });
+  const [[response]] = await Promise.all([
+    once(request, 'response') as Promise<[IncomingMessage]>,
+    pipeline(archive, request),
+  ]);
+  const result = await text(response);
+  if (response.statusCode !== 200 || result.includes('"errorDetail"')) throw new Error(result);
+}
+
+/** Pulls without credentials. Resolves with the error that the engine reports after the pull has begun. */
+export async function pullImage(
+  engine: Engine,
+  fromImage: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const call = { method: 'POST', path: '/images/create', query: { fromImage }, isStream: true };
+  for await (const line of linesOf((await engine.send({ ...call, signal })) as Readable)) {
+    const { error } = JSON.parse(line) as { readonly error?: string };
+    if (error !== undefined) return error;
   }
+  return undefined;
 }
 
 /** The image for each platform whose content the engine has. Only the containerd store can have several, or none. */
@@ -109,8 +155,7 @@ export async function renameImage(
   const name = isOlder ? aliasOf(wanted, keyOf(image)) : withTag(wanted);
   const replaced = await inspectImage(engine, name);
   const colon = name.lastIndexOf(':');
-  const query = { repo: name.slice(0, colon), tag: name.slice(colon + 1) };
-  await engine.send({ method: 'POST', path: `${pathOf(image.Id)}/tag`, query });
-  await engine.send({ method: 'DELETE', path: pathOf(pulled) });
+  await tagImage(engine, image.Id, name.slice(0, colon), name.slice(colon + 1));
+  await removeImage(engine, pulled);
   return { id: image.Id, name, replacedId: replaced?.Id };
 }

@@ -1,0 +1,73 @@
+import type { IncomingMessage } from 'node:http';
+import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
+import { type Exit, Tail } from '../lib/process.ts';
+import { hasStatus } from './docker-errors.ts';
+import { framesOf } from './docker-logs.ts';
+import type { EngineClient } from './engine-client.ts';
+
+type Engine = Pick<EngineClient, 'send'>;
+export type InspectedContainer = ContainerInspectInfo;
+
+const pathOf = (name: string): string => `/containers/${encodeURIComponent(name)}`;
+
+export const listContainers = (
+  engine: Engine,
+  query: { readonly all?: true; readonly filters?: object },
+  signal?: AbortSignal,
+): Promise<readonly ContainerInfo[]> =>
+  engine.send({ path: '/containers/json', query, signal }) as Promise<readonly ContainerInfo[]>;
+
+export const inspectContainer = (
+  engine: Engine,
+  name: string,
+  signal?: AbortSignal,
+): Promise<InspectedContainer> =>
+  engine.send({ path: `${pathOf(name)}/json`, signal }) as Promise<InspectedContainer>;
+
+/** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
+export async function removeContainer(
+  { docker }: Pick<EngineClient, 'docker'>,
+  name: string,
+  scope: AbortSignal,
+): Promise<void> {
+  try {
+    await docker
+      .getContainer(encodeURIComponent(name))
+      .remove({ force: true, v: true, abortSignal: scope });
+  } catch (error) {
+    if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
+  }
+}
+
+export interface ExecOptions {
+  /** Ends the connection, but not the command: the engine has no call for that. */
+  readonly scope: AbortSignal;
+  readonly env?: readonly string[];
+  /** The command's output is read no faster than this resolves. */
+  readonly onOutput?: (data: Uint8Array) => Promise<void>;
+}
+
+/** Runs a command in a container, without input. Rejects unless the engine reports its exit code. */
+export async function execIn(
+  engine: Engine,
+  container: string,
+  command: readonly string[],
+  { scope: signal, env, onOutput }: ExecOptions,
+): Promise<Exit> {
+  const post = (path: string, body: object, isStream = false): Promise<unknown> =>
+    engine.send({ method: 'POST', path, body, isStream, signal });
+  const spec = { Cmd: command, Env: env, AttachStdout: true, AttachStderr: true };
+  const { Id } = (await post(`${pathOf(container)}/exec`, spec)) as { readonly Id: string };
+  const output = (await post(`/exec/${Id}/start`, { Tty: false }, true)) as IncomingMessage;
+  const said = new Tail();
+  const decoder = new TextDecoder();
+  for await (const { stream, data } of framesOf(output))
+    if (stream === 'stdout') await onOutput?.(data);
+    else said.add(decoder.decode(data, { stream: true }));
+  // the output has no end mark, so a lost connection looks like its end
+  const { ExitCode: code } = (await engine.send({ path: `/exec/${Id}/json`, signal })) as {
+    readonly ExitCode: number | null;
+  };
+  if (code === null) throw new Error('the engine closed the connection before the command ended');
+  return { code, signal: null, stderr: said.text, isTimedOut: false };
+}
