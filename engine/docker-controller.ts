@@ -31,7 +31,7 @@ import {
   withOwner,
   withParts,
 } from './docker-config.ts';
-import { describeStart, hasStatus, isMissingImage } from './docker-errors.ts';
+import { describeStart, hasStatus, ifAbsent, isMissingImage } from './docker-errors.ts';
 import type { EngineEvents } from './docker-events.ts';
 import { exitedByItself } from './docker-exit.ts';
 import {
@@ -315,13 +315,8 @@ export class DockerController implements Controller {
     return own && this.#inspect(own.Id, scope);
   }
 
-  async #inspect(name: string, scope: AbortSignal): Promise<ContainerInspectInfo | undefined> {
-    try {
-      return await this.#container(name).inspect({ abortSignal: scope });
-    } catch (error) {
-      if (hasStatus(error, 404)) return undefined;
-      throw error;
-    }
+  #inspect(name: string, scope: AbortSignal): Promise<ContainerInspectInfo | undefined> {
+    return this.#container(name).inspect({ abortSignal: scope }).catch(ifAbsent);
   }
 
   /** The container's ID. Inspects it only if the ID is unknown. */
@@ -337,11 +332,7 @@ export class DockerController implements Controller {
   async #stop(scope: AbortSignal): Promise<void> {
     await this.#hooks.stopping(this.#task, scope);
     const t = stopGraceSeconds(this.#task.spec.ContainerSpec);
-    try {
-      await this.#container().stop({ t, abortSignal: scope });
-    } catch (error) {
-      if (!hasStatus(error, 404)) throw error;
-    }
+    await this.#container().stop({ t, abortSignal: scope }).catch(ifAbsent);
   }
 
   /** An unhealthy container's end is a failure, however well it took the stop. */

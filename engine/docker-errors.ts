@@ -1,4 +1,5 @@
 import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
+import { linesOf } from '../lib/lines.ts';
 
 /** An error response of the engine, with its own text. */
 export class EngineReply extends EngineError {
@@ -52,6 +53,15 @@ export const hasStatus = (error: unknown, status: number): boolean =>
 /** A rejection handler: undefined for an object that the engine does not have. */
 export function ifAbsent(error: unknown): undefined {
   if (!hasStatus(error, 404)) throw error;
+}
+
+/** Reads the progress of a pull. Resolves with its error, if it has one. */
+export async function progressError(stream: AsyncIterable<Buffer>): Promise<string | undefined> {
+  for await (const line of linesOf(stream)) {
+    const { error } = JSON.parse(line) as { readonly error?: string };
+    if (error !== undefined) return error;
+  }
+  return undefined;
 }
 
 /** Only create reports this; a missing container is `No such container`. */

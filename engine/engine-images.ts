@@ -10,9 +10,8 @@ import {
   likeness,
   type PinnedImage,
 } from '../domain/images/offer.ts';
-import { linesOf } from '../lib/lines.ts';
 import { withTag } from './docker-config.ts';
-import { hasStatus, ifAbsent } from './docker-errors.ts';
+import { hasStatus, ifAbsent, progressError } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 
 type Engine = Pick<EngineClient, 'send'>;
@@ -90,11 +89,7 @@ export async function pullImage(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const call = { method: 'POST', path: '/images/create', query: { fromImage }, isStream: true };
-  for await (const line of linesOf((await engine.send({ ...call, signal })) as Readable)) {
-    const { error } = JSON.parse(line) as { readonly error?: string };
-    if (error !== undefined) return error;
-  }
-  return undefined;
+  return progressError((await engine.send({ ...call, signal })) as Readable);
 }
 
 /** The image for each platform whose content the engine has. Only the containerd store can have several, or none. */

@@ -12,8 +12,7 @@ import type { Task } from '../domain/model/objects.ts';
 import type { PluginSpec } from '../domain/model/plugin.ts';
 import { KeyedQueue } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
-import { linesOf } from '../lib/lines.ts';
-import { hasStatus } from './docker-errors.ts';
+import { ifAbsent, progressError } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 
 interface Plugin {
@@ -76,21 +75,15 @@ export class InstalledPlugins {
         const path = pathOf(use.name);
         await this.engine
           .send({ method: 'DELETE', path, query: { force: '1' }, signal })
-          .catch((error: unknown) => {
-            if (!hasStatus(error, 404)) throw error;
-          });
+          .catch(ifAbsent);
       }
       this.#write(others);
     });
   }
 
-  async inspect(name: string, signal: AbortSignal): Promise<Plugin | undefined> {
-    try {
-      return (await this.engine.send({ path: `${pathOf(name)}/json`, signal })) as Plugin;
-    } catch (error) {
-      if (hasStatus(error, 404)) return undefined;
-      throw error;
-    }
+  inspect(name: string, signal: AbortSignal): Promise<Plugin | undefined> {
+    const found = this.engine.send({ path: `${pathOf(name)}/json`, signal });
+    return (found as Promise<Plugin>).catch(ifAbsent);
   }
 
   inOrder<T>(name: string, scope: AbortSignal, work: () => Promise<T>): Promise<T> {
@@ -211,10 +204,8 @@ export class PluginController implements Controller {
       isStream: true,
       signal,
     })) as AsyncIterable<Buffer>;
-    for await (const line of linesOf(stream)) {
-      const { error } = JSON.parse(line) as { readonly error?: string };
-      if (error !== undefined) throw new EngineError(error, false);
-    }
+    const error = await progressError(stream);
+    if (error !== undefined) throw new EngineError(error, false);
   }
 
   async #post(verb: string, query: object, signal: AbortSignal, body?: object): Promise<void> {

@@ -1,12 +1,12 @@
 import type Docker from 'dockerode';
-import type { ContainerInspectInfo, VolumeCreateOptions } from 'dockerode';
+import type { VolumeCreateOptions } from 'dockerode';
 import { existsSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, posix } from 'node:path';
 import { compareText } from '../domain/ids.ts';
 import { type Task, taskName } from '../domain/model/objects.ts';
 import type { Mount } from '../domain/model/spec.ts';
-import { hasStatus } from './docker-errors.ts';
+import { ifAbsent } from './docker-errors.ts';
 import { asBody } from './engine-client.ts';
 
 /* A task takes over the anonymous volumes of its slot's previous container. domain/volumes/takeover.ts has the leader's part. */
@@ -28,13 +28,8 @@ export async function previousVolumes(
     ({ Labels }) => Labels['com.docker.swarm.task.name']?.startsWith(`${taskName(task)}.`),
   );
   if (!listed.some(({ Mounts }) => Mounts.some(({ Name }) => isEngineName(Name)))) return new Map();
-  const containers: ContainerInspectInfo[] = [];
-  for (const { Id } of listed)
-    try {
-      containers.push(await docker.getContainer(Id).inspect());
-    } catch (error) {
-      if (!hasStatus(error, 404)) throw error;
-    }
+  const inspected = listed.map(({ Id }) => docker.getContainer(Id).inspect().catch(ifAbsent));
+  const containers = (await Promise.all(inspected)).filter((one) => one !== undefined);
   // a container that was never started sorts first
   const previous = containers
     .toSorted(

@@ -37,23 +37,12 @@ export type Child = ChildProcessWithoutNullStreams & {
 
 const outputMax = 64 * 2 ** 20;
 
-/** The end of a text that arrives in pieces. */
-export class Tail {
-  readonly #max: number;
-  #text = '';
-
-  constructor(max = 1_000) {
-    this.#max = max;
-  }
-
-  add(piece: string): void {
-    this.#text = (this.#text + piece).slice(-this.#max - 1);
-  }
-
-  get text(): string {
-    // a part of a word could be the end of a URL's password
-    return (this.#text.length > this.#max ? this.#text.replace(/^\S*/, '…') : this.#text).trim();
-  }
+/** Appends to a text of which only the end is kept. */
+export function tailWith(tail: string, piece: string, max = 1_000): string {
+  const text = tail + piece;
+  // a part of a word could be the end of a URL's password
+  const isCut = text.length > max || tail === '…';
+  return isCut ? text.slice(-max - 1).replace(/^\S*/, '…') : text;
 }
 
 /** Throws if the scope has ended. */
@@ -71,11 +60,11 @@ export function startProcess(
     // its own children may keep the pipe open
     child.stdout?.destroy();
   };
-  const said = new Tail(stderrMax);
+  let said = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
-    if (giveUpOn?.test(said.text)) return;
-    said.add(chunk);
-    if (giveUpOn?.test(said.text)) kill();
+    if (giveUpOn?.test(said)) return;
+    said = tailWith(said, chunk, stderrMax);
+    if (giveUpOn?.test(said)) kill();
   });
   let isTimedOut = false;
   const expire = (): void => {
@@ -90,7 +79,7 @@ export function startProcess(
     .finally(() => scope?.removeEventListener('abort', kill))
     .then((): Exit => {
       scope?.throwIfAborted();
-      return { code: child.exitCode, signal: child.signalCode, stderr: said.text, isTimedOut };
+      return { code: child.exitCode, signal: child.signalCode, stderr: said.trim(), isTimedOut };
     });
   ended.catch(() => undefined);
   return Object.assign(child as ChildProcessWithoutNullStreams, { ended });

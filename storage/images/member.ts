@@ -44,7 +44,7 @@ export function dialPeer(
   const checkServerIdentity = (_: string, certificate: { raw: Buffer }): Error | undefined => {
     try {
       if (memberOf({ getPeerCertificate: () => certificate }) === nodeId) return undefined;
-      return new Error('a different node responded at its address');
+      return new Error('another node responds at its address');
     } catch (error) {
       // thrown from here, it would end the daemon
       return error as Error;

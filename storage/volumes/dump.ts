@@ -37,7 +37,6 @@ export async function launchDump(
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
   const mark = `NATSWARM_DUMP=${randomUUID()}`;
-  const env = [mark];
   // the engine cannot end an exec; a container without these programs keeps it
   const end = (): unknown =>
     execIn(engine, container, ['sh', '-c', endScript, mark], {
@@ -46,7 +45,7 @@ export async function launchDump(
   const start = (command: readonly string[], tolerated?: number): Dump => {
     const stdout = new PassThrough().on('error', () => undefined);
     const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
-    const done = execIn(engine, container, command, { scope, env, onOutput })
+    const done = execIn(engine, container, command, { scope, env: [mark], onOutput })
       .finally(() => stdout.end())
       .then(
         (exit) => requireSuccess('the dump command', exit, tolerated),
@@ -63,12 +62,7 @@ export async function launchDump(
   if (!hasPipeline) return start(plan.command);
   for (const shell of strictShells) {
     const probe = execIn(engine, container, [...shell, '-c', ':'], { scope });
-    if (
-      await probe.then(
-        ({ code }) => code === 0,
-        () => false,
-      )
-    )
+    if ((await probe.catch(() => undefined))?.code === 0)
       return start([...shell, ...plan.command.slice(1)], brokenPipe);
   }
   const warning =

@@ -148,11 +148,10 @@ export class LocalVolumes implements VolumeStorage {
 
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
     if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#forever);
-    if (use !== 'import')
-      return archiveOf(
-        directoryOf(volume, await findVolume(this.#engine, volume)),
-        use === 'snapshot',
-      );
+    if (use !== 'import') {
+      const dir = directoryOf(volume, await findVolume(this.#engine, volume));
+      return archiveOf(dir, use === 'snapshot');
+    }
     const stream = this.#imports.get(volume);
     if (stream === undefined) throw new Error(`no import of volume ${volume} waits here`);
     this.#imports.delete(volume);
@@ -167,13 +166,12 @@ export class LocalVolumes implements VolumeStorage {
     await this.#spares.recover();
     this.sender.withdraw(name);
     this.#sizes.delete(name);
-    const present = await findVolume(this.#engine, to.volume);
-    const presentDir = present?.Mountpoint;
+    const presentDir = (await findVolume(this.#engine, to.volume))?.Mountpoint;
     switch (job.do) {
       case 'inspect':
         return this.#inspect(name, scope);
       case 'prepare':
-        return this.#prepare(to, present, job, scope);
+        return this.#prepare(to, job, scope);
       case 'pull':
         return this.#pull(to, job, run);
       case 'import':
@@ -214,15 +212,11 @@ export class LocalVolumes implements VolumeStorage {
     };
   }
 
-  async #prepare(
-    to: Destination,
-    target: EngineVolume | undefined,
-    job: JobOf<'prepare'>,
-    scope: AbortSignal,
-  ): Promise<JobResult> {
+  async #prepare(to: Destination, job: JobOf<'prepare'>, scope: AbortSignal): Promise<JobResult> {
     const engine = this.#engine;
     await requireSpace(join(await engineRootDir(engine, scope), 'volumes'), job.bytes);
     if (job.isMove) await requireRsync('target', scope);
+    const target = await findVolume(engine, to.volume);
     if (target) requirePlain(to.volume, target);
     const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
     if (!isEmpty && !job.mayOverwrite)

@@ -77,6 +77,12 @@ describe('dumps', () => {
     await node.volume('restore', 'sql', '--source=pg', '--to=one');
     expect(await node.shell('sql', 'cat dump')).toBe('row\nrow');
   });
+
+  test('a dump that exceeds every buffer is stored whole, without its error output', async () => {
+    await backUp('pg', '--dump', 'seq 100000 >&2 & seq 5000000; wait');
+    await node.volume('restore', 'large', '--source=pg', '--to=one');
+    expect(await node.shell('large', 'seq 5000000 | cmp - dump && echo same')).toBe('same');
+  });
 });
 
 test('an empty volume is backed up, and does not expire the backups of its former contents', async () => {

@@ -79,7 +79,7 @@ test('subjects of the bus are built in bus/subjects.ts only', () => {
 test('api/ and storage/ call the engine through engine/, except to forward a client’s request', () => {
   const callers = sources.filter((file) => /^(?:api\/(?!proxy\/)|storage\/)/.test(file));
   const call =
-    /\bengine\s*\.(?:docker|send|open|socketPath|(?:json|post)\(\s*['`]|fetch\([^)]*path: ['`])/;
+    /\bengine\s*\.(?:docker|send|open|socketPath|(?:json|post)\(\s*['`]\/|fetch\([^)]*path: ['`]\/)/;
   const direct = callers.filter((file) => call.test(readProjectFile(file)));
   expect(direct).toEqual(['api/routes/registry.ts']);
 });

@@ -1,6 +1,6 @@
 import { getEventListeners, once } from 'node:events';
 import { expect, test } from '@jest/globals';
-import { failureOf, runProcess, startProcess } from '../../../lib/process.ts';
+import { failureOf, runProcess, startProcess, tailWith } from '../../../lib/process.ts';
 
 const sh = (script: string): readonly string[] => ['sh', '-c', script];
 
@@ -23,6 +23,7 @@ test('a missing program rejects', async () => {
 test('only the end of the error output is kept, without a part of a word', async () => {
   const { ended } = startProcess(sh('echo user:password failed >&2'), { stderrMax: 12 });
   expect((await ended).stderr).toBe('… failed');
+  expect(tailWith(tailWith('', 'https://user:pass', 12), 'word failed', 12)).toBe('… failed');
 });
 
 test('a program is killed at the error output that it should not get past', async () => {
