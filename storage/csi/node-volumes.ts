@@ -135,7 +135,7 @@ async function isMounted(
   scope: AbortSignal,
 ): Promise<boolean> {
   const running = await listContainers(engine, {}, scope);
-  return running.some(({ Mounts = [] }) => Mounts.some(({ Source }) => Source === path));
+  return running.some(({ Mounts }) => Mounts?.some(({ Source }) => Source === path));
 }
 
 /** Where this machine sees a path of the plugin's root, if the plugin shares its mounts. */
