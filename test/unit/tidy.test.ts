@@ -81,7 +81,7 @@ test('api/ and storage/ call the engine through engine/, except to forward a cli
   const call =
     /\bengine\s*\.(?:docker|send|open|socketPath|(?:json|post)\(\s*['`]\/|fetch\([^)]*path: ['`]\/)/;
   const direct = callers.filter((file) => call.test(readProjectFile(file)));
-  expect(direct).toEqual(['api/routes/registry.ts']);
+  expect(direct).toEqual([]);
 });
 
 test('no file names a path of the machine that it was written on', () => {
