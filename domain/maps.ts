@@ -14,3 +14,10 @@ export function groupBy<K, T>(items: Iterable<T>, keyOf: (item: T) => K): Map<K,
   for (const item of items) entryIn(groups, keyOf(item), () => []).push(item);
   return groups;
 }
+
+/** Stores the value as the newest entry, and drops the oldest one if there are more than `sizeMax`. */
+export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > sizeMax) map.delete(map.keys().next().value as K);
+}

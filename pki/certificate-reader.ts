@@ -1,4 +1,5 @@
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
+import { setNewest } from '../domain/maps.ts';
 import { contextTag, type Der, expectTag, readChildren, readDer, readTime, tags } from './der.ts';
 import { PkiError } from './errors.ts';
 import { type Role, roleOfUnit } from './identity.ts';
@@ -110,10 +111,7 @@ const lastReadMax = 32;
 function readCertificateDer(der: Buffer): Certificate {
   const key = createHash('sha256').update(der).digest('base64');
   const certificate = lastRead.get(key) ?? parseCertificate(der);
-  lastRead.delete(key);
-  lastRead.set(key, certificate);
-  const [oldest = ''] = lastRead.keys();
-  if (lastRead.size > lastReadMax) lastRead.delete(oldest);
+  setNewest(lastRead, key, certificate, lastReadMax);
   return certificate;
 }
 

@@ -3,6 +3,7 @@ import type { Msg } from 'nats';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import type { FaultCode } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import { entryIn, setNewest } from '../../domain/maps.ts';
 import type { Unsubscribe } from '../ports.ts';
 import { subjects } from '../subjects.ts';
 import type { NatsLink } from './link.ts';
@@ -51,16 +52,13 @@ export function relayAsks(link: NatsLink, isClient: (id: string) => boolean): Un
     // only managers can request a client's tree
     if (!isClient(owner) && !subject.endsWith('.tree')) return;
     const now = performance.now();
-    const sender = senders.get(owner) ?? new TokenBucket(messages, now);
-    senders.set(owner, sender);
+    const sender = entryIn(senders, owner, () => new TokenBucket(messages, now));
     if (!sender.take(1, now)) {
       say(reply, tooMany);
       return;
     }
     const number = String(++asked);
-    waiting.set(number, { client: to.client, reply });
-    const [oldest = ''] = waiting.keys();
-    if (waiting.size > limits.actorQuestionsMax) waiting.delete(oldest);
+    setNewest(waiting, number, { client: to.client, reply }, limits.actorQuestionsMax);
     say(to.subject, data, subjects.answer(to.client, relay, number));
   };
   const answer = ({ subject, data, headers }: Msg): void => {

@@ -1,3 +1,4 @@
+import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { EndpointSpec, TaskSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
@@ -55,11 +56,9 @@ export class DirtyCheck {
   isDirty(task: Task, node: Node | undefined): boolean {
     if (task.specVersion === this.#service.specVersion) return false;
     if (this.#moving.has(task.id) && isWanted(task.desired)) return true;
-    let difference = this.#differences.get(task.specVersion);
-    if (difference === undefined) {
-      difference = specDifference(this.#service, task);
-      this.#differences.set(task.specVersion, difference);
-    }
+    const difference = entryIn(this.#differences, task.specVersion, () =>
+      specDifference(this.#service, task),
+    );
     if (difference.rest || (difference.registryAuth && !isPastPull(task))) return true;
     return difference.placement && !(node !== undefined && this.#fits(node));
   }

@@ -1,6 +1,7 @@
 import { mayRunOn } from '../assign/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
+import { entryIn } from '../maps.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { type Reason, ReasonCounts } from '../model/reason.ts';
@@ -101,9 +102,7 @@ export class ServicePlanBuilder {
   }
 
   slot(key: SlotKey): Slot {
-    let slot = this.slots.get(key);
-    if (slot === undefined) this.slots.set(key, (slot = { key, tasks: [] }));
-    return slot;
+    return entryIn(this.slots, key, () => ({ key, tasks: [] }));
   }
 
   /** Requests another plan at `at`, ms, or earlier. */

@@ -1,4 +1,5 @@
 import { limits } from '../limits.ts';
+import { entryIn, setNewest } from '../maps.ts';
 import type { Node } from '../model/objects.ts';
 import { addTo, Capacity } from './capacity.ts';
 import type { Needs } from './needs.ts';
@@ -61,9 +62,7 @@ export class LoadedNode {
   /** Called by the set's `add` and `remove`. */
   share({ needs, priority, active }: Load, sign: 1 | -1): void {
     const key = active ? priority : leaving;
-    let share = this.#shares.get(key);
-    if (share === undefined)
-      this.#shares.set(key, (share = { tasks: 0, nanoCpus: 0, memoryBytes: 0 }));
+    const share = entryIn(this.#shares, key, () => ({ tasks: 0, nanoCpus: 0, memoryBytes: 0 }));
     share.tasks += sign;
     share.nanoCpus += sign * needs.nanoCpus;
     share.memoryBytes += sign * needs.memoryBytes;
@@ -74,11 +73,7 @@ export class LoadedNode {
   fail(key: string, at: number): void {
     const times = this.#failures.get(key) ?? [];
     if (times.push(at) > limits.nodeFailuresKept) times.shift();
-    this.#failures.delete(key);
-    this.#failures.set(key, times);
-    const [oldest] = this.#failures.keys();
-    if (oldest !== undefined && this.#failures.size > limits.nodeFailingServicesKept)
-      this.#failures.delete(oldest);
+    setNewest(this.#failures, key, times, limits.nodeFailingServicesKept);
   }
 
   recentFailures(key: string, now: number): number {

@@ -1,4 +1,5 @@
 import { compareText } from '../ids.ts';
+import { groupBy } from '../maps.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { placementOf } from '../spec/labels.ts';
@@ -173,7 +174,9 @@ function branch(
     const picker = inOrder(hosts, ranking);
     return { load, order, next: () => picker.next().value ?? undefined };
   }
-  const groups = [...groupBy(hosts, label)].sort(([a], [b]) => compareText(a, b));
+  // nodes without the label form one group
+  const byValue = groupBy(hosts, ({ node }) => label(node));
+  const groups = [...byValue].sort(([a], [b]) => compareText(a, b));
   const children = groups.map(([, group], i) => branch(group, rest, ranking, i));
   const heap = new Heap(children, (a, b) => a.load - b.load || a.order - b.order);
   return { load, order, next: () => nextOf(heap) };
@@ -195,16 +198,4 @@ function nextOf(heap: Heap<Branch>): LoadedNode | undefined {
 
 function* picksOf(root: Branch): Generator<LoadedNode, void> {
   for (let host = root.next(); host !== undefined; host = root.next()) yield host;
-}
-
-/** Nodes without the label form one group. */
-function groupBy(hosts: readonly LoadedNode[], label: Label): Map<string, LoadedNode[]> {
-  const groups = new Map<string, LoadedNode[]>();
-  for (const host of hosts) {
-    const value = label(host.node);
-    const group = groups.get(value);
-    if (group === undefined) groups.set(value, [host]);
-    else group.push(host);
-  }
-  return groups;
 }

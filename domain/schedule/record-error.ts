@@ -1,3 +1,4 @@
+import { entryIn } from '../maps.ts';
 import type { Node } from '../model/objects.ts';
 import { isRecord } from '../same-data.ts';
 
@@ -7,11 +8,7 @@ import { isRecord } from '../same-data.ts';
  * that it has, whatever the constraints.
  */
 export function recordErrorOf(node: Node): string | undefined {
-  const known = errors.get(node);
-  if (known !== undefined) return known === '' ? undefined : known;
-  const error = firstError(node);
-  errors.set(node, error ?? '');
-  return error;
+  return entryIn(errors, node, () => firstError(node) ?? '') || undefined;
 }
 /** Caches results, since objects of the store never change. */
 const errors = new WeakMap<Node, string>();

@@ -1,3 +1,4 @@
+import { entryIn } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import { priorityOf } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
@@ -58,8 +59,7 @@ export class WaitingTasks {
 
   /** Puts tasks back that were taken out. */
   restore(group: WaitingGroup, ids: readonly string[]): void {
-    const waiting = this.#groups.get(group.key) ?? group;
-    this.#groups.set(group.key, waiting);
+    const waiting = entryIn(this.#groups, group.key, () => group);
     waiting.ids = [...ids, ...waiting.ids];
   }
 

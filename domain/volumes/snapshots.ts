@@ -51,11 +51,7 @@ const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
 
 /** The oldest first. */
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
-  const runs = new Map<string, StoredSnapshot[]>();
-  for (const one of stored) {
-    const run = tagOf(one, 'run') ?? one.id;
-    runs.set(run, [...(runs.get(run) ?? []), one]);
-  }
+  const runs = groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
   const complete = [...runs.values()].flatMap((parts) => {
     const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
     const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));

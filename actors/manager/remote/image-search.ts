@@ -4,6 +4,7 @@ import { subjects } from '../../../bus/subjects.ts';
 import { imagesLevel, levelOf } from '../../../domain/format/levels.ts';
 import type { ImageSource, PinnedImage } from '../../../domain/images/offer.ts';
 import { limits } from '../../../domain/limits.ts';
+import { setNewest } from '../../../domain/maps.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -81,11 +82,7 @@ export class ImageSearch {
     if (known !== undefined && beganAt - known.beganAt < limits.imageSourcesKnownMs)
       return known.result;
     const result = findImage(this.#ports, nodesWithImages(view), image, { pins });
-    this.#searches.delete(sought);
-    this.#searches.set(sought, { beganAt, result });
-    const [oldest] = this.#searches.keys();
-    if (this.#searches.size > limits.imagesSoughtMax && oldest !== undefined)
-      this.#searches.delete(oldest);
+    setNewest(this.#searches, sought, { beganAt, result }, limits.imagesSoughtMax);
     return result;
   }
 }
