@@ -4,6 +4,7 @@ import { Incompatible, refuseKind, upgraded } from '../domain/format/format.ts';
 import { recordFormat } from '../domain/format/formats.ts';
 import { isKind } from '../domain/kinds/table.ts';
 import { limits } from '../domain/limits.ts';
+import { isRecord } from '../domain/same-data.ts';
 import type { Change } from '../domain/store/changes.ts';
 import { CodecError, pack, packWithList, unpack } from './codec.ts';
 import { count, countWithin } from './wire.ts';
@@ -12,11 +13,7 @@ import { count, countWithin } from './wire.ts';
 
 const name = v.pipe(v.string(), v.nonEmpty());
 const fields = v.custom<Readonly<Record<string, unknown>>>(
-  (value) =>
-    typeof value === 'object' &&
-    value !== null &&
-    !Array.isArray(value) &&
-    !(value instanceof Uint8Array),
+  (value) => isRecord(value) && !(value instanceof Uint8Array),
   'not an object',
 );
 

@@ -11,6 +11,10 @@ export function sameData(a: unknown, b: unknown): boolean {
   );
 }
 
+/** Equality of the JSON texts, in which the order of fields counts. */
+export const sameJson = (a: unknown, b: unknown): boolean =>
+  JSON.stringify(a) === JSON.stringify(b);
+
 /** Whether the value is a JSON object, not a list or null. */
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -29,6 +29,7 @@ export const isAdvance = (from: TaskState, to: TaskState): boolean =>
 export const isTerminal = (state: TaskState): boolean =>
   taskStateRank[state] > taskStateRank.running;
 
+export const isFailure = (state: TaskState): boolean => state === 'failed' || state === 'rejected';
 /** The task should run now or soon; a job's task until it is complete. */
 export const isWanted = (desired: DesiredState): boolean =>
   taskStateRank[desired] <= taskStateRank.complete;

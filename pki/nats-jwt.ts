@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { isRecord } from '../domain/same-data.ts';
 import { PkiError } from './errors.ts';
 import { isPublicNKey, type NKey, signWithNKey, toBase32, verifyWithNKey } from './nkey.ts';
 
@@ -223,9 +224,8 @@ function decodePart(part: string): Fields {
 }
 
 function fields(value: unknown): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new PkiError('bad-jwt', 'a field is missing');
-  return value as Fields;
+  if (!isRecord(value)) throw new PkiError('bad-jwt', 'a field is missing');
+  return value;
 }
 
 function text(value: unknown): string | undefined {

@@ -2,6 +2,7 @@ import { assign, sendTo, setup } from 'xstate';
 import { type Assign, isNewer, type LeaderTerm } from '../../bus/protocol.ts';
 import { searchMs } from '../../domain/assign/leader-search.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
+import { sameJson } from '../../domain/same-data.ts';
 import { provided } from '../../supervisors/provided.ts';
 import { retryPauseMs } from './uplink.ts';
 import {
@@ -24,7 +25,6 @@ const assigned = ({ event }: { event: Extract<SessionEvent, { type: 'assign' }> 
 const isNext = { type: 'isNext' as const, params: assigned };
 const take = { type: 'take' as const, params: assigned };
 const outputOf = ({ event }: { event: { output: HelloResult } }) => event.output;
-const same = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 /**
  * The node's session with the leader: hello, the full set of assignments, then numbered increments, and heartbeats. Every
@@ -69,7 +69,7 @@ export const sessionMachine = setup({
     isAccepted: (_, reply: HelloResult) => reply.ok,
     isDisconnected: (_, reply: HelloResult) => !reply.ok && reply.isDisconnected,
     isChanged: ({ context }, description: NodeDescription) =>
-      !same(description, context.description),
+      !sameJson(description, context.description),
     // An assignment without a session is the leader's request for a hello.
     isPrompt: (_, { session }: Assign) => session === '',
     isDescribed: ({ context }) => context.description !== undefined,

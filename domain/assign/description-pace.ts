@@ -1,6 +1,7 @@
 import { limits } from '../limits.ts';
 import { entryIn } from '../maps.ts';
 import type { NodeDescription } from '../model/objects.ts';
+import { sameJson } from '../same-data.ts';
 import { TokenBucket } from './bucket.ts';
 
 const bucket = {
@@ -20,8 +21,6 @@ interface Taken {
   readonly held: boolean;
 }
 
-const isSame = (a: NodeDescription, b: NodeDescription): boolean =>
-  JSON.stringify(a) === JSON.stringify(b);
 const lengthOf = (description: NodeDescription): number => JSON.stringify(description).length;
 const costOf = (bytes: number): number => Math.max(limits.descriptionChangeBytesMin, bytes);
 
@@ -40,7 +39,7 @@ export class DescriptionPace {
     known: NodeDescription | undefined,
     now: number,
   ): Taken {
-    const isChange = known !== undefined && !isSame(said, known);
+    const isChange = known !== undefined && !sameJson(said, known);
     if (isChange && !this.pay(nodeId, lengthOf(said), now))
       return this.hold(nodeId, said, known, now);
     return this.#taken(nodeId, said);
@@ -53,7 +52,7 @@ export class DescriptionPace {
     known: NodeDescription | undefined,
     now: number,
   ): Taken {
-    if (known === undefined || isSame(said, known)) return this.#taken(nodeId, said);
+    if (known === undefined || sameJson(said, known)) return this.#taken(nodeId, said);
     const purse = this.#purse(nodeId, now);
     const held = purse.waiting === undefined;
     purse.waiting = said;

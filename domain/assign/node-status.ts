@@ -1,5 +1,6 @@
 import { Fault } from '../errors.ts';
 import type { Node, NodeDescription, Outage } from '../model/objects.ts';
+import { sameJson } from '../same-data.ts';
 import { parseAddress } from '../schedule/address.ts';
 import { stopGraceMs } from '../spec/cluster-labels.ts';
 import { type Change, patchNode } from '../store/changes.ts';
@@ -26,9 +27,7 @@ export function nodeReady(
 
 /** The description if it has changed. It is large, and every record goes to the disks of all managers. */
 export const news = (node: Node, description: NodeDescription) =>
-  JSON.stringify(node.description) === JSON.stringify(description)
-    ? {}
-    : { ...keptKeys(node), description };
+  sameJson(node.description, description) ? {} : { ...keptKeys(node), description };
 
 function describedAt(node: Node, description: NodeDescription): readonly Change[] {
   const at = moved(node, description);

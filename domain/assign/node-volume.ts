@@ -1,4 +1,5 @@
 import { Fault } from '../errors.ts';
+import { dataText } from '../model/dependency.ts';
 import type { Labels } from '../model/spec.ts';
 import type { ClusterVolume, VolumeAccessMode } from '../model/volume.ts';
 import { volumeWait } from '../schedule/volume-wait.ts';
@@ -41,10 +42,6 @@ export const volumeSecrets = (view: View, { spec }: Pick<ClusterVolume, 'spec'>)
   Object.fromEntries(
     (spec.Secrets ?? []).map(({ Key, Secret }) => [
       Key,
-      textOf(view.get('secret', Secret)?.spec.Data ?? ''),
+      dataText(view.get('secret', Secret)?.spec.Data ?? ''),
     ]),
   );
-
-/** `domain/` has no Buffer: the bytes of UTF-8 in base64. */
-const textOf = (base64: string): string =>
-  new TextDecoder().decode(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));

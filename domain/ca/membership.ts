@@ -24,6 +24,3 @@ export function membershipOf(view: View): Membership | undefined {
       managers.push({ nodeId: id, addr: manager.addr, bus: manager.bus });
   return { roots: trustedRootsPem(cluster), managers };
 }
-
-export const sameMembership = (a: Membership | undefined, b: Membership | undefined): boolean =>
-  JSON.stringify(a) === JSON.stringify(b);

@@ -21,3 +21,7 @@ export interface Dependency extends Stored {
   /** ID of the newest version, on an older one that services or tasks still use. Older versions are found by ID only. */
   readonly replacedBy?: string;
 }
+
+/** Decodes base64-encoded UTF-8; `domain/` has no Buffer. */
+export const dataText = (base64: string): string =>
+  new TextDecoder().decode(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));

@@ -4,12 +4,13 @@ import { isGlobal } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { Capacity } from '../schedule/capacity.ts';
+import { holdsPlace } from '../schedule/claims.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { needsOf } from '../schedule/needs.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
-import { isTerminal, isWanted, taskStateRank } from '../task-state.ts';
+import { isWanted } from '../task-state.ts';
 import { strandingOf } from '../volumes/outage.ts';
 import { specDifference } from './dirty.ts';
 import type { Plan } from './plan.ts';
@@ -48,20 +49,15 @@ function planStanding(view: View, node: Node, ctx: Context): Plan {
   return node.spec.Availability === 'active' ? enforce(view, node, ctx) : { changes: [] };
 }
 
-const isLive = (task: Task): boolean =>
-  taskStateRank[task.status.state] >= taskStateRank.assigned && !isTerminal(task.status.state);
-
-const hasLive = (view: View, nodeId: string): boolean => {
-  for (const task of view.tasksOfNode(nodeId)) if (isLive(task)) return true;
-  return false;
-};
+const hasLive = (view: View, nodeId: string): boolean =>
+  [...view.tasksOfNode(nodeId)].some(holdsPlace);
 
 function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan {
   const status = { state: 'orphaned', at: ctx.now, message } as const;
   return bounded(
     ctx,
     [...view.tasksOfNode(nodeId)]
-      .filter((task) => isLive(task) && !strandingOf(view, task, ctx.now))
+      .filter((task) => holdsPlace(task) && !strandingOf(view, task, ctx.now))
       .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { status } })),
   );
 }
@@ -78,7 +74,7 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
   const changes: Change[] = [];
   const unreadable: string[] = [];
   for (const task of view.tasksOfNode(node.id)) {
-    if (!isLive(task) || !isWanted(task.desired)) continue;
+    if (!holdsPlace(task) || !isWanted(task.desired)) continue;
     const isAllowed = mayStay(view, node, task, capacity);
     if (isAllowed === undefined) unreadable.push(task.id);
     else if (!isAllowed)

@@ -1,7 +1,7 @@
 import { isGlobal, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
+import { isFailure, isWanted } from '../task-state.ts';
 
 export interface JobState {
   readonly state: 'working' | 'complete' | 'failed';
@@ -48,17 +48,15 @@ export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): 
 /** The attempts after which the job has failed; 0: it is restarted without end, but has failed. */
 const attemptsOf = ({ spec }: Task): number => spec.RestartPolicy?.MaxAttempts ?? 0;
 
-const isFailure = ({ status: { state } }: Task): boolean =>
-  state === 'failed' || state === 'rejected';
-
 function hasFailed(task: Task): boolean {
   const { spec, restarts = 0 } = task;
   // the task before has failed, and may be deleted already
   if (attemptsOf(task) === 0 && restarts > 0) return true;
   return (
-    isFailure(task) && (spec.RestartPolicy?.Condition === 'none' || restarts >= attemptsOf(task))
+    isFailure(task.status.state) &&
+    (spec.RestartPolicy?.Condition === 'none' || restarts >= attemptsOf(task))
   );
 }
 
 const errorOf = (task: Task): string =>
-  isFailure(task) ? (task.status.err ?? task.status.message) : 'a task has failed';
+  isFailure(task.status.state) ? (task.status.err ?? task.status.message) : 'a task has failed';

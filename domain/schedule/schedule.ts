@@ -3,7 +3,7 @@ import { limits } from '../limits.ts';
 import type { Node, Task, TaskStatus } from '../model/objects.ts';
 import type { Applied, Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
-import { isTerminal, isWanted } from '../task-state.ts';
+import { isFailure, isTerminal, isWanted } from '../task-state.ts';
 import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
 import { holdsPlace } from './claims.ts';
 import { makeRoom } from './displace.ts';
@@ -346,7 +346,7 @@ export class Scheduler {
     if (!isEnd) return;
     const host = this.#nodes.host(after.nodeId);
     if (host === undefined) return;
-    if (hasFailed(after)) host.fail(groupKey(after), after.meta.updatedAt);
+    if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
     // a task of lower priority that took the place would soon be displaced
     if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
       this.#left.set(after.id, { host, load: loadOf(before) });
@@ -374,5 +374,3 @@ const countsAlike = (before: Task | undefined, after: Task | undefined): boolean
   isWanted(before.desired) === isWanted(after.desired);
 
 const hasEnded = ({ status: { state } }: Task): boolean => isTerminal(state);
-const hasFailed = ({ status: { state } }: Task): boolean =>
-  state === 'failed' || state === 'rejected';

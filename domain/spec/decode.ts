@@ -7,6 +7,7 @@
  */
 import { daemonFault, Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
+import { isRecord } from '../same-data.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 interface Reading {
@@ -226,9 +227,8 @@ function setOwn(out: Record<string, string>, key: string, value: string): void {
 }
 
 function objectOf(value: unknown, name: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new Mismatch(kindOf(value), name);
-  return value as Readonly<Record<string, unknown>>;
+  if (!isRecord(value)) throw new Mismatch(kindOf(value), name);
+  return value;
 }
 
 export const always = <T>(type: GoType<T>, since = 0): StructField<T, true> => ({

@@ -1,8 +1,8 @@
 import { type Task, taskName } from '../model/objects.ts';
+import { isFailure } from '../task-state.ts';
 import { failuresMin, failureWindowMs } from './trouble.ts';
 
-const hasFailed = ({ status: { state } }: Task): boolean =>
-  state === 'failed' || state === 'rejected';
+const hasFailed = ({ status }: Task): boolean => isFailure(status.state);
 
 /** The recent failures of a slot with the present spec, oldest first; none if there are too few to matter. */
 export function repeatedFailures(

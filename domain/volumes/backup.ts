@@ -1,4 +1,5 @@
 import { daemonFault } from '../errors.ts';
+import { dataText } from '../model/dependency.ts';
 import type { BackupTerms, Service, Task } from '../model/objects.ts';
 import { endedItself } from '../orchestrate/slot.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
@@ -19,9 +20,6 @@ export const activeBackupOf = (view: View, volume: string): Task | undefined =>
       isWanted(desired) && (desired === 'ready' || !isTerminal(status.state)),
   );
 
-const textOf = (base64: string): string =>
-  new TextDecoder().decode(Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0)));
-
 /** The secret with restic's settings. Throws if it is missing or invalid. */
 export function repositorySecret(
   view: View,
@@ -29,7 +27,7 @@ export function repositorySecret(
 ): { readonly id: string; readonly name: string; readonly text: string } {
   const [secret] = view.where('secret', 'name', name.toLowerCase());
   if (secret === undefined) throw daemonFault('NotFound', `secret ${name} not found`);
-  const text = textOf(secret.spec.Data);
+  const text = dataText(secret.spec.Data);
   resticSettings(text, '');
   return { id: secret.id, name: secret.spec.Name, text };
 }
@@ -46,7 +44,7 @@ export function secretOfBackups(view: View, volume: string, given: string): stri
 
 function repositoryOf(view: View, { spec }: Task): string | undefined {
   const secret = view.get('secret', spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '');
-  return secret && repositoryLocation(textOf(secret.spec.Data));
+  return secret && repositoryLocation(dataText(secret.spec.Data));
 }
 
 /** When the volume's present data was last backed up, ms. Backups of the data that it had before do not count. */

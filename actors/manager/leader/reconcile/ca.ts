@@ -1,13 +1,14 @@
 import type { Bus } from '../../../../bus/ports.ts';
 import type { LeaderTerm, MembershipNotice } from '../../../../bus/protocol.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { type Membership, membershipOf, sameMembership } from '../../../../domain/ca/membership.ts';
+import { type Membership, membershipOf } from '../../../../domain/ca/membership.ts';
 import { planRotation } from '../../../../domain/ca/plan-rotation.ts';
 import type { IssuerId, LocalCaTools } from '../../../../domain/ca/ports.ts';
 import { type CaAnswer, CaInquiry, type CaQuestion } from '../../../../domain/ca/questions.ts';
 import { wantedRootPem } from '../../../../domain/ca/signing.ts';
 import type { Command, CommandContext } from '../../../../domain/commands/command.ts';
 import { limits } from '../../../../domain/limits.ts';
+import { sameJson } from '../../../../domain/same-data.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
@@ -98,7 +99,7 @@ export class CaReconciler implements ClusterReconciler {
     );
     if (!relevant) return false;
     const now = membershipOf(this.#ports.view);
-    if (!sameMembership(now, this.#notified)) {
+    if (!sameJson(now, this.#notified)) {
       this.#notified = now;
       this.#asked.clear();
       for (const { id, status } of this.#ports.view.list('node'))
