@@ -1,7 +1,7 @@
 import { limits } from '../limits.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import type { Task, TaskStatus } from '../model/objects.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isAdvance, isTerminal, taskStateRank } from '../task-state.ts';
 
@@ -32,17 +32,10 @@ export function taskReports(
     }
     if (!accepts(task, status) && !isProgress(task, status, ctx.now)) return [];
     const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
-    return [
-      {
-        op: 'patch',
-        kind: 'task',
-        id: taskId,
-        fields: {
-          status: timely(ownOf(view, nodeId, status), ctx.now),
-          ...(runningAt !== undefined && { runningAt }),
-        },
-      } satisfies Change,
-    ];
+    return patchOf('task', taskId, {
+      status: timely(ownOf(view, nodeId, status), ctx.now),
+      ...(runningAt !== undefined && { runningAt }),
+    });
   });
   return { changes, foreign };
 }

@@ -1,5 +1,5 @@
 import { limits } from '../limits.ts';
-import { type Change, patchNode } from '../store/changes.ts';
+import { type Change, patchNode, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
 /**
@@ -26,12 +26,7 @@ export function sessionFailed(
   for (const { id, status } of view.tasksOfNode(nodeId)) {
     if (changes.length >= limits.planChangesMax) break; // the next failure continues from here
     if (status.state === 'assigned' && status.err !== text)
-      changes.push({
-        op: 'patch',
-        kind: 'task',
-        id,
-        fields: { status: { ...status, at: now, err: text } },
-      });
+      changes.push(patchOf('task', id, { status: { ...status, at: now, err: text } }));
   }
   return changes;
 }

@@ -8,7 +8,7 @@ import { holdsPlace } from '../schedule/claims.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { needsOf } from '../schedule/needs.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { strandingOf } from '../volumes/outage.ts';
@@ -78,11 +78,8 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
     const isAllowed = mayStay(view, node, task, capacity);
     if (isAllowed === undefined) unreadable.push(task.id);
     else if (!isAllowed)
-      changes.push({
-        op: 'patch',
-        kind: 'task',
-        id: task.id,
-        fields: {
+      changes.push(
+        patchOf('task', task.id, {
           status: {
             ...task.status,
             state: 'rejected',
@@ -90,8 +87,8 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
             message: 'task rejected by constraint enforcer',
             err: 'assigned node no longer meets constraints',
           },
-        },
-      });
+        }),
+      );
   }
   const [example] = unreadable;
   if (example === undefined) return bounded(ctx, changes);

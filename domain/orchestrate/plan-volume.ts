@@ -1,7 +1,7 @@
 import { csiPluginOf } from '../model/csi.ts';
 import type { Task } from '../model/objects.ts';
 import type { ClusterVolume, PublishState, VolumePublication } from '../model/volume.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 
@@ -22,17 +22,14 @@ export function planVolume(view: View, id: string, now: number): readonly Change
     publications.every((one, i) => one === volume.publications[i]);
   return [
     ...rejected.map((task) => rejection(task, now)),
-    ...(isSame ? [] : [{ op: 'patch', kind: 'volume', id, fields: { publications } } as const]),
+    ...(isSame ? [] : [patchOf('volume', id, { publications })]),
   ];
 }
 
 const isRunning = (task: Task): boolean => isWanted(task.desired);
 
-const rejection = ({ id, status }: Task, at: number): Change => ({
-  op: 'patch',
-  kind: 'task',
-  id,
-  fields: {
+const rejection = ({ id, status }: Task, at: number): Change =>
+  patchOf('task', id, {
     status: {
       ...status,
       state: 'rejected',
@@ -40,8 +37,7 @@ const rejection = ({ id, status }: Task, at: number): Change => ({
       message: 'task rejected by volume enforcer',
       err: 'attached to volume which is being drained',
     },
-  },
-});
+  });
 
 function publicationsFor(
   { spec, publications }: ClusterVolume,

@@ -1,7 +1,7 @@
 import type { Service } from '../model/objects.ts';
 import { entrancesOf } from '../network/entrances.ts';
 import { idleMsOf, isAsleep } from '../spec/scale-labels.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isActive, isPaused } from './update-state.ts';
 
@@ -17,15 +17,11 @@ export const scaledTo = (
   count: number,
   now: number,
   cause: Partial<Service['scaled']> = {},
-): Change => ({
-  op: 'patch',
-  kind: 'service',
-  id: service.id,
-  fields: {
+): Change =>
+  patchOf('service', service.id, {
     spec: { ...service.spec, Mode: { Replicated: { Replicas: count } } },
     scaled: { ...cause, at: now, from: replicasOf(service), to: count },
-  },
-});
+  });
 
 /**
  * Removes the tasks of a service that had no connections for its idle time. One that clients cannot find would never wake.

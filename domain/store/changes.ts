@@ -11,6 +11,10 @@ export interface CreateTask {
   readonly object: OwnPart<Draft<'task'>>;
 }
 
+type Fields<K extends Kind> = {
+  readonly [F in keyof Omit<ObjectOf[K], 'id' | 'meta'>]?: ObjectOf[K][F] | undefined;
+};
+
 /** One change of a transaction. `patch` replaces top-level fields only; `undefined` removes a field. */
 export type Change =
   | {
@@ -21,9 +25,7 @@ export type Change =
         readonly op: 'patch';
         readonly kind: K;
         readonly id: string;
-        readonly fields: {
-          readonly [F in keyof Omit<ObjectOf[K], 'id' | 'meta'>]?: ObjectOf[K][F] | undefined;
-        };
+        readonly fields: Fields<K>;
       };
     }[Kind]
   | CreateTask
@@ -48,7 +50,7 @@ export type Applied = {
   };
 }[Kind];
 
-type NodeFields = Extract<Change, { op: 'patch'; kind: 'node' }>['fields'];
+export const patchOf = <K extends Kind>(kind: K, id: string, fields: Fields<K>) =>
+  ({ op: 'patch', kind, id, fields }) as const;
 
-export const patchNode = (id: string, fields: NodeFields) =>
-  ({ op: 'patch', kind: 'node', id, fields }) satisfies Change;
+export const patchNode = (id: string, fields: Fields<'node'>) => patchOf('node', id, fields);

@@ -6,7 +6,7 @@ import {
 } from '../../../../domain/model/proxy.ts';
 import { type Order, orderEnded, planCertificates } from '../../../../domain/proxy/certificates.ts';
 import { affectsSites } from '../../../../domain/proxy/routes.ts';
-import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { background } from '../../../../lib/report.ts';
 import type { SiteCertificates } from '../../ports.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
@@ -54,12 +54,7 @@ export class Certificates implements ClusterReconciler {
     const { result } = await propose((state, { now }) => {
       const { spec, account } = state.get('proxy', proxyId) as ProxySettings;
       const { changes, ...plan } = planCertificates(state, this.#running, now);
-      const register: Change = {
-        op: 'patch',
-        kind: 'proxy',
-        id: proxyId,
-        fields: { account: fresh },
-      };
+      const register = patchOf('proxy', proxyId, { account: fresh });
       return {
         changes: account ? changes : [register, ...changes],
         result: { ...plan, acme: { ...spec, ...(account ?? fresh) } },

@@ -2,7 +2,7 @@ import { BusError, type LogGroup } from '../../../../bus/ports.ts';
 import { formOf, isVoter, placedManagers, releaseOf } from '../../../../domain/members/form.ts';
 import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/members/plan.ts';
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
-import { type Applied, type Change, patchNode } from '../../../../domain/store/changes.ts';
+import { type Applied, type Change, patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { pollMs } from '../../../../lib/async.ts';
 import { background } from '../../../../lib/report.ts';
@@ -150,14 +150,7 @@ export class LogServersReconciler implements ClusterReconciler {
       if (cluster === undefined) return [];
       const { generation, form: before } = formOf(current);
       const next = { generation: generation + 1, form, founder: nodeId };
-      return [
-        {
-          op: 'patch',
-          kind: 'cluster',
-          id: cluster.id,
-          fields: { log: { generation, form: before, next } },
-        },
-      ];
+      return [patchOf('cluster', cluster.id, { log: { generation, form: before, next } })];
     });
     report('generation_closed', { index: view.index });
   }

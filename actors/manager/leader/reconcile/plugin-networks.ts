@@ -1,7 +1,7 @@
 import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
-import type { Applied } from '../../../../domain/store/changes.ts';
+import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { within } from '../../../../lib/async.ts';
 import { timeoutOn } from '../../../../lib/clock.ts';
 import { background } from '../../../../lib/report.ts';
@@ -67,14 +67,7 @@ export class PluginNetworks implements ClusterReconciler {
         changes:
           plugin === undefined || isSame
             ? []
-            : [
-                {
-                  op: 'patch',
-                  kind: 'network',
-                  id,
-                  fields: { plugin: { ranges: plugin.ranges, ...given } },
-                },
-              ],
+            : [patchOf('network', id, { plugin: { ranges: plugin.ranges, ...given } })],
         result: {},
       };
     });
