@@ -5,6 +5,7 @@
 
 import type { RootMaterial } from '../domain/ca/ports.ts';
 import type { CaAnswer, CaQuestion } from '../domain/ca/questions.ts';
+import type { Signing } from '../domain/ca/signing.ts';
 import { type Certificate, readCertificate } from './certificate-reader.ts';
 import { PkiError } from './errors.ts';
 import { dnsNames, type Role, roleUnits } from './identity.ts';
@@ -33,13 +34,7 @@ export interface ExternalRequest {
   readonly requestPem: string;
 }
 
-export interface ExternalSigning {
-  readonly rootCertPem: string;
-  readonly urls: readonly string[];
-  readonly trustedRootsPem: string;
-  /** '' unless a rotation runs. */
-  readonly intermediatePem: string;
-}
+type ExternalSigning = Omit<Extract<Signing, { by: 'external' }>, 'by' | 'clusterId'>;
 
 const serverAuth = '1.3.6.1.5.5.7.3.1';
 /** The profile that Swarm uses for signing a root. */

@@ -9,7 +9,7 @@ import {
   subnetsOf,
   vniOption,
 } from '../model/network.ts';
-import type { Cluster, Node, NodeDescription } from '../model/objects.ts';
+import type { Cluster } from '../model/objects.ts';
 import type { IpBlock } from '../network/ip.ts';
 import {
   cidrText,
@@ -123,7 +123,9 @@ const rangeSizesMax = [2 ** 20, 2 ** 16, 0];
  * for example because a VPN routes all private addresses, only small local networks are avoided, and at last none.
  */
 function chosenSubnet(view: View, use: Use, taken: readonly Taken[]): Range {
-  const ranges = new Set([...view.list('node')].flatMap(rangesOf));
+  const ranges = new Set(
+    [...view.list('node')].flatMap(({ description }) => description?.ranges ?? []),
+  );
   const ofNodes = [...ranges].flatMap((cidr) => ipv4Block(cidr) ?? []);
   for (const sizeMax of rangeSizesMax) {
     const avoided = ofNodes.filter((range) => sizeOf(range) <= sizeMax);
@@ -136,11 +138,6 @@ function chosenSubnet(view: View, use: Use, taken: readonly Taken[]): Range {
     'all predefined address pools have been fully subnetted: choose a subnet with --subnet, or remove networks that are not needed',
   );
 }
-
-/** Optional field of a node's description: CIDRs with other routes there. */
-type WithRanges = NodeDescription & { readonly ranges?: readonly string[] };
-const rangesOf = ({ description }: Node): readonly string[] =>
-  (description as WithRanges | undefined)?.ranges ?? [];
 
 function requireFree(subnet: Range, taken: readonly Taken[]): void {
   const other = taken.find((range) => overlap(range, subnet));

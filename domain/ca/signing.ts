@@ -22,7 +22,7 @@ export type Signing =
       readonly urls: readonly string[];
       /** The trusted roots for the external CA's own certificate. */
       readonly trustedRootsPem: string;
-      /** Sent with every certificate. */
+      /** Sent with every certificate; '' unless a rotation runs. */
       readonly intermediatePem: string;
     };
 

@@ -6,6 +6,7 @@
 
 import { limits } from '../limits.ts';
 import { shortImageName } from '../spec/image.ts';
+import type { InspectedImage } from './offer.ts';
 
 /** An image that natswarm has brought to this node. */
 export interface ImageRecord {
@@ -16,11 +17,7 @@ export interface ImageRecord {
   readonly at?: string;
 }
 
-export interface EngineImage {
-  readonly Id: string;
-  readonly RepoTags?: readonly string[] | null;
-  readonly RepoDigests?: readonly string[] | null;
-}
+export type EngineImage = Pick<InspectedImage, 'Id' | 'RepoTags' | 'RepoDigests'>;
 
 /** The containerd store lists references by digest among the tags. */
 export const tagsOf = ({ RepoTags }: EngineImage): readonly string[] =>

@@ -3,7 +3,6 @@ import { kindRow } from './kind.ts';
 
 /** The swarm's credential for a registry, whose host is the ID. */
 export interface RegistryLogin extends Stored {
-  readonly id: string;
   readonly username: string;
   /** In the format of the header X-Registry-Auth. */
   readonly auth: string;

@@ -3,7 +3,6 @@ import { kindRow } from './kind.ts';
 
 /** A completed request with an idempotency key. */
 export interface DoneRequest extends Stored {
-  readonly id: string;
   readonly objectId: string;
 }
 

@@ -16,7 +16,6 @@ export interface DependencySpec extends Annotations {
 }
 
 export interface Dependency extends Stored {
-  readonly id: string;
   readonly spec: DependencySpec;
   /** ID of the newest version, on an older one that services or tasks still use. Older versions are found by ID only. */
   readonly replacedBy?: string;

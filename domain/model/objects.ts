@@ -54,7 +54,6 @@ export interface FormerRoot {
 }
 
 export interface Cluster extends Stored {
-  readonly id: string;
   readonly spec: ClusterSpec;
   readonly rootCa: {
     readonly certPem: string;
@@ -100,6 +99,8 @@ export interface NodeDescription {
   readonly dataAddr?: string;
   /** Its public key for encrypted networks (WireGuard, base64); absent if it does not support them. */
   readonly wireguardKey?: string;
+  /** CIDRs with other routes there. */
+  readonly ranges?: readonly string[];
   /** Ports of the routing mesh that it does not publish, because a program of the host listens on them: `tcp/22`. */
   readonly sparedPorts?: readonly string[];
   /** The highest feature level that its agent supports; absent for versions without levels. */
@@ -174,7 +175,6 @@ export interface IssuedKey {
 export type NodeName = 'hostname' | 'addr';
 export type NodeState = 'unknown' | 'down' | 'ready' | 'disconnected';
 export interface Node extends Stored {
-  readonly id: string;
   readonly spec: NodeSpec;
   /** The role in the node's certificates: manager from its promotion until its log membership has ended. */
   readonly role: NodeRole;
@@ -208,7 +208,6 @@ export interface Node extends Stored {
 }
 
 export interface Network extends Stored {
-  readonly id: string;
   readonly spec: NetworkSpec;
   /** Absent for networks of local drivers, such as macvlan and bridge. */
   readonly overlay?: OverlayConfig;
@@ -255,7 +254,6 @@ export interface UpdateCheckState {
 }
 
 export interface Service extends Stored {
-  readonly id: string;
   readonly spec: ServiceSpec;
   /** Counts the specs of this service: 1 at creation, +1 with every update or rollback. */
   readonly specVersion: number;
@@ -320,7 +318,6 @@ export interface BackupTerms {
 }
 
 export interface Task extends Stored {
-  readonly id: string;
   readonly serviceId: string;
   /** 1..N for replicated services, 0..N-1 for replicated jobs, 0 for global ones. */
   readonly slot: number;

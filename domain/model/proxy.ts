@@ -3,7 +3,6 @@ import type { Stored } from './objects.ts';
 
 /** The settings of the HTTPS proxy. They outlive its service, so that enabling it again keeps the ACME account. */
 export interface ProxySettings extends Stored {
-  readonly id: string;
   /** Only nodes with a task of this service receive private keys. */
   readonly serviceId: string;
   readonly spec: AcmeSettings;
@@ -34,7 +33,6 @@ export interface SiteCertificate {
 
 /** The certificate of a hostname, which is the ID. A `source` is an ACME directory, or the ID of a secret's version. */
 export interface Domain extends Stored {
-  readonly id: string;
   readonly certificate?: SiteCertificate & { readonly source: string };
   /** Attempts since the last success. Each is recorded before it begins, so a new leader keeps the back-off. */
   readonly attempts?: {

@@ -55,7 +55,6 @@ export interface VolumePublication {
 }
 
 export interface ClusterVolume extends Stored {
-  readonly id: string;
   readonly spec: VolumeSpec;
   /** Absent until the plugin has created it. */
   readonly info?: VolumeInfo;

@@ -31,13 +31,11 @@ export function cfsslConnect(options: CfsslOptions): CfsslConnect {
   };
 }
 
-interface Exchange {
+interface Exchange extends Omit<CfsslOptions, 'identity'> {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
   readonly minVersion: 'TLSv1.2';
-  readonly timeoutMs: number;
-  readonly answerBytesMax: number;
 }
 
 function httpsUrl(text: string): URL {

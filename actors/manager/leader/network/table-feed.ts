@@ -10,19 +10,15 @@ import { rowKey, type TableRow } from '../../../../domain/network/rows.ts';
 import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { tableOf, tableRowOf } from '../../../../domain/network/table.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import type { Clock } from '../../../../lib/clock.ts';
 import { background, type Report } from '../../../../lib/report.ts';
-import { AckRounds } from './ack-rounds.ts';
+import { AckRounds, type AckRoundsPorts } from './ack-rounds.ts';
 
 type News<About extends TableNews['about']> = Extract<TableNews, { readonly about: About }>;
-export interface TableFeedPorts {
+export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'> {
   readonly view: View;
-  readonly clock: Clock;
   readonly send: (nodeIds: Iterable<string>, news: News<'change'>) => void;
   /** Whether the node is up, and acknowledged the last state in time. */
   readonly isAwaited: (nodeId: string) => boolean;
-  /** Receives nodes that do not reply. Returns true to stop waiting for them. */
-  readonly giveUp: (nodeIds: Iterable<string>) => boolean;
   readonly report: Report;
 }
 

@@ -28,8 +28,6 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 export interface AutoscalerPorts extends AdmissionPorts, ReconcilerPorts {
-  /** The log's time, ms. */
-  readonly now: () => number;
   /** Makes a plan at once. */
   readonly wake: () => void;
 }

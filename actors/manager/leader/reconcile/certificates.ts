@@ -15,8 +15,6 @@ import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
 export interface CertificatesPorts extends ReconcilerPorts {
   readonly siteCertificates?: (() => Promise<SiteCertificates>) | undefined;
   readonly mayServe: () => boolean;
-  /** The log's time, ms. */
-  readonly now: () => number;
   readonly wake: (name: string) => void;
 }
 

@@ -11,8 +11,6 @@ import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
 interface ImageCleanupPorts extends ReconcilerPorts {
   readonly bus: Pick<Bus, 'request'>;
   readonly mayServe: () => boolean;
-  /** The log's time, ms. */
-  readonly now: () => number;
 }
 
 const checkEveryMs = 15_000;

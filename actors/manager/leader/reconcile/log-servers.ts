@@ -15,8 +15,6 @@ export interface LogServersPorts extends ReconcilerPorts, Pick<Runtime, 'clock'>
   readonly nodeId: string;
   /** Without it the log's servers are left as they are. */
   readonly group?: LogGroup;
-  /** The log's time, ms. */
-  readonly now: () => number;
   /** When the last heartbeat was sent that a manager has acknowledged, on the clock; undefined for none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
   /** The manager has no subscription on the bus: it has ended, or lost its connection. */

@@ -11,8 +11,6 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
 
 export interface PluginNetworksPorts extends ReconcilerPorts, Pick<TermPorts, 'clock'> {
-  /** The log's time, ms. */
-  readonly now: () => number;
   readonly networkDrivers?: NetworkDrivers | undefined;
 }
 

@@ -54,6 +54,8 @@ export interface ClusterReconciler {
 
 export interface ReconcilerPorts extends Pick<Runtime, 'report'> {
   readonly view: View;
+  /** The log's time, ms. */
+  readonly now: () => number;
   readonly propose: <T>(decide: Decide<T>, origin?: Origin) => Promise<Committed<T>>;
 }
 
@@ -106,8 +108,6 @@ export async function commitPlan(
 export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'clock'> {
   readonly objects: readonly ObjectReconciler[];
   readonly cluster: readonly ClusterReconciler[];
-  /** The log's time, ms. */
-  readonly now: () => number;
   readonly supervision: (name: string) => SupervisorPorts;
   /** The running actor of a row of the cluster; undefined between two incarnations. */
   readonly actor: (name: string) => ChildActor | undefined;

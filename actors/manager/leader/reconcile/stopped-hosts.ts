@@ -16,8 +16,6 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 interface StoppedHostsPorts extends ReconcilerPorts {
   readonly bus: Pick<Bus, 'request'>;
   readonly probeHost: ProbeHost;
-  /** The log's time, ms. */
-  readonly now: () => number;
 }
 
 const probeEveryMs = 2_000;

@@ -11,8 +11,6 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 
 export interface UpdateChecksPorts extends ReconcilerPorts {
   readonly bus: Pick<Bus, 'request'>;
-  /** The log's time, ms. */
-  readonly now: () => number;
 }
 
 /** Pause between two requests for the same address, ms. */

@@ -18,8 +18,6 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export interface StoragePorts extends ReconcilerPorts {
   readonly bus: StorageBus;
   readonly term: LeaderTerm;
-  /** The log's time, ms. */
-  readonly now: () => number;
 }
 
 /** Intervals of the search for a volume whose home is in doubt, and of measurements, ms. */

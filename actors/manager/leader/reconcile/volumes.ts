@@ -28,8 +28,6 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export interface VolumeReconcilerPorts
   extends ReconcilerPorts,
     Pick<TermPorts, 'bus' | 'clock' | 'mayServe'> {
-  /** The log's time, ms. */
-  readonly now: () => number;
   /** Without it volumes are not created. */
   readonly volumeControllers?: VolumeControllers | undefined;
   /** Makes the next plan due. */

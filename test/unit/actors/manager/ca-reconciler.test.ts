@@ -23,6 +23,7 @@ function duty() {
     ask: () => Promise.reject(new Error('there is no external CA')),
     bus: hub.connect(),
     view: store,
+    now: () => wall,
     propose: async (decide) => {
       const { result } = decide(store, { now: wall, newId: () => 'id' } as never);
       return Promise.resolve({ result, index: store.index });

@@ -177,6 +177,7 @@ test('tasks that waited for a volume are scheduled when it exists', () => {
   const scheduler = schedulerOf({
     view,
     realUse: unknownUse,
+    now: () => 0,
     report: () => undefined,
     propose: () => Promise.reject(new Error('unused')),
   });
