@@ -1,7 +1,7 @@
 /** Labels for devices and privileges, which Docker's spec lacks. A node grants only what its daemon's `--allow` lists. */
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
-import { labelOf } from './labels.ts';
+import { checkBooleanLabel, itemsOf, labelOf } from './labels.ts';
 
 const names = { devices: 'natswarm.devices', privileged: 'natswarm.privileged' } as const;
 export const accessLabels = Object.values(names);
@@ -20,11 +20,8 @@ export interface Device {
   readonly permissions: string;
 }
 
-const wordsIn = (labels: Labels): readonly string[] =>
-  (labelOf(labels, names.devices) ?? '').split(/[\s,]+/).filter(Boolean);
-
 export const devicesOf = (labels: Labels = {}): readonly Device[] =>
-  wordsIn(labels).flatMap((word) => {
+  itemsOf(labels, names.devices).flatMap((word) => {
     const [, path, inContainer = path, permissions = 'rwm'] = deviceForm.exec(word) ?? [];
     return path === undefined || inContainer === undefined
       ? []
@@ -58,7 +55,7 @@ export function checkAccessLabels({ Labels: ofService, TaskTemplate }: ServiceSp
         `label ${name} must be a container label: use --container-label, or in a stack file the service's "labels" instead of "deploy.labels"`,
       );
   const { Labels: labels = {} } = TaskTemplate.ContainerSpec;
-  const words = wordsIn(labels);
+  const words = itemsOf(labels, names.devices);
   if (words.length > devicesMax)
     throw invalid(`label ${names.devices} names more than ${devicesMax} devices`);
   const wrong = words.find((word) => !deviceForm.test(word));
@@ -66,7 +63,5 @@ export function checkAccessLabels({ Labels: ofService, TaskTemplate }: ServiceSp
     throw invalid(
       `label ${names.devices}: invalid device "${wrong}": use /dev/PATH, /dev/PATH:PATH or /dev/PATH:PATH:rwm`,
     );
-  const answer = labelOf(labels, names.privileged);
-  if (answer !== undefined && answer !== 'true' && answer !== 'false')
-    throw invalid(`label ${names.privileged} must be true or false`);
+  checkBooleanLabel(labels, names.privileged);
 }

@@ -2,7 +2,7 @@ import { limits } from '../limits.ts';
 import type { Labels, PortConfig, ServiceSpec } from '../model/spec.ts';
 import { ipv4Number } from '../network/ipv4.ts';
 import { invalid } from './faults.ts';
-import { labelOf } from './labels.ts';
+import { itemsOf, labelOf } from './labels.ts';
 import { keepsAnonymous, volumeLabels } from './volume-labels.ts';
 
 /** Container labels for options of Docker Engine that service specs lack. Changing one replaces the tasks. */
@@ -17,15 +17,12 @@ export const engineLabels = {
 export const hasEngineLabels = (labels: Labels = {}): boolean =>
   Object.values(engineLabels).some((name) => labelOf(labels, name) !== undefined);
 
-const wordsIn = (labels: Labels, name: string, separator = /[\s,]+/): readonly string[] =>
-  labelOf(labels, name)?.split(separator).filter(Boolean) ?? [];
-
 export const isSecurityOption = (option: string): boolean =>
   /^(?:apparmor=\S+|label=(?:disable|(?:user|role|type|level|filetype):\S+))$/.test(option);
 
 /** Separated by spaces only, because SELinux levels contain commas. */
 export const securityOptionsIn = (labels: Labels = {}): readonly string[] =>
-  wordsIn(labels, engineLabels.securityOptions, /\s+/);
+  itemsOf(labels, engineLabels.securityOptions, /\s+/);
 
 const bindingForm = /^(\d{1,5}:\d{1,5}\/(?:tcp|udp|sctp))=(.+)$/;
 const isAddress = (text: string): boolean =>
@@ -34,7 +31,7 @@ const isAddress = (text: string): boolean =>
 /** The addresses to which a host-mode port is bound; empty for all addresses. */
 export function hostAddressesOf(port: PortConfig, labels: Labels = {}): readonly string[] {
   const key = `${port.PublishedPort ?? 0}:${port.TargetPort}/${port.Protocol}=`;
-  return wordsIn(labels, engineLabels.hostPorts)
+  return itemsOf(labels, engineLabels.hostPorts)
     .filter((word) => word.startsWith(key))
     .map((word) => word.slice(key.length));
 }
@@ -47,7 +44,7 @@ export interface VolumeSource {
 
 /** The services whose anonymous volumes these containers mount. For the same path, the last one wins. */
 export const volumeSourcesIn = (labels: Labels = {}): readonly VolumeSource[] =>
-  wordsIn(labels, engineLabels.volumesFrom).map((word) => ({
+  itemsOf(labels, engineLabels.volumesFrom).map((word) => ({
     name: word.replace(/:ro$/, ''),
     isReadOnly: word.endsWith(':ro'),
   }));
@@ -63,7 +60,7 @@ export function checkEngineLabels(spec: ServiceSpec): boolean {
     throw invalid(
       `label ${engineLabels.securityOptions}: invalid option "${option}": use apparmor=PROFILE, label=disable or label=type:TYPE`,
     );
-  for (const word of wordsIn(labels, engineLabels.hostPorts))
+  for (const word of itemsOf(labels, engineLabels.hostPorts))
     if (!isAddress(bindingForm.exec(word)?.[2] ?? ''))
       throw invalid(`label ${engineLabels.hostPorts} must be a list such as 8080:80/tcp=127.0.0.1`);
   const sources = volumeSourcesIn(labels).map(({ name }) => name.toLowerCase());

@@ -7,5 +7,5 @@ export const invalid = (message: string): Fault => new Fault('InvalidArgument', 
 export const badRequest = (message: string): Fault => daemonFault('InvalidArgument', message);
 
 /** Docker supports it, but natswarm does not yet (501). */
-export const notSupportedYet = (what: string, hint = ''): Fault =>
-  new Fault('Unimplemented', `${what} not supported by this version of natswarm yet${hint}`);
+export const notSupportedYet = (what: string): Fault =>
+  new Fault('Unimplemented', `${what} not supported by this version of natswarm yet`);

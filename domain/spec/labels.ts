@@ -10,6 +10,15 @@ export const labelOf = (labels: Labels, name: string): string | undefined =>
 export const wordOf = (labels: Labels, name: string): string | undefined =>
   labelOf(labels, name)?.toLowerCase();
 
+/** The items of a label that is a list. */
+export const itemsOf = (labels: Labels, name: string, separator = /[\s,]+/): readonly string[] =>
+  labelOf(labels, name)?.split(separator).filter(Boolean) ?? [];
+
+export function checkBooleanLabel(labels: Labels, name: string): void {
+  if (!['true', 'false'].includes(labelOf(labels, name) ?? 'true'))
+    throw invalid(`label ${name} must be true or false`);
+}
+
 /** The placement strategy of a service, from a label, because Docker's spec has no field for it. */
 export const placementLabel = 'natswarm.placement';
 /** `pack` prefers nodes with many tasks, so that others stay empty; `use` those whose real load is low. */
@@ -46,8 +55,7 @@ export function checkPriorityLabel(labels: Labels): void {
 export const startLabel = 'natswarm.start-after';
 const servicesMax = 16;
 
-export const startsAfter = (labels: Labels): readonly string[] =>
-  (labelOf(labels, startLabel) ?? '').split(/[\s,]+/).filter(Boolean);
+export const startsAfter = (labels: Labels): readonly string[] => itemsOf(labels, startLabel);
 
 export function checkStartLabel({ Name, Labels: labels }: ServiceSpec): void {
   const names = startsAfter(labels);

@@ -4,7 +4,7 @@ import type { Labels, PortConfig } from '../model/spec.ts';
 import { ipv4Number } from '../network/ipv4.ts';
 import type { ServiceRow } from '../network/rows.ts';
 import { invalid } from './faults.ts';
-import { labelOf } from './labels.ts';
+import { checkBooleanLabel, labelOf } from './labels.ts';
 
 export const takeOverLabel = 'natswarm.publish.take-over';
 const names = {
@@ -47,11 +47,8 @@ export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
 export function checkPublishLabels(labels: Labels): void {
   if (![...portBindingsIn(labels).values()].every(isPlace))
     throw invalid(`label ${names.bindPorts} must be a list such as 8181=127.0.0.1,53/udp=eth1`);
-  for (const name of [names.hidesClients, names.prefersLocal, names.takesOver]) {
-    const value = labelOf(labels, name);
-    if (value !== undefined && value !== 'true' && value !== 'false')
-      throw invalid(`label ${name} must be true or false`);
-  }
+  for (const name of [names.hidesClients, names.prefersLocal, names.takesOver])
+    checkBooleanLabel(labels, name);
   const place = labelOf(labels, names.bind);
   if (place !== undefined && !isPlace(place))
     throw invalid(`label ${names.bind} must be an IPv4 address or the name of a network interface`);

@@ -2,7 +2,7 @@ import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
-import { labelOf, wordOf } from './labels.ts';
+import { itemsOf, wordOf } from './labels.ts';
 
 /** How tasks follow their local volumes (docs/volumes.md). */
 
@@ -20,9 +20,7 @@ export const volumePolicyIn = (labels: Labels = {}): VolumePolicy | undefined =>
 
 /** Services whose volumes and constraints count when this one is first placed. */
 export const volumePeersIn = (labels: Labels): readonly string[] =>
-  labelOf(labels, volumeLabels.peers)
-    ?.split(/[\s,]+/)
-    .filter(Boolean) ?? [];
+  itemsOf(labels, volumeLabels.peers);
 
 export const keepsAnonymous = (labels: Labels): boolean =>
   wordOf(labels, volumeLabels.anonymous) === 'keep';
