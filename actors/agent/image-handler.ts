@@ -5,7 +5,7 @@ import {
   type PushState,
 } from '../../bus/image-bodies.ts';
 import type { BusMessage } from '../../bus/ports.ts';
-import { wireFault } from '../../bus/wire-fault.ts';
+import { respond } from '../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import type { ImageSource } from '../../domain/images/offer.ts';
 import { limits } from '../../domain/limits.ts';
@@ -47,12 +47,8 @@ export class ImageHandler {
   }
 
   /** Never rejects. */
-  async answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
-    try {
-      reply?.({ ok: true, ...(await this.#answer(body)) });
-    } catch (error) {
-      reply?.({ ok: false, error: wireFault(error) });
-    }
+  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+    return respond(reply, () => this.#answer(body));
   }
 
   async #answer(body: unknown): Promise<object> {

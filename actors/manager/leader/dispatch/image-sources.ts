@@ -1,7 +1,7 @@
 import { sourcesAskFrom } from '../../../../bus/image-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { wireFault } from '../../../../bus/wire-fault.ts';
+import { respond } from '../../../../bus/wire-fault.ts';
 import { assignmentOf } from '../../../../domain/assign/assignments.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { sourcesOfOne } from '../../../../domain/images/offer.ts';
@@ -20,8 +20,8 @@ export class ImageSources {
     this.#search = new ImageSearch({ bus, clock });
   }
 
-  async answer({ subject, body, reply }: BusMessage): Promise<void> {
-    try {
+  answer({ subject, body, reply }: BusMessage): Promise<void> {
+    return respond(reply, async () => {
       const { store } = this.#replica;
       const nodeId = subjects.agentOf(subject);
       const taskId = sourcesAskFrom(body);
@@ -36,9 +36,7 @@ export class ImageSources {
       const sources = sourcesOfOne(others, platform, LocalImages).slice(0, limits.imageSourcesMax);
       if (sources.length === 0 && silent.length > 0)
         throw new Fault('Unavailable', `node ${silent[0]} did not respond`);
-      reply?.({ ok: true, sources });
-    } catch (error) {
-      reply?.({ ok: false, error: wireFault(error) });
-    }
+      return { sources };
+    });
   }
 }
