@@ -62,13 +62,10 @@ export class Authority {
   signNode(options: SignOptions): string {
     const publicKey = 'requestPem' in options ? readRequest(options.requestPem) : options.publicKey;
     const leaf = issueNodeCertificate({
+      ...options,
       issuer: this.#issuer,
       publicKey,
-      nodeId: options.nodeId,
-      role: options.role,
       clusterId: this.clusterId,
-      nowMs: options.nowMs,
-      validityMs: options.validityMs,
     });
     return leaf + this.#intermediatePem;
   }

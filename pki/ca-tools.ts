@@ -1,6 +1,6 @@
 import type { LocalCaTools } from '../domain/ca/ports.ts';
 import { crossSignRoot, issueRoot, makeIssuer } from './certificate.ts';
-import { PkiError } from './errors.ts';
+import { orElse } from './errors.ts';
 import { generateKeys, privateKeyFromPem, privateKeyToPem } from './keys.ts';
 import { hasOnlyCertificates, normalizeCertificates } from './pem.ts';
 import { issuerOf, readUserRoot } from './user-root.ts';
@@ -24,13 +24,4 @@ export function caTools(nowMs: () => number): LocalCaTools {
         crossSignRoot(makeIssuer(signer.certPem, privateKeyFromPem(signer.keyPem)), certPem),
       ),
   };
-}
-
-function orElse<T>(otherwise: T, make: () => T): T {
-  try {
-    return make();
-  } catch (error) {
-    if (error instanceof PkiError) return otherwise;
-    throw error;
-  }
 }

@@ -134,11 +134,10 @@ function parseCertificate(der: Buffer): Certificate {
   if (notBefore === undefined || notAfter === undefined)
     throw new PkiError('bad-certificate', 'no validity');
   const names = readName(expectTag(subject, tags.sequence));
-  const unit = only(names.get(oidHex.unit));
   return {
     x509,
     nodeId: only(names.get(oidHex.commonName)),
-    role: unit === undefined ? undefined : roleOfUnit(unit),
+    role: roleOfUnit(only(names.get(oidHex.unit))),
     clusterId: only(names.get(oidHex.organization)),
     notBeforeMs: readTime(notBefore),
     notAfterMs: readTime(notAfter),

@@ -25,3 +25,13 @@ export class PkiError extends Error {
     this.code = code;
   }
 }
+
+/** The result of `make`, or `otherwise` if it throws a `PkiError`. */
+export function orElse<T>(otherwise: T, make: () => T): T {
+  try {
+    return make();
+  } catch (error) {
+    if (error instanceof PkiError) return otherwise;
+    throw error;
+  }
+}

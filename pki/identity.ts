@@ -17,12 +17,8 @@ export const caName = 'swarm-ca';
 const namePattern = /^[A-Za-z0-9](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9])?$/;
 
 /** The role an OU stands for; undefined for any other text. */
-export function roleOfUnit(unit: string): Role | undefined {
-  if (unit === roleUnits.manager) return 'manager';
-  if (unit === roleUnits.worker) return 'worker';
-  if (unit === roleUnits.client) return 'client';
-  return undefined;
-}
+export const roleOfUnit = (unit: string | undefined): Role | undefined =>
+  (Object.keys(roleUnits) as Role[]).find((role) => roleUnits[role] === unit);
 
 /**
  * Whether text can be a node ID or cluster ID. It becomes a DNS name and one token of a NATS subject,

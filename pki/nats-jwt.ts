@@ -46,6 +46,7 @@ export interface UserOptions {
  */
 export function signUserJwt(options: UserOptions): string {
   const { permissions, expiresAtMs } = options;
+  const { respond } = permissions;
   requirePublic('user', options.userKey);
   return signClaims(options.issuer, options.nowMs, {
     aud: options.account,
@@ -55,12 +56,8 @@ export function signUserJwt(options: UserOptions): string {
     nats: {
       pub: rules(permissions.publish),
       sub: rules(permissions.subscribe),
-      ...(permissions.respond === undefined
-        ? {}
-        : {
-            // A Go duration, in ns.
-            resp: { max: permissions.respond.max, ttl: permissions.respond.ttlMs * 1e6 },
-          }),
+      // A Go duration, in ns.
+      ...(respond && { resp: { max: respond.max, ttl: respond.ttlMs * 1e6 } }),
       subs: -1,
       data: -1,
       payload: -1,

@@ -114,20 +114,8 @@ function decodePublic(kind: NKeyKind, text: string): Buffer {
   return bytes.subarray(1);
 }
 
-function kindOf(prefix: number): NKeyKind | undefined {
-  switch (prefix) {
-    case prefixes.account:
-      return 'account';
-    case prefixes.server:
-      return 'server';
-    case prefixes.operator:
-      return 'operator';
-    case prefixes.user:
-      return 'user';
-    default:
-      return undefined;
-  }
-}
+const kindOf = (prefix: number): NKeyKind | undefined =>
+  (Object.keys(prefixes) as NKeyKind[]).find((kind) => prefixes[kind] === prefix);
 
 function encode(prefix: Uint8Array, raw: Uint8Array): string {
   const bytes = Buffer.concat([prefix, raw]);

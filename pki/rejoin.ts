@@ -4,7 +4,7 @@
  */
 import { createHash, type KeyObject, sign, verify } from 'node:crypto';
 import type { RejoinClaim } from '../domain/ca/ports.ts';
-import { PkiError } from './errors.ts';
+import { orElse, PkiError } from './errors.ts';
 import { acceptPublicKey, signatureScheme } from './keys.ts';
 import { pemDecodeOne } from './pem.ts';
 
@@ -44,11 +44,8 @@ export function checkRejoin(claim: RejoinClaim, proof: string, lastPublicKey: Bu
   const signature = Buffer.from(proof, 'base64');
   // Node's decoder skips what it does not know: a proof has one spelling.
   if (signature.toString('base64') !== proof) return false;
-  try {
+  return orElse(false, () => {
     const key = acceptPublicKey(lastPublicKey);
     return verify(signatureScheme(key).digest, messageOf(claim), key, signature);
-  } catch (error) {
-    if (error instanceof PkiError) return false;
-    throw error;
-  }
+  });
 }

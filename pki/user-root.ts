@@ -2,7 +2,7 @@
 import type { IssuerId, RootReading } from '../domain/ca/ports.ts';
 import { type Certificate, readCertificate, readCertificates } from './certificate-reader.ts';
 import { expectTag, readChildren, readDer, tags } from './der.ts';
-import { PkiError } from './errors.ts';
+import { orElse } from './errors.ts';
 import { privateKeyFromPem, privateKeyToPem, signatureScheme } from './keys.ts';
 import { hasOnlyCertificates } from './pem.ts';
 
@@ -37,14 +37,9 @@ export function issuerOf(pem: string): IssuerId {
 
 /** `keyPem` is '' where external CAs have the key. Never throws for what users give. */
 export function readUserRoot(certPem: string, keyPem: string, nowMs: number): RootReading {
-  let certificates: readonly Certificate[];
-  try {
-    if (!hasOnlyCertificates(certPem)) return { ok: false, text: unreadable };
-    certificates = readCertificates(certPem);
-  } catch (error) {
-    if (!(error instanceof PkiError)) throw error;
-    return { ok: false, text: unreadable };
-  }
+  if (!hasOnlyCertificates(certPem)) return { ok: false, text: unreadable };
+  const certificates = orElse(undefined, () => readCertificates(certPem));
+  if (certificates === undefined) return { ok: false, text: unreadable };
   const [root] = certificates;
   const text = certificates.map((one) => refuseRoot(one, nowMs)).find((one) => one !== undefined);
   if (text !== undefined) return { ok: false, text };
@@ -88,28 +83,20 @@ function algorithmOf({ x509 }: Certificate): string {
 
 function refuseKind({ x509 }: Certificate): string | undefined {
   const { publicKey } = x509;
-  try {
-    signatureScheme(publicKey);
-  } catch (error) {
-    if (!(error instanceof PkiError)) throw error;
-    if (publicKey.asymmetricKeyType === 'rsa') return 'unsupported RSA key parameters';
-    const curve = publicKey.asymmetricKeyDetails?.namedCurve;
-    if (curve === 'secp224r1') return 'unsupported ECDSA key parameters';
-    // Go cannot even read a certificate with any other curve.
-    if (publicKey.asymmetricKeyType === 'ec') return unreadable;
-    return 'unknown or unsupported certificate public key algorithm';
-  }
-  return undefined;
+  if (orElse(undefined, () => signatureScheme(publicKey)) !== undefined) return undefined;
+  if (publicKey.asymmetricKeyType === 'rsa') return 'unsupported RSA key parameters';
+  const curve = publicKey.asymmetricKeyDetails?.namedCurve;
+  if (curve === 'secp224r1') return 'unsupported ECDSA key parameters';
+  // Go cannot even read a certificate with any other curve.
+  if (publicKey.asymmetricKeyType === 'ec') return unreadable;
+  return 'unknown or unsupported certificate public key algorithm';
 }
 
 type KeyReading = { readonly ok: true; readonly keyPem: string } | { ok: false; text: string };
 
 function readKey(root: Certificate, keyPem: string): KeyReading {
-  let key;
-  try {
-    key = privateKeyFromPem(keyPem);
-  } catch (error) {
-    if (!(error instanceof PkiError)) throw error;
+  const key = orElse(undefined, () => privateKeyFromPem(keyPem));
+  if (key === undefined) {
     const why = keyPem.includes('-----BEGIN ') ? keyParseFailed : keyDecodeFailed;
     return { ok: false, text: `malformed private key: ${why}` };
   }

@@ -1,6 +1,6 @@
 import type { KeyObject } from 'node:crypto';
 import { type Certificate, readCertificate, readCertificates } from './certificate-reader.ts';
-import { PkiError } from './errors.ts';
+import { orElse } from './errors.ts';
 import { isIdentityName, type Role } from './identity.ts';
 
 /** Why a certificate is refused. For logs and tests; the sender only receives "refused". */
@@ -73,13 +73,8 @@ export function verifyNodeCertificate(
   nowMs: number,
 ): Verification {
   const trusted = typeof roots === 'string' ? trustRoots(roots) : roots;
-  let certificate: Certificate;
-  try {
-    certificate = readCertificate(pem);
-  } catch (error) {
-    if (error instanceof PkiError) return { ok: false, reason: 'malformed' };
-    throw error;
-  }
+  const certificate = orElse(undefined, () => readCertificate(pem));
+  if (certificate === undefined) return { ok: false, reason: 'malformed' };
   const { nodeId, role, notAfterMs } = certificate;
   const reason = refuse(certificate, clusterId, nowMs) ?? refuseIssuer(certificate, trusted, nowMs);
   if (reason !== undefined) return { ok: false, reason };
