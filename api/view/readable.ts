@@ -1,7 +1,6 @@
 /** Leaves out stored fields of a wrong type, because Docker's clients refuse a whole list for one such field. */
 import type { ClusterSpec, ServiceSpec, TaskSpec } from '../../domain/model/spec.ts';
 import { clusterType } from '../../domain/spec/cluster.ts';
-import { containerType } from '../../domain/spec/container.ts';
 import {
   always,
   base64Bytes,
@@ -18,8 +17,8 @@ import {
 } from '../../domain/spec/decode.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { portType } from '../../domain/spec/ports.ts';
-import { genericType } from '../../domain/spec/resources.ts';
 import { serviceType, taskType } from '../../domain/spec/service.ts';
+import { containerType, genericType } from '../../domain/spec/task-types.ts';
 
 export const fieldsOrNone = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};

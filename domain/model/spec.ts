@@ -2,6 +2,15 @@
  * Specs as users write them, with the field names of Docker's API everywhere: in requests, log, store and on the bus.
  * All durations are nanoseconds, as in Docker's API. A stored spec is canonical: see `domain/spec/`.
  */
+import type { TypeOf } from '../spec/decode.ts';
+import type {
+  configReferenceType,
+  containerType,
+  genericType,
+  mountType,
+  resourcesType,
+  secretReferenceType,
+} from '../spec/task-types.ts';
 import type { PluginSpec } from './plugin.ts';
 
 export type Labels = Readonly<Record<string, string>>;
@@ -18,24 +27,8 @@ export interface RestartPolicy {
   readonly Window?: number;
 }
 
-export interface DiscreteOrNamedResource {
-  readonly NamedResourceSpec?: { readonly Kind: string; readonly Value: string };
-  readonly DiscreteResourceSpec?: { readonly Kind: string; readonly Value: number };
-}
-export interface Limits {
-  readonly NanoCPUs?: number;
-  readonly MemoryBytes?: number;
-  readonly Pids?: number;
-}
-export interface Reservations {
-  readonly NanoCPUs?: number;
-  readonly MemoryBytes?: number;
-  readonly GenericResources?: readonly DiscreteOrNamedResource[];
-}
-export interface ResourceRequirements {
-  readonly Limits?: Limits;
-  readonly Reservations?: Reservations;
-}
+export type DiscreteOrNamedResource = TypeOf<typeof genericType>;
+export type ResourceRequirements = TypeOf<typeof resourcesType>;
 
 export interface Platform {
   readonly Architecture?: string;
@@ -49,90 +42,26 @@ export interface Placement {
 }
 
 export type MountType = 'bind' | 'volume' | 'tmpfs' | 'npipe' | 'cluster';
-export interface Mount {
+export interface Mount
+  extends Pick<
+    TypeOf<typeof mountType>,
+    'Source' | 'Target' | 'ReadOnly' | 'VolumeOptions' | 'TmpfsOptions'
+  > {
   readonly Type: MountType;
-  readonly Source?: string;
-  readonly Target?: string;
-  readonly ReadOnly?: boolean;
   readonly BindOptions?: { readonly Propagation?: string; readonly NonRecursive?: boolean };
-  readonly VolumeOptions?: {
-    readonly NoCopy?: boolean;
-    readonly Labels?: Labels;
-    readonly Subpath?: string;
-    readonly DriverConfig?: { readonly Name?: string; readonly Options?: Labels };
-  };
-  readonly TmpfsOptions?: {
-    readonly SizeBytes?: number;
-    readonly Mode?: number;
-    readonly Options?: readonly (readonly string[])[];
-  };
 }
 
-export interface Healthcheck {
-  readonly Test?: readonly string[];
-  readonly Interval?: number;
-  readonly Timeout?: number;
-  readonly StartPeriod?: number;
-  readonly StartInterval?: number;
-  readonly Retries?: number;
-}
+export type SecretReference = TypeOf<typeof secretReferenceType>;
+export type ConfigReference = TypeOf<typeof configReferenceType>;
+export type FileTarget = NonNullable<SecretReference['File']>;
+export type Healthcheck = NonNullable<ContainerSpec['Healthcheck']>;
 
-export interface FileTarget {
-  readonly Name: string;
-  readonly UID: string;
-  readonly GID: string;
-  readonly Mode: number;
-}
-export interface SecretReference {
-  readonly File: FileTarget | null;
-  readonly SecretID: string;
-  readonly SecretName: string;
-}
-export interface ConfigReference {
-  readonly File?: FileTarget;
-  /** For credential specs of Windows. */
-  readonly Runtime?: object;
-  readonly ConfigID: string;
-  readonly ConfigName: string;
-}
-
-export interface ContainerSpec {
-  readonly Image: string;
-  readonly Labels?: Labels;
-  readonly Command?: readonly string[];
-  readonly Args?: readonly string[];
-  readonly Hostname?: string;
-  readonly Env?: readonly string[];
-  readonly Dir?: string;
-  readonly User?: string;
-  readonly Groups?: readonly string[];
+export interface ContainerSpec
+  extends Omit<TypeOf<typeof containerType>, 'Privileges' | 'Mounts' | 'Isolation' | 'Init'> {
   readonly Privileges?: Readonly<Record<string, unknown>> | null;
-  readonly TTY?: boolean;
-  readonly OpenStdin?: boolean;
-  readonly ReadOnly?: boolean;
   readonly Mounts?: readonly Mount[];
-  readonly StopSignal?: string;
-  readonly StopGracePeriod?: number;
-  readonly Healthcheck?: Healthcheck;
-  readonly Hosts?: readonly string[];
-  readonly DNSConfig?: {
-    readonly Nameservers?: readonly string[];
-    readonly Search?: readonly string[];
-    readonly Options?: readonly string[];
-  };
-  readonly Secrets?: readonly SecretReference[];
-  readonly Configs?: readonly ConfigReference[];
   readonly Isolation?: string;
   readonly Init?: boolean | null;
-  readonly Sysctls?: Labels;
-  readonly CapabilityAdd?: readonly string[];
-  readonly CapabilityDrop?: readonly string[];
-  readonly Ulimits?: readonly {
-    readonly Name: string;
-    readonly Soft: number;
-    readonly Hard: number;
-  }[];
-  readonly OomScoreAdj?: number;
   /** Registry credentials (base64url JSON of X-Registry-Auth); stored with the spec, never shown by the API. */
   readonly PullOptions?: { readonly RegistryAuth: string };
   /** What the image's name means if no registry has it, for each platform. Managers find it out; clients cannot set it. */

@@ -2,108 +2,13 @@
 import type { ContainerSpec, Healthcheck } from '../model/spec.ts';
 import { compact } from './compact.ts';
 import type { TypeOf } from './decode.ts';
-import {
-  always,
-  base64Bytes,
-  boolType,
-  duration,
-  int64,
-  listType,
-  nullable,
-  omitEmpty,
-  pointer,
-  stringMap,
-  struct,
-  textType,
-} from './decode.ts';
-import { checkReferences, configReferenceType, secretReferenceType } from './dependency.ts';
+import { checkReferences } from './dependency.ts';
 import { expandContainer } from './expand.ts';
 import { invalid, notSupportedYet } from './faults.ts';
 import { checkImage } from './image.ts';
-import { checkMounts, mountFrom, mountType } from './mounts.ts';
+import { checkMounts, mountFrom } from './mounts.ts';
+import type { containerType } from './task-types.ts';
 
-const privilegesType = struct('swarm.Privileges', {
-  CredentialSpec: nullable(
-    struct('swarm.CredentialSpec', {
-      Config: always(textType(), 40),
-      File: always(textType()),
-      Registry: always(textType()),
-    }),
-  ),
-  SELinuxContext: nullable(
-    struct('swarm.SELinuxContext', {
-      Disable: always(boolType),
-      User: always(textType()),
-      Role: always(textType()),
-      Type: always(textType()),
-      Level: always(textType()),
-    }),
-  ),
-  Seccomp: pointer(
-    struct('swarm.SeccompOpts', {
-      Mode: always(textType('swarm.SeccompMode')),
-      Profile: omitEmpty(base64Bytes),
-    }),
-    44,
-  ),
-  AppArmor: pointer(
-    struct('swarm.AppArmorOpts', { Mode: always(textType('swarm.AppArmorMode')) }),
-    44,
-  ),
-  NoNewPrivileges: always(boolType, 44),
-});
-
-const healthcheckType = struct('v1.HealthcheckConfig', {
-  Test: omitEmpty(listType(textType())),
-  Interval: omitEmpty(duration),
-  Timeout: omitEmpty(duration),
-  StartPeriod: omitEmpty(duration),
-  StartInterval: omitEmpty(duration, 44),
-  Retries: omitEmpty(int64('int')),
-});
-
-const ulimitType = struct('units.Ulimit', {
-  Name: always(textType()),
-  Hard: always(int64()),
-  Soft: always(int64()),
-});
-
-export const containerType = struct('swarm.ContainerSpec', {
-  Image: always(textType()),
-  Labels: omitEmpty(stringMap),
-  Command: omitEmpty(listType(textType())),
-  Args: omitEmpty(listType(textType())),
-  Hostname: omitEmpty(textType()),
-  Env: omitEmpty(listType(textType())),
-  Dir: omitEmpty(textType()),
-  User: omitEmpty(textType()),
-  Groups: omitEmpty(listType(textType())),
-  Privileges: pointer(privilegesType),
-  Init: pointer(boolType),
-  StopSignal: omitEmpty(textType()),
-  TTY: omitEmpty(boolType),
-  OpenStdin: omitEmpty(boolType),
-  ReadOnly: omitEmpty(boolType),
-  Mounts: omitEmpty(listType(mountType)),
-  StopGracePeriod: pointer(duration),
-  Healthcheck: pointer(healthcheckType),
-  Hosts: omitEmpty(listType(textType())),
-  DNSConfig: pointer(
-    struct('swarm.DNSConfig', {
-      Nameservers: omitEmpty(listType(textType())),
-      Search: omitEmpty(listType(textType())),
-      Options: omitEmpty(listType(textType())),
-    }),
-  ),
-  Secrets: omitEmpty(listType(secretReferenceType, '[]*swarm.SecretReference')),
-  Configs: omitEmpty(listType(configReferenceType, '[]*swarm.ConfigReference')),
-  Isolation: always(textType('container.Isolation')),
-  Sysctls: omitEmpty(stringMap, 40),
-  CapabilityAdd: omitEmpty(listType(textType()), 41),
-  CapabilityDrop: omitEmpty(listType(textType()), 41),
-  Ulimits: omitEmpty(listType(ulimitType, '[]*units.Ulimit'), 41),
-  OomScoreAdj: omitEmpty(int64(), 46),
-});
 type Wire = TypeOf<typeof containerType>;
 
 /** Unknown modes silently become the default, as in Docker. */

@@ -5,13 +5,11 @@ import {
   always,
   base64Bytes,
   decode,
-  nullable,
   omitEmpty,
   pointer,
   stringMap,
   struct,
   textType,
-  uint32,
 } from './decode.ts';
 import { badRequest, invalid, notSupportedYet } from './faults.ts';
 import { quote } from './go-text.ts';
@@ -69,24 +67,6 @@ export function checkData(
   if (bytes < 1 || bytes >= bytesMax[kind])
     throw invalid(`${kind} data must be larger than 0 and less than ${bytesMax[kind]} bytes`);
 }
-
-const fileTarget = {
-  Name: always(textType()),
-  UID: always(textType()),
-  GID: always(textType()),
-  Mode: always(uint32('fs.FileMode')),
-};
-export const secretReferenceType = struct('swarm.SecretReference', {
-  File: nullable(struct('swarm.SecretReferenceFileTarget', fileTarget)),
-  SecretID: always(textType()),
-  SecretName: always(textType()),
-});
-export const configReferenceType = struct('swarm.ConfigReference', {
-  File: pointer(struct('swarm.ConfigReferenceFileTarget', fileTarget)),
-  Runtime: pointer(struct('swarm.ConfigReferenceRuntimeTarget', {}), 40),
-  ConfigID: always(textType()),
-  ConfigName: always(textType()),
-});
 
 export interface Reference {
   readonly kind: DependencyKind;

@@ -1,57 +1,9 @@
 import type { Mount, MountType } from '../model/spec.ts';
 import { compact } from './compact.ts';
 import type { TypeOf } from './decode.ts';
-import {
-  boolType,
-  int64,
-  listType,
-  omitEmpty,
-  pointer,
-  stringMap,
-  struct,
-  textType,
-  uint32,
-} from './decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-
-const driver = struct('mount.Driver', {
-  Name: omitEmpty(textType()),
-  Options: omitEmpty(stringMap),
-});
-export const mountType = struct('mount.Mount', {
-  Type: omitEmpty(textType('mount.Type')),
-  Source: omitEmpty(textType()),
-  Target: omitEmpty(textType()),
-  ReadOnly: omitEmpty(boolType),
-  Consistency: omitEmpty(textType('mount.Consistency')),
-  BindOptions: pointer(
-    struct('mount.BindOptions', {
-      Propagation: omitEmpty(textType('mount.Propagation')),
-      NonRecursive: omitEmpty(boolType),
-      CreateMountpoint: omitEmpty(boolType),
-      ReadOnlyNonRecursive: omitEmpty(boolType),
-      ReadOnlyForceRecursive: omitEmpty(boolType),
-    }),
-  ),
-  VolumeOptions: pointer(
-    struct('mount.VolumeOptions', {
-      NoCopy: omitEmpty(boolType),
-      Labels: omitEmpty(stringMap),
-      Subpath: omitEmpty(textType()),
-      DriverConfig: pointer(driver),
-    }),
-  ),
-  ImageOptions: pointer(struct('mount.ImageOptions', { Subpath: omitEmpty(textType()) })),
-  TmpfsOptions: pointer(
-    struct('mount.TmpfsOptions', {
-      SizeBytes: omitEmpty(int64()),
-      Mode: omitEmpty(uint32('fs.FileMode')),
-      Options: omitEmpty(listType(listType(textType())), 46),
-    }),
-  ),
-  ClusterOptions: pointer(struct('mount.ClusterOptions', {})),
-});
+import type { mountType } from './task-types.ts';
 
 const types = new Set<string>(['bind', 'volume', 'tmpfs', 'npipe', 'cluster']);
 const propagations = new Set(['rprivate', 'private', 'rshared', 'shared', 'rslave', 'slave']);

@@ -1,42 +1,11 @@
-import type {
-  DiscreteOrNamedResource,
-  Limits,
-  Reservations,
-  ResourceRequirements,
-} from '../model/spec.ts';
+import type { DiscreteOrNamedResource, ResourceRequirements } from '../model/spec.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
-import { always, int64, listType, omitEmpty, pointer, struct, textType } from './decode.ts';
 import { invalid } from './faults.ts';
 import { formatG } from './go-text.ts';
 
-const limit = struct('swarm.Limit', {
-  NanoCPUs: omitEmpty(int64()),
-  MemoryBytes: omitEmpty(int64()),
-  Pids: omitEmpty(int64(), 41),
-});
-export const genericType = struct('swarm.GenericResource', {
-  NamedResourceSpec: pointer(
-    struct('swarm.NamedGenericResource', { Kind: always(textType()), Value: always(textType()) }),
-  ),
-  DiscreteResourceSpec: pointer(
-    struct('swarm.DiscreteGenericResource', { Kind: always(textType()), Value: always(int64()) }),
-  ),
-});
-export const resourcesType = struct('swarm.ResourceRequirements', {
-  Limits: pointer(limit),
-  Reservations: pointer(
-    struct('swarm.Resources', {
-      NanoCPUs: omitEmpty(int64()),
-      MemoryBytes: omitEmpty(int64()),
-      GenericResources: omitEmpty(listType(genericType)),
-    }),
-  ),
-});
-
 /** Keeps one of the two forms of a generic resource, preferably the discrete one. */
 function genericsFrom(
-  all: readonly TypeOf<typeof genericType>[] | undefined,
+  all: readonly DiscreteOrNamedResource[] | undefined,
 ): DiscreteOrNamedResource[] | undefined {
   const known = all?.flatMap(
     ({ DiscreteResourceSpec, NamedResourceSpec }): DiscreteOrNamedResource[] => {
@@ -47,9 +16,9 @@ function genericsFrom(
   return known?.length === 0 ? undefined : known;
 }
 
-export function resourcesFrom(wire: TypeOf<typeof resourcesType>): ResourceRequirements {
+export function resourcesFrom(wire: ResourceRequirements): ResourceRequirements {
   const { Limits, Reservations } = wire;
-  if (Reservations === undefined) return wire as { readonly Limits?: Limits };
+  if (Reservations === undefined) return wire;
   const GenericResources = genericsFrom(Reservations.GenericResources);
   return compact({ Limits, Reservations: compact({ ...Reservations, GenericResources }) });
 }
@@ -57,7 +26,7 @@ export function resourcesFrom(wire: TypeOf<typeof resourcesType>): ResourceRequi
 const leastNanoCpus = 1e6;
 const leastMemoryBytes = 4 * 1024 * 1024;
 
-function check(amounts: Limits | Reservations | undefined): void {
+function check(amounts: ResourceRequirements['Limits' | 'Reservations']): void {
   const { NanoCPUs = 0, MemoryBytes = 0 } = amounts ?? {};
   if (NanoCPUs !== 0 && NanoCPUs < leastNanoCpus)
     throw invalid(

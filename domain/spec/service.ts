@@ -12,12 +12,10 @@ import { checkAccessLabels } from './access-labels.ts';
 import { checkCanaryLabels } from './canary-labels.ts';
 import { compact } from './compact.ts';
 import { withLabelledFields } from './compose-labels.ts';
-import { checkContainer, containerFrom, containerType } from './container.ts';
+import { checkContainer, containerFrom } from './container.ts';
 import {
   always,
-  boolType,
   decode,
-  listType,
   omitEmpty,
   pointer,
   stringMap,
@@ -42,24 +40,8 @@ import {
 } from './policies.ts';
 import { checkEndpoint, endpointSpecFrom, endpointType } from './ports.ts';
 import { checkPublishLabels } from './publish-labels.ts';
-import { checkResources, resourcesFrom, resourcesType } from './resources.ts';
-
-const pluginType = struct('runtime.PluginSpec', {
-  name: omitEmpty(textType()),
-  remote: omitEmpty(textType()),
-  privileges: omitEmpty(
-    listType(
-      struct('runtime.PluginPrivilege', {
-        name: omitEmpty(textType()),
-        description: omitEmpty(textType()),
-        value: omitEmpty(listType(textType())),
-      }),
-      '[]*runtime.PluginPrivilege',
-    ),
-  ),
-  disabled: omitEmpty(boolType),
-  env: omitEmpty(listType(textType())),
-});
+import { checkResources, resourcesFrom } from './resources.ts';
+import { containerType, pluginType, resourcesType } from './task-types.ts';
 
 export const taskType = struct('swarm.TaskSpec', {
   ContainerSpec: pointer(containerType),
