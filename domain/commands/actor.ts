@@ -2,8 +2,7 @@ import { Fault } from '../errors.ts';
 import { actorsLevel } from '../format/levels.ts';
 import { keptActorId } from '../kinds/actor.ts';
 import { limits } from '../limits.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, textFields } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
@@ -13,7 +12,7 @@ const nameForm = /^[\w-]{1,63}$/;
 /** Stores the state of a client's actor; '' deletes it. */
 export const actorKeep: Command = command(
   'actor.keep',
-  { client: field.text, name: field.text, state: field.text },
+  textFields('client', 'name', 'state'),
   (view, _ctx, { client, name, state }) => {
     if (!nameForm.test(name))
       throw new Fault(

@@ -7,8 +7,7 @@ import { always, decode, listType, stringMap, struct, textType } from '../spec/d
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import type { Change } from '../store/changes.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, field } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
@@ -19,7 +18,7 @@ const specType = struct('ClientSpec', {
 });
 const nameForm = /^[a-zA-Z0-9](?:[\w.-]{0,62}[a-zA-Z0-9])?$/;
 
-/** Returns `{id}`. The caller issues the certificate. */
+/** The caller issues the certificate. */
 export const clientCreate: Command = command(
   'client.create',
   { spec: field.raw },
@@ -59,8 +58,7 @@ export const clientBar: Command = command('client.bar', { id: field.id }, (view,
 export const clientRemove: Command = command(
   'client.remove',
   { id: field.id },
-  (view, _ctx, body) => {
-    const id = body.id;
+  (view, _ctx, { id }) => {
     if (view.get('client', id) === undefined) throw objectNotFound('client', id);
     const actors = [...view.where('actor', 'client', id)].map(
       (actor): Change => ({ op: 'delete', kind: 'actor', id: actor.id }),

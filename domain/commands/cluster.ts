@@ -3,9 +3,8 @@ import type { Cluster } from '../model/objects.ts';
 import { type CaRequest, clusterSpecForUpdate, refuseCaRequest } from '../spec/cluster.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import type { Command, CommandContext } from './command.ts';
-import { command, field } from './define.ts';
-import { checkSpecVersion, objectNotFound } from './faults.ts';
+import { type Command, type CommandContext, command, field } from './command.ts';
+import { checkSpecVersion, existing } from './faults.ts';
 
 const updateFields = {
   spec: field.raw,
@@ -66,8 +65,7 @@ function caFields(
  * no effect, as in Swarm.
  */
 export const clusterUpdate: Command = command('cluster.update', updateFields, (view, ctx, body) => {
-  const cluster = view.cluster();
-  if (cluster === undefined) throw objectNotFound('cluster', 'default');
+  const cluster = existing('cluster', 'default', view.cluster());
   const { spec, ca } = clusterSpecForUpdate(body.spec);
   checkLabelNames('cluster', spec.Labels, cluster.spec.Labels);
   const rotate = body.rotateManagerUnlockKey;

@@ -8,9 +8,8 @@ import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { backupSecretNote, withNote } from '../volumes/consequences.ts';
-import type { Command } from './command.ts';
-import { command, field, specFields } from './define.ts';
-import { checkSpecVersion, objectNotFound } from './faults.ts';
+import { type Command, command, field, specFields } from './command.ts';
+import { checkSpecVersion, existing } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
 export const createOf = (kind: DependencyKind): Command =>
@@ -33,7 +32,7 @@ export const updateOf = (kind: DependencyKind): Command =>
     { id: field.id, version: field.whole, ...specFields },
     (view, _ctx, body) => {
       const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
-      const known = mustGet(view, kind, body.id);
+      const known = existing(kind, body.id, view.get(kind, body.id));
       if (spec.Name !== known.spec.Name || (spec.Data !== '' && spec.Data !== known.spec.Data))
         throw invalid('only updates to Labels are allowed');
       checkSpecVersion(known, body.version);
@@ -45,7 +44,7 @@ export const updateOf = (kind: DependencyKind): Command =>
 
 export const removeOf = (kind: DependencyKind): Command =>
   command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
-    const found = mustGet(view, kind, body.id);
+    const found = existing(kind, body.id, view.get(kind, body.id));
     const { spec } = found;
     // removing the newest version removes all
     const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
@@ -69,12 +68,6 @@ export const versionsOf = (
   kind: DependencyKind,
   { spec }: Dependency,
 ): readonly Dependency[] => [...view.list(kind)].filter((other) => other.spec.Name === spec.Name);
-
-function mustGet(view: View, kind: DependencyKind, id: string): Dependency {
-  const found = view.get(kind, id);
-  if (found === undefined) throw objectNotFound(kind, id);
-  return found;
-}
 
 /** Refuses a service if one of its secrets or configs does not exist with this name. */
 export function checkDependencies(view: View, { TaskTemplate }: ServiceSpec): void {

@@ -5,6 +5,12 @@ import type { Stored } from '../model/objects.ts';
 export const objectNotFound = (kind: string, id: string): Fault =>
   new Fault('NotFound', `${kind} ${id} not found`);
 
+/** Returns what a lookup has found, or throws `NotFound`. */
+export function existing<T>(kind: string, id: string, found: T | undefined): T {
+  if (found === undefined) throw objectNotFound(kind, id);
+  return found;
+}
+
 /**
  * Refuses a spec from a client that has not seen the present one, with Swarm's code Unknown. If the store knows the spec's own version,
  * other changes of the object do not matter. Swarm is stricter: it refuses `node promote` if the node has just become ready, and

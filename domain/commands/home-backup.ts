@@ -8,22 +8,15 @@ import type { Context, View } from '../store/view.ts';
 import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
 import { putHome } from '../volumes/copies.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';
 import { requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
 import { serviceCreate, serviceUpdate } from './service.ts';
 
 const backupFields = {
   id: field.id,
-  maxDowntime: field.text,
   newHistory: field.flag,
-  schedule: field.text,
-  secret: field.text,
-  method: field.text,
-  command: field.text,
-  service: field.text,
-  keep: field.text,
+  ...textFields('maxDowntime', 'schedule', 'secret', 'method', 'command', 'service', 'keep'),
 } as const;
 type Body = FieldsOf<typeof backupFields>;
 

@@ -11,8 +11,7 @@ import { slotsMounting } from '../volumes/claims.ts';
 import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import type { FieldSchemas, FieldsOf } from '../read-fields.ts';
-import type { Command, Decision } from './command.ts';
-import { field, readBody } from './define.ts';
+import { type Command, type Decision, field, readBody } from './command.ts';
 import { requireFeature } from './feature.ts';
 
 /** What the commands for local volumes share. `id` is the volume's name; nodes are given by ID. */

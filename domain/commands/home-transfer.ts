@@ -20,8 +20,7 @@ import {
 import { staging } from '../volumes/lifecycle.ts';
 import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import type { Command, Decision } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, type Decision, command, field, textFields } from './command.ts';
 import {
   oneNode,
   onVolume,
@@ -133,7 +132,7 @@ export const homeImport = onVolume('home.import', target, (view, home, body, ctx
 /** Returns `{id, warnings}` of the transfer. */
 export const homeRestore = onVolume(
   'home.restore',
-  { ...target, source: field.text, secret: field.text, snapshot: field.text },
+  { ...target, ...textFields('source', 'secret', 'snapshot') },
   (view, home, body, ctx) => {
     const [volume, snapshot] = [body.source || home.id, body.snapshot.replace(/^latest$/, '')];
     if (!isVolumeName(volume) || !/^[0-9a-f]{0,64}$/.test(snapshot))

@@ -18,7 +18,7 @@ import {
 import { homeAbsence } from '../volumes/erasure.ts';
 import { adopted, contendersOf, pruned, released, staging } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
-import { field } from './define.ts';
+import { field } from './command.ts';
 import {
   onVolume,
   refuse,
@@ -78,7 +78,7 @@ function adoptionWarnings(
 }
 
 /**
- * Returns `{id?, warnings}`. Makes a copy on that node the only home. The caller checks that it exists. A spare is
+ * Makes a copy on that node the only home. The caller checks that it exists. A spare is
  * exchanged with the node's volume in a transfer, whose ID is the result.
  */
 export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {

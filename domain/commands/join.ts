@@ -7,9 +7,8 @@ import { parseAddress } from '../schedule/address.ts';
 import { nodesMax } from '../spec/cluster-labels.ts';
 import { availabilityFrom, nodeLabelsFrom } from '../spec/node.ts';
 import { patchNode } from '../store/changes.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
-import { objectNotFound } from './faults.ts';
+import { type Command, command, field, textFields } from './command.ts';
+import { existing } from './faults.ts';
 import { keyFrom, pinFields, pinFrom } from './keys.ts';
 
 /** Swarm's text for any invalid token. */
@@ -45,23 +44,14 @@ function requireRoom(nodes: number, max: number | undefined): void {
 }
 
 /**
- * Returns `{role}`: adds a node. Its ID is derived from the key of the request,
+ * Adds a node. Its ID is derived from the key of the request,
  * so a repeated request, after a lost response, does not add another node. It is refused if the node has a newer key.
  */
 export const nodeJoin: Command = command(
   'node.join',
-  {
-    nodeId: field.text,
-    token: field.text,
-    pin: field.text,
-    key: field.text,
-    availability: field.text,
-    addr: field.text,
-    labels: field.raw,
-  },
+  { labels: field.raw, ...textFields('nodeId', 'token', 'pin', 'key', 'availability', 'addr') },
   (view, { now }, body) => {
-    const cluster = view.cluster();
-    if (cluster === undefined) throw objectNotFound('cluster', 'default');
+    const cluster = existing('cluster', 'default', view.cluster());
     const id = body.nodeId;
     if (!isId(id)) throw new Fault('InvalidArgument', 'node.join: "nodeId" must be an ID');
     const role = roleOfToken(cluster, body.token);
@@ -99,22 +89,14 @@ export const nodeJoin: Command = command(
 );
 
 /**
- * Returns `{role}`: readmits a node that is down, which has proved to own `heldKey`, for a
+ * Readmits a node that is down, which has proved to own `heldKey`, for a
  * certificate for `key`. Only the join listener sends this and `node.join`.
  */
 export const nodeRejoin: Command = command(
   'node.rejoin',
-  {
-    nodeId: field.text,
-    token: field.text,
-    key: field.text,
-    heldKey: field.text,
-    pin: field.text,
-    held: field.text,
-  },
+  textFields('nodeId', 'token', 'key', 'heldKey', 'pin', 'held'),
   (view, { now }, body) => {
-    const cluster = view.cluster();
-    if (cluster === undefined) throw objectNotFound('cluster', 'default');
+    const cluster = existing('cluster', 'default', view.cluster());
     const id = body.nodeId;
     const asked = roleOfToken(cluster, body.token);
     const [key, held] = [keyFrom(body.key), keyFrom(body.heldKey)];

@@ -4,9 +4,8 @@ import { limits } from '../limits.ts';
 import { pinsAfter } from '../members/pins.ts';
 import type { Node } from '../model/objects.ts';
 import { patchNode } from '../store/changes.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
-import { objectNotFound } from './faults.ts';
+import { type Command, command, field, textFields } from './command.ts';
+import { existing } from './faults.ts';
 
 const pin = /^[0-9a-f]{64}$/;
 const base64 = /^[A-Za-z0-9+/]+={0,2}$/;
@@ -37,18 +36,10 @@ export function pinFields(node: Node, body: Readonly<Record<'pin' | 'held', stri
  */
 export const nodePin: Command = command(
   'node.pin',
-  {
-    nodeId: field.text,
-    key: field.text,
-    pin: field.text,
-    isSeen: field.flag,
-    heldKey: field.text,
-    held: field.text,
-  },
+  { isSeen: field.flag, ...textFields('nodeId', 'key', 'pin', 'heldKey', 'held') },
   (view, { now }, body) => {
     const id = body.nodeId;
-    const node = view.node(id);
-    if (node === undefined) throw objectNotFound('node', id);
+    const node = existing('node', id, view.node(id));
     const key = keyFrom(body.key);
     if (key === undefined) pinFrom(body.pin);
     const isNews = key !== undefined && (!body.isSeen || isKeyUnknown(node));

@@ -5,16 +5,14 @@ import { isStart } from '../members/starts.ts';
 import type { ManagerPlace, Node } from '../model/objects.ts';
 import { patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
-import { objectNotFound } from './faults.ts';
+import { type Command, command, field, textFields } from './command.ts';
+import { existing } from './faults.ts';
 
 /** `host:port`; IPv6 in brackets. */
 const endpoint = /^(\[[0-9a-f:.]{2,45}\]|[0-9A-Za-z.-]{1,253}):\d{1,5}$/;
 
 function managerOf(view: View, id: string): Node {
-  const node = view.node(id);
-  if (node === undefined) throw objectNotFound('node', id);
+  const node = existing('node', id, view.node(id));
   if (node.role !== 'manager' || node.spec.Role !== 'manager')
     throw new Fault('PermissionDenied', `node ${id} has not been promoted to manager`);
   return node;
@@ -26,13 +24,7 @@ function managerOf(view: View, id: string): Node {
  */
 export const managerEnroll: Command = command(
   'manager.enroll',
-  {
-    nodeId: field.text,
-    featureLevel: field.raw,
-    addr: field.text,
-    bus: field.text,
-    route: field.text,
-  },
+  { featureLevel: field.raw, ...textFields('nodeId', 'addr', 'bus', 'route') },
   (view, _ctx, body) => {
     const node = managerOf(view, body.nodeId);
     const { addr, bus, route } = body;
@@ -86,12 +78,10 @@ export const managerSeated: Command = command(
   },
 );
 
-/**
- * A manager reports the `number`th start of its server, with an optional notice for operators.
- */
+/** A manager reports the `number`th start of its server, with an optional notice for operators. */
 export const managerStarted: Command = command(
   'manager.started',
-  { nodeId: field.text, number: field.raw, id: field.text, notice: field.text },
+  { number: field.raw, ...textFields('nodeId', 'id', 'notice') },
   (view, _ctx, body) => {
     const node = managerOf(view, body.nodeId);
     const start = { number: body.number as number, id: body.id };

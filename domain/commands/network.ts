@@ -10,14 +10,13 @@ import { existsFault, networkPluginIn, networkSpecFrom } from '../spec/network.t
 import { clusterNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import type { Command } from './command.ts';
-import { command, field, specFields } from './define.ts';
-import { objectNotFound } from './faults.ts';
+import { type Command, command, field, specFields } from './command.ts';
+import { existing } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { requireNetworks } from './service-networks.ts';
 
 /**
- * Returns `{id, warning}`; the spec is the body of Docker's `POST /networks/create`. The ID is '' for a network that a
+ * The spec is the body of Docker's `POST /networks/create`. The ID is '' for a network that a
  * plugin makes for one node.
  */
 export const networkCreate: Command = command('network.create', specFields, (view, ctx, body) => {
@@ -50,10 +49,8 @@ export const networkCreate: Command = command('network.create', specFields, (vie
 export const networkRemove: Command = command(
   'network.remove',
   { id: field.id },
-  (view, _ctx, body) => {
-    const id = body.id;
-    const network = view.get('network', id);
-    if (network === undefined) throw objectNotFound('network', id);
+  (view, _ctx, { id }) => {
+    const network = existing('network', id, view.get('network', id));
     requireUnused(view, network);
     return { changes: [{ op: 'delete', kind: 'network', id }], result: {} };
   },

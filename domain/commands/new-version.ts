@@ -10,15 +10,14 @@ import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, field } from './command.ts';
 import { versionsOf } from './dependency.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withSpec } from './service.ts';
 
 /**
- * Returns `{id, services}`: adds a new version of a secret or config under its name. Services that use it are updated by
+ * Adds a new version of a secret or config under its name. Services that use it are updated by
  * their own rules, so `docker service rollback` restores the previous version. Jobs without a schedule are not updated, because that
  * would run them. Unused versions are deleted. Only name and data of the spec are used.
  * `keep` retains the replaced version even if it is unused. `restore` is the ID of a retained version that gets the name back.

@@ -10,15 +10,8 @@ import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { nodeLossNote, nodeWarnings, withNote } from '../volumes/consequences.ts';
 import { conditionOf } from '../volumes/notices.ts';
-import type { Command, CommandContext } from './command.ts';
-import { command, field } from './define.ts';
-import { checkSpecVersion, objectNotFound } from './faults.ts';
-
-function nodeOf(view: View, id: string): Node {
-  const node = view.node(id);
-  if (node === undefined) throw objectNotFound('node', id);
-  return node;
-}
+import { type Command, type CommandContext, command, field } from './command.ts';
+import { checkSpecVersion, existing } from './faults.ts';
 
 /** Swarm's rules: neither the last manager nor one that the majority needs can be demoted. */
 function checkDemotion(view: View, node: Node): void {
@@ -47,13 +40,13 @@ function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   return { role: stays ? node.role : spec.Role };
 }
 
-/** Returns `{warnings?}`; the spec replaces the old one. */
+/** The spec replaces the old one. */
 export const nodeUpdate: Command = command(
   'node.update',
   { id: field.id, spec: field.raw, version: field.whole },
   (view, _ctx, body) => {
     const spec = nodeSpecFrom(body.spec);
-    const node = nodeOf(view, body.id);
+    const node = existing('node', body.id, view.node(body.id));
     checkLabelNames('node', spec.Labels, node.spec.Labels);
     if (node.spec.Role === 'manager' && spec.Role === 'worker') checkDemotion(view, node);
     checkSpecVersion(node, body.version);
@@ -91,12 +84,11 @@ function orphans(view: View, nodeId: string, ctx: CommandContext): Change[] {
   return changes;
 }
 
-/** Returns `{warnings?}` */
 export const nodeRemove: Command = command(
   'node.remove',
   { id: field.id, force: field.flag },
   (view, ctx, body) => {
-    const { id, spec, role, status } = nodeOf(view, body.id);
+    const { id, spec, role, status } = existing('node', body.id, view.node(body.id));
     const refuse = (text: string): Fault =>
       new Fault('FailedPrecondition', withNote(text, nodeLossNote(view, id)));
     if (spec.Role === 'manager')

@@ -3,13 +3,10 @@ import { clientsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import type { Command, CommandContext, Decision } from './command.ts';
-import { field, readBody } from './define.ts';
+import { type Command, type CommandContext, type Decision, field, readBody } from './command.ts';
 import { requireFeature } from './feature.ts';
 
-/**
- * Decides a command once for each `idempotencyKey` in its body. Repetitions throw `AlreadyExists`, and the state has the first request.
- */
+/** Decides a command once for each `idempotencyKey` in its body. Repetitions throw `AlreadyExists`, and the state has the first request. */
 export function decideOnce(
   command: Command,
   view: View,

@@ -17,8 +17,7 @@ import { existsFault } from '../spec/network.ts';
 import type { Change } from '../store/changes.ts';
 import { Store } from '../store/store.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, field, textFields } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { serviceCreate, serviceUpdate } from './service.ts';
@@ -30,12 +29,9 @@ const letsEncrypt: AcmeSettings = {
 };
 
 const enableFields = {
-  email: field.text,
-  directory: field.text,
-  roots: field.text,
-  image: field.text,
   constraints: field.texts,
   publishLabels: field.texts,
+  ...textFields('email', 'directory', 'roots', 'image'),
 } as const;
 type Body = FieldsOf<typeof enableFields>;
 
@@ -125,7 +121,7 @@ export const proxyDisable: Command = command('proxy.disable', {}, (view) => {
   return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };
 });
 
-/** Returns `{id}`: repeats the failed order of a hostname now, unless the CA has asked for a pause. */
+/** Repeats the failed order of a hostname now, unless the CA has asked for a pause. */
 export const proxyRetry: Command = command(
   'proxy.retry',
   { id: field.id },

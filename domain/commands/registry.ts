@@ -3,12 +3,11 @@ import { proxyLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { invalid } from '../spec/faults.ts';
 import { registryHostFrom } from '../spec/image.ts';
-import type { Command } from './command.ts';
-import { command, field } from './define.ts';
+import { type Command, command, field } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
-/** Returns `{id}`: stores or replaces the credential for a registry. No service changes. */
+/** Stores or replaces the credential for a registry. No service changes. */
 export const registryLogin: Command = command(
   'registry.login',
   { id: field.id, username: field.text, auth: field.text },

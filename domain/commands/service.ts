@@ -38,10 +38,9 @@ import type { View } from '../store/view.ts';
 import { serviceRemovalWarnings } from '../volumes/consequences.ts';
 import { startFirstWarnings } from '../volumes/warnings.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import type { Command } from './command.ts';
-import { command, field, specFields } from './define.ts';
+import { type Command, command, field, specFields, textFields } from './command.ts';
 import { checkDependencies } from './dependency.ts';
-import { checkSpecVersion, objectNotFound } from './faults.ts';
+import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withLocalImages } from './local-images.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
@@ -101,7 +100,6 @@ function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readon
 const scaledReplicas = (service: Service | undefined): number | undefined =>
   service && scaleRuleOf(service.spec) && service.spec.Mode.Replicated?.Replicas;
 
-/** Returns `{id, warnings}` */
 export const serviceCreate: Command = command(
   'service.create',
   { registryAuth: field.text, images: field.raw, ...specFields },
@@ -139,10 +137,8 @@ const updateFields = {
   id: field.id,
   images: field.raw,
   version: field.whole,
-  rollback: field.text,
-  registryAuth: field.text,
-  registryAuthFrom: field.text,
   ...specFields,
+  ...textFields('rollback', 'registryAuth', 'registryAuthFrom'),
 } as const;
 type Body = FieldsOf<typeof updateFields>;
 
@@ -220,7 +216,7 @@ export const withSpec = (service: Service, spec: ServiceSpec, now: number): Chan
   withFields(service, updatedTo(service, spec), now);
 
 /**
- * Returns `{warnings}`. The object is
+ * The object is
  * written even when nothing changes, as in Swarm: its version moves. A rollback checks the spec and then ignores it.
  */
 export const serviceUpdate: Command = command('service.update', updateFields, (view, ctx, body) => {
@@ -232,8 +228,7 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
     replicas: () => scaledReplicas(view.service(body.id)) ?? 1,
   });
   const id = body.id;
-  const service = view.service(id);
-  if (service === undefined) throw objectNotFound('service', id);
+  const service = existing('service', id, view.service(id));
   const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
   const spec = withLocalImages(view, whole, service.spec, body.images);
   const rollback = isRollback(body);
@@ -262,8 +257,7 @@ export const serviceMove: Command = command(
   (view, ctx, body) => {
     const id = body.id;
     const moving = body.tasks;
-    const service = view.service(id);
-    if (service === undefined) throw objectNotFound('service', id);
+    const service = existing('service', id, view.service(id));
     requireFeature(view, movesLevel, 'moves of tasks');
     if (isJob(service) || isGlobal(service))
       throw new Fault('InvalidArgument', 'only tasks of replicated services can move');
@@ -278,14 +272,13 @@ export const serviceMove: Command = command(
   },
 );
 
-/** Returns `{warnings?}`. The service's reconciler stops its tasks afterwards. */
+/** The service's reconciler stops its tasks afterwards. */
 export const serviceRemove: Command = command(
   'service.remove',
   { id: field.id },
   (view, _ctx, body) => {
     const id = body.id;
-    const service = view.service(id);
-    if (service === undefined) throw objectNotFound('service', id);
+    const service = existing('service', id, view.service(id));
     const result = serviceRemovalWarnings(view, service);
     return { changes: [{ op: 'delete', kind: 'service', id }], result };
   },

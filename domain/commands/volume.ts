@@ -1,16 +1,14 @@
 import { Fault } from '../errors.ts';
 import { volumesLevel } from '../format/levels.ts';
 import type { Task } from '../model/objects.ts';
-import type { ClusterVolume } from '../model/volume.ts';
 import { invalid } from '../spec/faults.ts';
 import { adoptedVolumeFrom, volumeAvailabilityFrom, volumeSpecFrom } from '../spec/volume.ts';
 import type { View } from '../store/view.ts';
-import type { Command } from './command.ts';
-import { command, field, specFields } from './define.ts';
-import { checkSpecVersion, objectNotFound } from './faults.ts';
+import { type Command, command, field, specFields } from './command.ts';
+import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
-/** Returns `{id}`; the spec is the body of Docker's `POST /volumes/create`, with `ClusterVolume` to take one over. */
+/** The spec is the body of Docker's `POST /volumes/create`, with `ClusterVolume` to take one over. */
 export const volumeCreate: Command = command('volume.create', specFields, (view, ctx, body) => {
   const spec = volumeSpecFrom(body.spec, body.apiVersion);
   requireFeature(view, volumesLevel, 'cluster volumes');
@@ -35,7 +33,7 @@ export const volumeUpdate: Command = command(
   'volume.update',
   { id: field.id, version: field.whole, ...specFields },
   (view, _ctx, body) => {
-    const known = mustGet(view, body.id);
+    const known = existing('volume', body.id, view.get('volume', body.id));
     const Availability = volumeAvailabilityFrom(body.spec, body.apiVersion);
     checkSpecVersion(known, body.version);
     const fields = {
@@ -53,7 +51,7 @@ export const volumeRemove: Command = command(
   'volume.remove',
   { id: field.id, force: field.flag },
   (view, _ctx, body) => {
-    const { id, spec, publications } = mustGet(view, body.id);
+    const { id, spec, publications } = existing('volume', body.id, view.get('volume', body.id));
     if (body.force) {
       const user = [...view.where('task', 'volume', id)].find((task) => mayReport(view, task));
       if (user !== undefined)
@@ -73,9 +71,3 @@ export const volumeRemove: Command = command(
 
 const mayReport = (view: View, { nodeId }: Task): boolean =>
   (view.node(nodeId)?.status.state ?? 'down') !== 'down';
-
-function mustGet(view: View, id: string): ClusterVolume {
-  const found = view.get('volume', id);
-  if (found === undefined) throw objectNotFound('volume', id);
-  return found;
-}
