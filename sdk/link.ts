@@ -2,12 +2,8 @@ import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-
 import { background } from '../lib/report.ts';
 import { SwarmError } from './errors.ts';
 
-interface Reply {
+interface Reply extends Partial<BusAnswer> {
   readonly ok: boolean;
-  readonly result?: unknown;
-  readonly index?: number;
-  readonly next?: string;
-  readonly warnings?: readonly string[];
   readonly error?: { readonly code: string; readonly message: string; readonly reason?: string };
 }
 

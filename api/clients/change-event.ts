@@ -17,33 +17,6 @@ export interface BusEvent {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** The fields of `data`; events of each kind have some of them (`description.ts`). */
-export interface EventData {
-  readonly id?: string;
-  readonly name?: string;
-  readonly hostname?: string;
-  /** For tasks, as `slot`, `node`, `exitCode` and `error`. */
-  readonly service?: { readonly id: string; readonly name: string };
-  /** 0 for a global service, which has one task for each node. */
-  readonly slot?: number;
-  readonly node?: string;
-  readonly exitCode?: number;
-  readonly error?: string;
-  readonly image?: string;
-  readonly previousImage?: string;
-  readonly mode?: { readonly Replicated?: { readonly Replicas?: number } };
-  readonly previousReplicas?: number;
-  readonly update?: { readonly state?: string };
-  readonly state?: string;
-  readonly previousState?: string;
-  readonly availability?: string;
-  readonly command?: string;
-  /** `client NAME`, or `node ID` for the Docker API of a node. */
-  readonly by?: string;
-  readonly via?: string;
-  readonly changed?: readonly string[];
-}
-
 type AppliedTo<K> = Extract<Applied, { readonly kind: K }>;
 
 /**

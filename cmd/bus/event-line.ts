@@ -1,4 +1,4 @@
-import type { EventData } from '../../api/clients/change-event.ts';
+import type { EventData } from '../../api/clients/event-data.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
 
 /** Returns `task` for `natswarm.task.running`. */
