@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
+import { endianness, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { entryIn } from '../domain/maps.ts';
 import { ipv4Block, ipv4Number, isIn } from '../domain/network/ipv4.ts';
@@ -11,7 +11,8 @@ import { EngineFirewall } from './firewall/engine-firewall.ts';
 import { listenersIn } from './host-ports.ts';
 import { hairpinIn } from './links/hairpin.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
-import type { Machine, NetworkDevice, Opening, Routing } from './ports.ts';
+import { monitorChanges } from './monitor.ts';
+import type { Machine, NetworkDevice, Opening, Routing, Way } from './ports.ts';
 import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts';
 import { run } from './run.ts';
 
@@ -125,11 +126,17 @@ export const linuxMachine = (
     return { text: texts.join(''), keptS: Number(kept) };
   },
   arrivals: watchArrivals,
+  monitor: (listener, scope) => {
+    const isComplete = monitorChanges(listener, scope);
+    return () => !engineFirewall.needsPolling && isComplete();
+  },
   listeners: async (withPrograms) =>
     listenersIn(await run(['ss', withPrograms ? '-HlntuSp' : '-HlntuS'])),
   routing,
   routes: async (family) => {
-    const text = await run(['ip', family === 'ipv6' ? '-6' : '-4', '-json', 'route', 'show']);
+    // read with every description of the node, so without a process
+    if (family === undefined) return routesIn(await readFile('/proc/net/route', 'utf8'));
+    const text = await run(['ip', '-6', '-json', 'route', 'show']);
     return parse<Route>(text).flatMap(({ dst, dev = '' }) =>
       dst === 'default' ? [] : [{ to: dst, device: dev }],
     );
@@ -163,6 +170,18 @@ async function routing(): Promise<Routing> {
     rules: parse<RoutingRule>(rules),
     routes: new Map(parse<Route>(routes).map(({ dst, dev = '' }) => [dst, dev])),
   };
+}
+
+/** Parses `/proc/net/route`, whose addresses are in the processor's byte order. */
+export function routesIn(text: string): readonly Way[] {
+  const bytesOf = (hex: string): Buffer =>
+    endianness() === 'LE' ? Buffer.from(hex, 'hex').swap32() : Buffer.from(hex, 'hex');
+  const rows = text.matchAll(/^(\S+)\t([0-9A-F]{8})(?:\t\S+){5}\t(?!0{8})([0-9A-F]{8})/gm);
+  return Array.from(rows, ([, device = '', address = '', mask = '']) => {
+    const length = Math.clz32(~bytesOf(mask).readUInt32BE());
+    const to = `${bytesOf(address).join('.')}${length === 32 ? '' : `/${length}`}`;
+    return { to, device: device === '*' ? '' : device };
+  });
 }
 
 /** The engine's network namespaces of containers. */

@@ -23,7 +23,9 @@ import { ipv4Block } from '../domain/network/ipv4.ts';
 import { rowKey, type TableChange } from '../domain/network/rows.ts';
 import { standInId } from '../domain/network/stand-in.ts';
 import { within } from '../lib/async.ts';
+import type { Clock } from '../lib/clock.ts';
 import { background, type Report } from '../lib/report.ts';
+import { Checks } from './checks.ts';
 import { openConnections, countedAddresses, countedMark } from './connections/connections.ts';
 import { Devices } from './links/devices.ts';
 import { Encryption, type EncryptionOptions } from './links/encryption.ts';
@@ -61,9 +63,6 @@ export interface NetplaneOptions {
 
 export const createNetplane = (options: NetplaneOptions): NodeNetplane => new Plane(options);
 
-/** Every this many checks, all settings are verified. */
-const checksUntilVerified = 120;
-
 class Plane implements NodeNetplane {
   readonly #options: NetplaneOptions;
   readonly #presences = new Map<string, Presence>();
@@ -77,7 +76,7 @@ class Plane implements NodeNetplane {
   readonly #events = new EventEmitter().setMaxListeners(0);
   /** Attached tasks whose containers are known to publish no port. */
   readonly #withoutPorts = new Set<string>();
-  #checks = 0;
+  readonly #checks: Checks;
   #hasLeft = false;
 
   constructor(options: NetplaneOptions) {
@@ -108,6 +107,13 @@ class Plane implements NodeNetplane {
       encryption: this.#encryption,
       onGone,
     });
+    this.#checks = new Checks({
+      ...common,
+      isUsed: () => this.#presences.size > 0,
+      isUnsettled: () => common.problems.needsCheck || this.#isWaiting,
+      invalidate: () => this.#traffic.invalidate(),
+      check: () => this.check(),
+    });
     for (const table of options.tables.all()) this.#trace(table, []);
   }
 
@@ -123,6 +129,7 @@ class Plane implements NodeNetplane {
     if (touched === undefined || table === undefined) return;
     const presences = this.#trace(table, touched.keys);
     this.#events.emit('table');
+    this.#checks.noteChange();
     if (presences.length === 0) return;
     this.#traffic.cut(touched, table.network?.overlay);
     const starting = put.filter(
@@ -229,13 +236,16 @@ class Plane implements NodeNetplane {
     }
   }
 
+  maintain(clock: Clock, scope: AbortSignal): Promise<void> {
+    return this.#checks.run(clock, scope);
+  }
+
   async check(): Promise<void> {
     if (this.#hasLeft) return;
-    this.#checks += 1;
-    if (this.#checks % checksUntilVerified === 0) this.#traffic.invalidate();
     this.#sleepers.check();
     await this.#devices.check();
-    await this.#traffic.check();
+    // after a flush: the engine's rules are restored when they are missing for the second time
+    if (await this.#traffic.check()) await this.#devices.check();
     this.#events.emit('check');
   }
 
@@ -248,6 +258,17 @@ class Plane implements NodeNetplane {
     await this.#traffic.removeAll();
     this.#options.tables.dropAll();
     await rm(this.#options.resolvDir, { recursive: true, force: true });
+  }
+
+  /** Whether something depends on a change without an event: a listener that ends, or the engine's removal of a network. */
+  get #isWaiting(): boolean {
+    const isPending = ({ table, device }: Presence): boolean =>
+      device === undefined || !isNeeded(table, this.#options.nodeId);
+    return (
+      this.#events.listenerCount('check') > 0 ||
+      this.#hostPorts.held.length > 0 ||
+      [...this.#presences.values()].some(isPending)
+    );
   }
 
   #onHeld(chain: string): void {

@@ -3,6 +3,7 @@ import type { ArrivalListener } from './connections/arrivals.ts';
 import type { ConnectionList } from './connections/connections.ts';
 import type { DeviceNames } from './links/names.ts';
 import type { RoutingRule } from './links/routing.ts';
+import type { Monitor } from './monitor.ts';
 
 /** The name server for containers, at the gateway address of each of their networks. */
 export interface DnsListener {
@@ -84,6 +85,8 @@ export interface Machine {
   connections(mark: string | undefined, hasIpv6: boolean): Promise<ConnectionList>;
   /** Watches for clients that rules hold. Returns the function that stops it. */
   arrivals(listener: ArrivalListener): () => void;
+  /** Watches for changes of devices, routes and firewalls. */
+  readonly monitor: Monitor;
   /** @param withPrograms whether to find their names, which reads the files of every process */
   listeners(withPrograms: boolean): Promise<readonly Listener[]>;
   routing(): Promise<Routing>;

@@ -45,6 +45,9 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
 export const todoFor = (reason: string): string | undefined =>
   advice.find(([words]) => words.test(reason))?.[1];
 
+/** Problems that no check can end. */
+const lasting = new Set(['clients', 'connections', 'encryption key']);
+
 /** Logs each problem once, until it changes or ends. */
 export class Problems {
   readonly #report: Report;
@@ -52,6 +55,10 @@ export class Problems {
 
   constructor(report: Report) {
     this.#report = report;
+  }
+
+  get needsCheck(): boolean {
+    return [...this.#told.keys()].some((of) => !lasting.has(of));
   }
 
   /** @param of the affected part: a network's ID, or a part of this machine */

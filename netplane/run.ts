@@ -1,4 +1,5 @@
-import { type Exit, failureOf, runProcess } from '../lib/process.ts';
+import { createInterface } from 'node:readline';
+import { type Exit, failureOf, runProcess, startProcess } from '../lib/process.ts';
 
 /** Timeout of a program, ms: they change the kernel's tables and end at once. */
 const limitMs = 30_000;
@@ -17,6 +18,22 @@ export const run: RunProgram = async (command, input) => {
   if (exit.code === 0 && !exit.isTimedOut) return stdout;
   throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
 };
+
+/** Follows the output of a program until the scope or this process ends. Returns its PID. */
+export function follow(
+  command: readonly string[],
+  onLine: (line: string) => void,
+  onFailure: (error: Error) => void,
+  scope: AbortSignal,
+): number | undefined {
+  const child = startProcess(command, { isBound: true, scope });
+  createInterface(child.stdout).on('line', onLine);
+  const fail = (why: string): void => {
+    if (!scope.aborted) onFailure(new Error(`${command.join(' ')} ended: ${why}`));
+  };
+  child.ended.then(failureOf, ({ message }: Error) => message).then(fail, fail);
+  return child.pid;
+}
 
 /** Whether a program ended without a result: it lacked permissions, or timed out. */
 export function isInconclusive(error: unknown): boolean {

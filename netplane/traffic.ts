@@ -81,17 +81,19 @@ export class Traffic {
     this.#cuts.note({ dead: [...dead].flatMap(ofBoth), leaving: [...leaving].flatMap(ofBoth) });
   }
 
-  /** Checks whether natswarm's rules still exist. */
-  async check(): Promise<void> {
+  /** Loads natswarm's rules again if they were removed. Resolves with whether they were. */
+  async check(): Promise<boolean> {
     const { machine, problems } = this.#options;
+    let isRemoved = false;
     try {
-      if (this.#rules.isLoaded && !(await machine.tables()).includes('ip'))
-        this.#rules.invalidate();
+      isRemoved = this.#rules.isLoaded && !(await machine.tables()).includes('ip');
+      if (isRemoved) this.#rules.invalidate();
       problems.resolve('rules');
     } catch (error) {
       problems.report('rules', error);
     }
     await this.direct();
+    return isRemoved;
   }
 
   /** Causes all settings to be verified: other programs may have changed some. */

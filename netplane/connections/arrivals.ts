@@ -1,5 +1,4 @@
-import { createInterface } from 'node:readline';
-import { failureOf, startProcess } from '../../lib/process.ts';
+import { follow } from '../run.ts';
 import { heldChainIn } from './held.ts';
 
 export interface ArrivalListener {
@@ -11,14 +10,11 @@ export interface ArrivalListener {
 
 /** Follows the kernel's traces of packets, by a program that ends with this process. Returns the function that stops it. */
 export function watchArrivals({ onArrival, onFailure }: ArrivalListener): () => void {
-  const child = startProcess(['nft', 'monitor', 'trace'], { isBound: true });
-  createInterface(child.stdout).on('line', (line) => {
+  const onLine = (line: string): void => {
     const chain = heldChainIn(line);
     if (chain !== undefined) onArrival(chain);
-  });
-  const fail = (why: string): void => {
-    if (!child.killed) onFailure(new Error(`nft monitor trace ended: ${why}`));
   };
-  child.ended.then(failureOf, ({ message }: Error) => message).then(fail, fail);
-  return () => child.kill('SIGKILL');
+  const watch = new AbortController();
+  follow(['nft', 'monitor', 'trace'], onLine, onFailure, watch.signal);
+  return () => watch.abort();
 }

@@ -46,10 +46,16 @@ export class EngineFirewall {
   #known: Rules | undefined;
   /** Whether rules were missing at the last check: an engine that starts removes some for a moment. */
   #isBroken = false;
+  #usesProxies = false;
 
   constructor(run: RunProgram, proxies = proxiedPorts) {
     this.#run = run;
     this.#proxies = proxies;
+  }
+
+  /** Whether no event would announce the next thing to do: restoring the rules, or noting the port of a new proxy. */
+  get needsPolling(): boolean {
+    return this.#isBroken || this.#usesProxies;
   }
 
   /** @param hasIpv6 whether to read ip6tables, too */
@@ -73,6 +79,8 @@ export class EngineFirewall {
     if (other !== undefined) {
       // the engine has removed its iptables rules itself
       this.#known = undefined;
+      this.#isBroken = false;
+      this.#usesProxies = false;
       return other;
     }
     const isBroken = this.#known !== undefined && !isWhole(rules);
@@ -80,11 +88,10 @@ export class EngineFirewall {
       await this.#run(['iptables-restore', '--wait', '--noflush'], restoration(this.#known, rules));
       rules = await this.#read();
     }
-    this.#isBroken = isBroken;
+    this.#isBroken = isBroken && !isWhole(rules);
     if (isWhole(rules)) this.#known = rules;
-    return rules.filter.includes('-N DOCKER-USER')
-      ? firewallOf(rules)
-      : { published: await this.#proxies() };
+    this.#usesProxies = !rules.filter.includes('-N DOCKER-USER');
+    return this.#usesProxies ? { published: await this.#proxies() } : firewallOf(rules);
   }
 
   async #ofNftables(): Promise<Firewall | undefined> {

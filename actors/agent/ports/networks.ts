@@ -3,6 +3,7 @@ import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
 import type { TableChange } from '../../../domain/network/rows.ts';
+import type { Clock } from '../../../lib/clock.ts';
 
 /** A container's place on the cluster's networks, for the body that creates it. */
 export interface ContainerNetwork {
@@ -94,7 +95,9 @@ export interface HostListeners {
 export interface NodeNetplane extends Netplane, ServiceClients, HostListeners {
   /** Ports of the routing mesh that are left to programs of this machine, such as `tcp/22`. */
   sparedPorts(): readonly string[];
-  /** Checks the machine's network and repairs it. Called at the start and then every few seconds. Never rejects. */
+  /** Checks the machine's network at once, and whenever it may have changed, until the scope ends. */
+  maintain(clock: Clock, scope: AbortSignal): Promise<void>;
+  /** Checks the machine's network and repairs it. Never rejects. */
   check(): Promise<void>;
   /** Removes all of the cluster's networks from this machine and disconnects their containers. Rejects with the first error. */
   leave(): Promise<void>;

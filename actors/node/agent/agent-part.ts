@@ -35,9 +35,6 @@ const addressEveryMs = 5_000;
 /** Interval between reports of the node's load, ms. */
 const loadEveryMs = 10_000;
 
-/** Interval between checks of the machine's networks, ms: other programs may change them. */
-const networksEveryMs = 3_000;
-
 export interface AgentFiles {
   readonly terms: AgentOptions['epochStore'];
   managers(): readonly ManagerAddress[];
@@ -165,8 +162,9 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   const netplane = ports.netplane?.(nodeId);
   const { clock, wallNow, random, newId, registry } = runtime;
   background(watchAddress(options, scope), report, 'address_not_known');
+  // containers run on while there is no leader, and so do their networks
   if (netplane !== undefined)
-    background(checkNetworks(netplane, { clock, report }, scope), report, 'networks_not_checked');
+    background(netplane.maintain(clock, scope), report, 'networks_not_checked');
   const bus = await ports.connect(identity(), serversOf(ports, identity()), report, scope);
   let giveUp: (reason: unknown) => void = () => undefined;
   const gaveUp = new Promise<never>((_, reject) => {
@@ -225,22 +223,10 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   }
 }
 
-type Watch = Pick<AgentPartOptions, 'report'> & Pick<AgentPartOptions['runtime'], 'clock'>;
-
-/** Containers run on while there is no leader, and so do their networks. */
-async function checkNetworks(
-  netplane: NodeNetplane,
-  { clock, report }: Watch,
-  scope: AbortSignal,
-): Promise<void> {
-  for (; !scope.aborted; await tick(clock, networksEveryMs, scope))
-    await netplane.check().catch(reportTo(report, 'networks_not_checked'));
-}
-
 /** Ends where the load cannot be read: that does not change. */
 async function publishLoad(
   { load }: Pick<AgentPorts, 'load'>,
-  { bus, nodeId, clock }: Pick<Watch, 'clock'> & { bus: Bus; nodeId: string },
+  { bus, nodeId, clock }: Pick<AgentPartOptions['runtime'], 'clock'> & { bus: Bus; nodeId: string },
   scope: AbortSignal,
 ): Promise<void> {
   if (load === undefined) return;

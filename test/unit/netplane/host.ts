@@ -35,6 +35,7 @@ export class Host {
     conntrack: () => Promise.resolve(),
     connections: () => Promise.resolve({ text: '', keptS: 120 }),
     arrivals: () => () => undefined,
+    monitor: () => () => true,
     listeners: () => Promise.resolve([]),
     routes: () =>
       Promise.resolve([

@@ -1,0 +1,109 @@
+import { type Clock, tick } from '../lib/clock.ts';
+import type { MonitorListener } from './monitor.ts';
+import type { Machine } from './ports.ts';
+import type { Problems } from './problems.ts';
+
+export interface ChecksOptions {
+  readonly machine: Pick<Machine, 'monitor'>;
+  readonly problems: Problems;
+  /** Whether the cluster has networks on this machine. */
+  readonly isUsed: () => boolean;
+  /** Whether something has failed or waits, and needs another attempt. */
+  readonly isUnsettled: () => boolean;
+  /** Makes the next check verify all rules and peers. */
+  readonly invalidate: () => void;
+  readonly check: () => Promise<void>;
+}
+
+/** The shortest time between the starts of two checks, seconds. */
+const gapS = { flushed: 1, changed: 3, idle: 60 } as const;
+const verifyEveryS = 360;
+/** The engine's rules are restored by the second check that misses them. */
+const checksAfterFlush = 2;
+
+/**
+ * Decides when the machine's networks are checked: after changes, and rarely without any. Events only mark a check as due, so
+ * neither their number nor the checks' own changes can raise the rate.
+ */
+export class Checks {
+  readonly #options: ChecksOptions;
+  #monitor: AbortController | undefined;
+  #isComplete: (() => boolean) | undefined;
+  #isChanged = true;
+  #urgentChecks = 0;
+  #checkedS = 0;
+  #verifiedS = 0;
+  /** The earliest restart of a failed monitor. */
+  #retryS = 0;
+
+  constructor(options: ChecksOptions) {
+    this.#options = options;
+  }
+
+  noteChange(): void {
+    this.#isChanged = true;
+  }
+
+  async run(clock: Clock, scope: AbortSignal): Promise<void> {
+    const { problems } = this.#options;
+    const seconds = (): number => Math.round(clock.now() / 1_000);
+    this.#checkedS = Number.NEGATIVE_INFINITY;
+    this.#verifiedS = seconds();
+    for (; !scope.aborted; await tick(clock, 1_000, scope))
+      await this.#step(seconds()).catch((error: unknown) => problems.report('checks', error));
+    this.#stopMonitor();
+  }
+
+  async #step(nowS: number): Promise<void> {
+    const { check, invalidate, isUsed, problems } = this.#options;
+    if (nowS - this.#verifiedS >= verifyEveryS) {
+      this.#verifiedS = nowS;
+      this.#checkedS = Number.NEGATIVE_INFINITY;
+      // nft monitor remembers every element that was ever added, and a full load adds all
+      this.#stopMonitor();
+      invalidate();
+    }
+    // changes may be missed until a check begins with a complete monitor
+    const isBlind = isUsed() && this.#isComplete?.() !== true;
+    if (isBlind) this.#isChanged = true;
+    else problems.resolve('monitor');
+    if (nowS - this.#checkedS >= gapS[this.#urgency()]) {
+      this.#checkedS = nowS;
+      this.#isChanged = isBlind;
+      this.#urgentChecks = Math.max(0, this.#urgentChecks - 1);
+      await check();
+      problems.resolve('checks');
+    }
+    if (!isUsed()) this.#stopMonitor();
+    else if (this.#monitor === undefined && nowS >= this.#retryS) this.#startMonitor(nowS);
+  }
+
+  #urgency(): keyof typeof gapS {
+    if (this.#urgentChecks > 0) return 'flushed';
+    return this.#isChanged || this.#options.isUnsettled() ? 'changed' : 'idle';
+  }
+
+  #startMonitor(nowS: number): void {
+    const { machine, problems } = this.#options;
+    const listener: MonitorListener = {
+      onChange: (isFlush) => {
+        this.#isChanged = true;
+        if (isFlush) this.#urgentChecks = checksAfterFlush;
+      },
+      onFailure: ({ message }) => {
+        this.#stopMonitor();
+        this.#retryS = nowS + gapS.idle;
+        problems.report('monitor', `networks are checked every ${gapS.changed} s: ${message}`);
+      },
+    };
+    this.#monitor = new AbortController();
+    this.#isComplete = machine.monitor(listener, this.#monitor.signal);
+  }
+
+  #stopMonitor(): void {
+    this.#monitor?.abort();
+    this.#monitor = undefined;
+    this.#isComplete = undefined;
+    this.#isChanged ||= this.#options.isUsed();
+  }
+}

@@ -1,0 +1,152 @@
+// A node starts no programs while nothing changes, and still repairs what other programs remove.
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { BASH, until, WEB_1 } from '../support/engine.ts';
+import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
+import { untilPage } from '../support/network-hosts.ts';
+import { join as joinSwarm, swarmOfManagers } from '../support/swarm-hosts.ts';
+
+let hosts: Hosts;
+let worker: Host;
+let legacy: Host;
+let calls: string;
+
+/** Far below the minute of the periodic check. The exact intervals are in test/unit/netplane/checks.test.ts. */
+const promptMs = 15_000;
+
+async function sh(host: Host, script: string): Promise<string> {
+  const { code, stdout, stderr } = await host.exec([...BASH, script]);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  return stdout;
+}
+
+/** Makes the daemon record each start of a network program. */
+function recordCalls({ dir, daemon }: Host): void {
+  const bin = join(dir, 'bin');
+  const path = `${process.env['PATH']}:/usr/sbin:/sbin`;
+  calls = join(dir, 'calls');
+  mkdirSync(bin);
+  for (const name of ['ip', 'bridge', 'nft', 'iptables', 'ip6tables', 'conntrack', 'ss', 'wg']) {
+    const script = `#!/bin/sh\necho ${name} "$@" >>${calls}\nPATH='${path}' exec ${name} "$@"\n`;
+    writeFileSync(join(bin, name), script, { mode: 0o755 });
+  }
+  daemon.env = { PATH: `${bin}:${path}` };
+}
+const started = (): readonly string[] => readFileSync(calls, 'utf8').split('\n');
+
+async function startedDuring(ms: number): Promise<readonly string[]> {
+  const before = started().length - 1;
+  await sleep(ms);
+  return started().slice(before, -1);
+}
+const untilIdle = (): Promise<void> =>
+  until(async () => (await startedDuring(4_500)).length === 0, 20_000, 'the checks to end');
+
+/** Whether a process runs, and is a monitor. */
+function isMonitor(pid: number): boolean {
+  try {
+    return /^(ip|nft)\0.*monitor\0/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+  } catch {
+    return false;
+  }
+}
+
+/** Breaks something, and returns the time until the command's output is as before. */
+async function repairMs(host: Host, damage: string, probe: string): Promise<number> {
+  const observe = async (): Promise<string> => (await host.exec([...BASH, probe])).stdout;
+  const before = await observe();
+  expect(before).not.toBe('');
+  await sh(host, damage);
+  const began = performance.now();
+  await until(async () => (await observe()) === before, promptMs, `the repair of ${damage}`);
+  return performance.now() - began;
+}
+
+const allRules =
+  "{ nft list tables | grep natswarm; iptables -S; iptables -t nat -S; } | grep -E 'natswarm|DOCKER|ns-.* 53' | sort";
+
+beforeAll(async () => {
+  hosts = await startHosts(2, { hasFirewall: false });
+  [legacy, worker] = hosts.all as [Host, Host];
+  await legacy.engine.terminate();
+  await sh(legacy, 'nft flush ruleset; mount --bind /usr/sbin/xtables-{legacy,nft}-multi');
+  await legacy.engine.start();
+  await hosts.loadImage();
+  recordCalls(worker);
+  await hosts.startDaemons();
+  await swarmOfManagers([legacy]);
+  await joinSwarm(worker, legacy, 'worker');
+  await legacy.mustDocker('network', 'create', '--driver', 'overlay', 'back');
+  const create = 'service create --quiet --no-resolve-image --mode global --name web';
+  await legacy.mustDocker(...create.split(' '), '--network=back', '--publish=8080:80', WEB_1);
+});
+afterAll(async () => {
+  await hosts?.down();
+});
+
+test('an idle node with an overlay network starts no programs', async () => {
+  await untilIdle();
+  // grows with every child that ends, whatever its name
+  const childFaults = (): string | undefined =>
+    readFileSync(`/proc/${worker.pid('daemon')}/stat`, 'utf8')
+      .replace(/.*\) /, '')
+      .split(' ')[8];
+  const before = childFaults();
+  // includes a description of the node
+  expect(await startedDuring(22_000)).toEqual([]);
+  expect(childFaults()).toBe(before);
+});
+
+test('a flushed ruleset is repaired within 3 s', async () => {
+  await untilIdle();
+  expect(await repairMs(worker, 'nft flush ruleset', allRules)).toBeLessThan(3_000);
+  await untilPage(hosts, worker, 8080, /natswarm-web/);
+});
+
+const bridge = '$(ls /sys/class/net | grep -m1 ^ns-)';
+test.each([
+  ['a table', 'nft delete table ip natswarm', 'nft list tables | sort'],
+  ['a firewall rule', 'iptables -F DOCKER-USER', allRules],
+  ['the engine’s chains', 'iptables -F; iptables -t nat -F', allRules],
+  ['a device', 'ip link del $(ls /sys/class/net | grep -m1 ^nsx)', 'ls /sys/class/net'],
+  [
+    'a route',
+    `ip route flush table all dev ${bridge} type unicast`,
+    'ip -4 route show table all | sort',
+  ],
+  ['a routing rule', 'ip rule del priority 1000', 'ip rule'],
+  [
+    'a kernel setting',
+    `echo 1 >/proc/sys/net/ipv4/conf/${bridge}/rp_filter`,
+    'cat /proc/sys/net/ipv4/conf/ns-*/rp_filter',
+  ],
+])('the loss of %s is repaired, and the checks end again', async (_, damage, probe) => {
+  await untilIdle();
+  expect(await repairMs(worker, damage, probe)).toBeLessThan(promptMs);
+});
+
+test('changes of iptables-legacy, which has no events, are repaired', async () => {
+  expect(await sh(legacy, 'iptables --version')).toContain('legacy');
+  expect(await repairMs(legacy, 'iptables -F; iptables -t nat -F', allRules)).toBeLessThan(
+    promptMs,
+  );
+});
+
+test('monitors end with a killed daemon', async () => {
+  const monitors = worker.processes().filter(isMonitor);
+  expect(monitors).toHaveLength(2);
+  await worker.killDaemon();
+  await until(() => !monitors.some(isMonitor), 1_000, 'the monitors to end');
+  await worker.startDaemon();
+});
+
+test('a flushed ruleset is repaired after a monitor has died', async () => {
+  await untilIdle();
+  const monitors = worker.processes().filter(isMonitor);
+  expect(monitors).toHaveLength(2);
+  for (const pid of monitors) process.kill(pid, 'SIGKILL');
+  expect(await repairMs(worker, 'nft flush ruleset', allRules)).toBeLessThan(promptMs);
+});
