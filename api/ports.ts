@@ -4,13 +4,12 @@ import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
 import type { MeantImages } from '../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
-import type { LogReading, NodeAway } from '../actors/manager/remote/task-logs.ts';
+import type { LogReading, LogItem } from '../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../actors/manager/remote/trees.ts';
 import type { NodeLoad } from '../bus/protocol.ts';
 import type { TunnelTarget } from '../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../domain/assign/attachment.ts';
 import type { PinnedImage } from '../domain/images/offer.ts';
-import type { LogChunk } from '../domain/logs/frames.ts';
 import type { LocalState } from '../domain/members/local-state.ts';
 import type { LogStatus } from '../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../domain/members/requests.ts';
@@ -90,7 +89,7 @@ export interface LocalSwarm {
   /** The real load of nodes and tasks, where services are placed by it; only managers know it. */
   realUse(): RealUse;
   /** Throws a Fault, `Unavailable` if the node does not answer; a followed log waits for the node instead. */
-  taskLogs(reading: LogReading): AsyncIterable<LogChunk | NodeAway>;
+  taskLogs(reading: LogReading): AsyncIterable<LogItem>;
   /** A connection to a port of a task of that node, or else to its engine. Rejects with a `Fault` if nothing answers. */
   tunnel(nodeId: string, to?: TunnelTarget): Promise<ByteStream>;
 }

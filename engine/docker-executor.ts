@@ -4,7 +4,6 @@ import {
   type ContainerUsage,
   type Controller,
   type Executor,
-  type LogChunk,
   type LogOptions,
   type LogSubject,
   NoContainer,
@@ -173,7 +172,7 @@ class DockerExecutor implements Executor {
     { id, nodeId }: LogSubject,
     options: LogOptions,
     scope: AbortSignal,
-  ): AsyncIterable<LogChunk> {
+  ): AsyncIterable<Uint8Array> {
     const { docker } = this.#client;
     const found = await containersWith(docker, `${swarmLabels.taskId}=${id}`, scope).catch(
       (error: unknown) => {

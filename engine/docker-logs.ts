@@ -1,15 +1,16 @@
 import type { IncomingMessage } from 'node:http';
-import {
-  EngineError,
-  type LogChunk,
-  type LogOptions,
-  NoContainer,
-} from '../actors/agent/ports/executor.ts';
+import { EngineError, type LogOptions, NoContainer } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
+import {
+  chunksIn,
+  frame,
+  frameHeaderBytes,
+  toFrames,
+  type LogChunk,
+} from '../domain/logs/frames.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 
-const headerBytes = 8;
 const newline = 10;
 const multiplexed = 'application/vnd.docker.multiplexed-stream';
 
@@ -22,56 +23,80 @@ export async function* containerLog(
   id: string,
   options: LogOptions,
   scope: AbortSignal,
-): AsyncGenerator<LogChunk> {
+): AsyncGenerator<Uint8Array> {
   const { stdout, stderr, follow, timestamps, details, since, tail } = options;
   const query = { stdout, stderr, follow, timestamps, details, since, tail };
   try {
     const call = { path: `/containers/${id}/logs`, query, isStream: true, signal: scope };
-    yield* chunksOf((await client.send(call)) as IncomingMessage);
+    const stream = (await client.send(call)) as IncomingMessage;
+    // with a terminal the engine sends the bare output
+    const isFramed = stream.headers['content-type'] === multiplexed;
+    yield* isFramed ? wholeFrames(stream) : framedLines(stream);
   } catch (error) {
     if (scope.aborted) return;
     throw hasStatus(error, 404) ? new NoContainer(id) : engineError(error);
   }
 }
 
-/** Without a terminal the engine sends frames of both streams, with one it sends the bare output. */
-const chunksOf = (stream: IncomingMessage): AsyncGenerator<LogChunk> =>
-  stream.headers['content-type'] === multiplexed ? framesOf(stream) : rawLinesOf(stream);
+/** A batch of lines fits into the smallest response to a manager. A longer line comes alone. */
+const batchBytesMax = limits.logAnswerBytesMin;
 
-/** Frames of `[stream, 0, 0, 0, size as 4 bytes big-endian]` and that many bytes: a line, or part of a long one. */
-export async function* framesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<LogChunk> {
+/** Cuts the engine's frames into batches, without copying each line. */
+export async function* wholeFrames(stream: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const bytes of stream) {
     rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
-    while (rest.length >= headerBytes) {
-      const end = headerBytes + rest.readUInt32BE(4);
-      if (end > limits.logFrameBytesMax)
-        throw new EngineError('the engine sent a log frame that is too large', false);
-      if (rest.length < end) break;
-      yield chunkOf(rest[0] ?? 0, rest.subarray(headerBytes, end));
+    for (let end = batchEnd(rest); end > 0; end = batchEnd(rest)) {
+      yield rest.subarray(0, end);
       rest = rest.subarray(end);
     }
   }
 }
 
-function chunkOf(kind: number, data: Buffer): LogChunk {
-  // 3: an error of the engine after the response has begun
-  if (kind === 3) throw new EngineError(data.toString().trim(), false);
-  return { stream: kind === 2 ? 'stderr' : 'stdout', data };
+export async function* framesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<LogChunk> {
+  for await (const frames of wholeFrames(stream)) yield* chunksIn(frames) ?? [];
 }
 
-/** A terminal's output line by line; longer pieces than `logFrameBytesMax` are passed on unchanged. */
-export async function* rawLinesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<LogChunk> {
+/** Length of the first batch. Throws if the first frame is not a line, so the lines before an error are delivered. */
+function batchEnd(bytes: Buffer): number {
+  let at = 0;
+  while (at + frameHeaderBytes <= bytes.length) {
+    const end = at + frameHeaderBytes + bytes.readUInt32BE(at + 4);
+    // 3: an error of the engine after the response has begun
+    const isError = bytes[at] === 3;
+    if (at > 0 && (isError || end > batchBytesMax)) break;
+    if (end > limits.logFrameBytesMax)
+      throw new EngineError('the engine sent a log frame that is too large', false);
+    if (end > bytes.length) break;
+    if (isError) throw new EngineError(bytes.toString('utf8', frameHeaderBytes, end).trim(), false);
+    if (bytes[at] !== 2) bytes[at] = 1;
+    at = end;
+  }
+  return at;
+}
+
+/** A terminal's output with one frame for each line; longer pieces than `logFrameBytesMax` are passed on unchanged. */
+export async function* framedLines(stream: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const bytes of stream) {
     rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
+    let batch: LogChunk[] = [];
+    let size = 0;
     for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-      yield { stream: 'stdout', data: rest.subarray(0, end + 1) };
-      rest = rest.subarray(end + 1);
+      const data = rest.subarray(0, end + 1);
+      rest = rest.subarray(data.length);
+      if (size > 0 && size + frameHeaderBytes + data.length > batchBytesMax) {
+        yield toFrames(batch);
+        batch = [];
+        size = 0;
+      }
+      batch.push({ stream: 'stdout', data });
+      size += frameHeaderBytes + data.length;
     }
+    if (size > 0) yield toFrames(batch);
     if (rest.length < limits.logFrameBytesMax) continue;
-    yield { stream: 'stdout', data: rest };
+    yield frame(1, rest);
     rest = Buffer.alloc(0);
   }
-  if (rest.length > 0) yield { stream: 'stdout', data: rest };
+  if (rest.length > 0) yield frame(1, rest);
 }

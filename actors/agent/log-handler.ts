@@ -1,7 +1,6 @@
 import { type LogAsk, logAskFrom } from '../../bus/log-bodies.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { frameOf, type LogChunk } from '../../domain/logs/frames.ts';
 import { background } from '../../lib/report.ts';
 import { FeedHandler } from './feed-handler.ts';
 import { Feed } from './feed.ts';
@@ -25,16 +24,12 @@ export function logHandler(ports: LogHandlerPorts): FeedHandler<Open> {
     open: ({ taskId, options }, scope) => {
       const feed = new Feed(wallNow);
       const read = (onFirst: () => void): void => {
-        const chunks = executor.logs({ id: taskId, nodeId }, options, scope);
-        background(feed.fill(framesOf(chunks), faultOf, onFirst), ports.log, 'log_not_read');
+        const frames = executor.logs({ id: taskId, nodeId }, options, scope);
+        background(feed.fill(frames, faultOf, onFirst), ports.log, 'log_not_read');
       };
       return { feed, read };
     },
   });
-}
-
-async function* framesOf(chunks: AsyncIterable<LogChunk>): AsyncGenerator<Uint8Array> {
-  for await (const chunk of chunks) yield frameOf(chunk);
 }
 
 const faultOf = (error: unknown): Fault =>

@@ -5,7 +5,6 @@ import type { TunnelTarget } from '../../bus/tunnel-bodies.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import type { PinnedImage } from '../../domain/images/offer.ts';
-import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LocalState } from '../../domain/members/local-state.ts';
 import type { LogStatus } from '../../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../../domain/members/requests.ts';
@@ -33,7 +32,7 @@ import {
   pushImage,
 } from '../manager/remote/images.ts';
 import { inventoriesOf, snapshotsOn } from '../manager/remote/storage.ts';
-import { type LogReading, type NodeAway, TaskLogs } from '../manager/remote/task-logs.ts';
+import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
 import { packBackup } from '../manager/replica/backup.ts';
@@ -357,7 +356,7 @@ export class SwarmNode {
     return this.#parts.running.current?.realUse ?? unknownUse;
   }
 
-  taskLogs(reading: LogReading): AsyncIterable<LogChunk | NodeAway> {
+  taskLogs(reading: LogReading): AsyncIterable<LogItem> {
     return this.#logs.read(reading);
   }
 

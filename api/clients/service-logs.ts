@@ -87,10 +87,12 @@ async function linesOf(
     const share = (): number => readers.logTasks;
     for await (const item of swarm.taskLogs({ task, options, share, scope })) {
       if ('away' in item) continue;
-      left -= item.data.length;
-      if (left < 0 && lines.length > 0) return { lines: wholeTimes(lines), isMore: true };
-      const line = lineIn(item);
-      if (line !== undefined) lines.push(line);
+      for (const chunk of item) {
+        left -= chunk.data.length;
+        if (left < 0 && lines.length > 0) return { lines: wholeTimes(lines), isMore: true };
+        const line = lineIn(chunk);
+        if (line !== undefined) lines.push(line);
+      }
     }
   } catch {
     return { lines: [], isMore: false };

@@ -1,7 +1,7 @@
-import type { NodeAway } from '../../actors/manager/remote/task-logs.ts';
+import type { LogItem, NodeAway } from '../../actors/manager/remote/task-logs.ts';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { frame, type LogChunk } from '../../domain/logs/frames.ts';
+import { frame, toFrames } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Applied } from '../../domain/store/changes.ts';
@@ -45,6 +45,8 @@ export class LogStream {
   readonly #reasons = new Set<string>();
   /** Nodes that were reported as away and have sent nothing since. */
   readonly #away = new Set<string>();
+  /** Tasks take turns, so that a slow client has one batch of unread lines, not one of each task. */
+  #written: Promise<void> = Promise.resolve();
   #reading = 0;
   #isGone = false;
   #finish: () => void = () => undefined;
@@ -128,21 +130,27 @@ export class LogStream {
     const { swarm, sink, readers, signal } = this.#options;
     const share = (): number => readers.logTasks;
     for await (const item of swarm.taskLogs({ task, options, share, scope: signal })) {
-      const data = this.#encode(item, task);
-      const behind = data && sink.write(data);
-      if (behind !== undefined) await behind;
+      const written = this.#written.then(() => {
+        const data = this.#encode(item, task);
+        return data && sink.write(data);
+      });
+      this.#written = written.catch(() => undefined);
+      await written;
     }
   }
 
-  #encode(item: LogChunk | NodeAway, task: Task): Uint8Array | undefined {
+  #encode(item: LogItem, task: Task): Uint8Array | undefined {
     if ('away' in item) return this.#encodeAway(item, task);
-    const { stream, data } = item;
     this.#away.delete(task.nodeId);
     const { log, isTty } = this.#options;
-    if (!(stream === 'stdout' ? log.stdout : log.stderr)) return undefined;
-    const line = log.details ? withTaskDetails(data, task, log.timestamps) : data;
-    if (isTty) return line;
-    return frame(stream === 'stdout' ? 1 : 2, line);
+    let lines = item.filter(({ stream }) => log[stream]);
+    if (lines.length === 0) return undefined;
+    if (log.details)
+      lines = lines.map(({ stream, data }) => ({
+        stream,
+        data: withTaskDetails(data, task, log.timestamps),
+      }));
+    return isTty ? Buffer.concat(lines.map(({ data }) => data)) : toFrames(lines);
   }
 
   /** An error would end the client's reading, so it becomes a line; one for all tasks of the node. */

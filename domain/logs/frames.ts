@@ -10,15 +10,24 @@ export const frameHeaderBytes = 8;
 
 /** One frame of Docker's multiplexed streams: type, three zeros, length in 4 bytes, data. */
 export function frame(kind: FrameKind, data: Uint8Array): Uint8Array {
-  const out = new Uint8Array(frameHeaderBytes + data.length);
+  const out = toFrames([{ stream: 'stdout', data }]);
   out[0] = kind;
-  new DataView(out.buffer).setUint32(4, data.length);
-  out.set(data, frameHeaderBytes);
   return out;
 }
 
-export const frameOf = ({ stream, data }: LogChunk): Uint8Array =>
-  frame(stream === 'stdout' ? 1 : 2, data);
+export function toFrames(chunks: readonly LogChunk[]): Uint8Array {
+  const size = chunks.reduce((sum, { data }) => sum + frameHeaderBytes + data.length, 0);
+  const out = new Uint8Array(size);
+  const view = new DataView(out.buffer);
+  let at = 0;
+  for (const { stream, data } of chunks) {
+    out[at] = stream === 'stdout' ? 1 : 2;
+    view.setUint32(at + 4, data.length);
+    out.set(data, at + frameHeaderBytes);
+    at += frameHeaderBytes + data.length;
+  }
+  return out;
+}
 
 /** Parses whole frames; returns undefined for invalid bytes. */
 export function chunksIn(frames: Uint8Array): readonly LogChunk[] | undefined {

@@ -2,10 +2,10 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import {
   EngineError,
   type Executor,
-  type LogChunk,
   type LogOptions,
   NoContainer,
 } from '../../actors/agent/ports/executor.ts';
+import { chunksIn } from '../../domain/logs/frames.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec } from '../../domain/model/spec.ts';
 
@@ -323,7 +323,7 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
       const aborted = new AbortController();
       const first: string[] = [];
       for await (const chunk of executor.logs(made, follow, aborted.signal)) {
-        first.push(textOf(chunk));
+        first.push(...linesIn(chunk));
         if (first.length === 2) aborted.abort();
       }
       expect(first).toEqual(['stdout a\n', 'stdout b\n']);
@@ -449,11 +449,13 @@ async function failureOf(work: Promise<unknown>): Promise<EngineError> {
   return outcome as EngineError;
 }
 
-const textOf = ({ stream, data }: LogChunk): string =>
-  `${stream} ${new TextDecoder().decode(data)}`;
+const linesIn = (frames: Uint8Array): string[] =>
+  chunksIn(frames)?.map(({ stream, data }) => `${stream} ${Buffer.from(data).toString()}`) ?? [
+    'invalid frames',
+  ];
 
-async function textsOf(chunks: AsyncIterable<LogChunk>): Promise<string[]> {
+async function textsOf(chunks: AsyncIterable<Uint8Array>): Promise<string[]> {
   const texts: string[] = [];
-  for await (const chunk of chunks) texts.push(textOf(chunk));
+  for await (const chunk of chunks) texts.push(...linesIn(chunk));
   return texts;
 }

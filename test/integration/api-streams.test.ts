@@ -10,7 +10,7 @@ import {
 } from 'node:http';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { LogChunk } from '../../actors/agent/ports/executor.ts';
+import type { LogChunk } from '../../domain/logs/frames.ts';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import {
   aService,

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Executor } from '../../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../../engine/docker-executor.ts';
+import { chunksIn } from '../../domain/logs/frames.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { ContainerSpec, Healthcheck } from '../../domain/model/spec.ts';
 import { type Behaviour, type ExecutorHarness, executorContract } from '../contract/executor.ts';
@@ -299,8 +300,9 @@ describe('what only a real engine shows', () => {
     await controller.wait(scope());
     const options = { ...everything, timestamps: true, details: true };
     const lines: string[] = [];
-    for await (const { stream, data } of executor.logs(made, options, scope()))
-      lines.push(`${stream} ${Buffer.from(data).toString()}`);
+    for await (const frames of executor.logs(made, options, scope()))
+      for (const { stream, data } of chunksIn(frames) ?? [])
+        lines.push(`${stream} ${Buffer.from(data).toString()}`);
     expect(lines).toEqual([
       expect.stringMatching(/^stdout \d{4}-\d\d-\d\dT[\d:.]+Z\s+one\r\n$/),
       expect.stringMatching(/^stdout \d{4}-\d\d-\d\dT[\d:.]+Z\s+two\r\n$/),

@@ -5,17 +5,18 @@ import { request } from 'node:http';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LogChunk, LogOptions } from '../../actors/agent/ports/executor.ts';
+import type { LogOptions } from '../../actors/agent/ports/executor.ts';
 import type { ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../../actors/byte-stream.ts';
 import type { MeantImages } from '../../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../../actors/manager/remote/images.ts';
-import type { LogReading, NodeAway } from '../../actors/manager/remote/task-logs.ts';
+import type { LogItem, LogReading, NodeAway } from '../../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../../actors/manager/remote/trees.ts';
 import type { LocalState, LocalSwarm } from '../../api/ports.ts';
 import { type Api, createApi } from '../../api/server.ts';
 import type { NodeLoad } from '../../bus/protocol.ts';
 import type { TreeRow } from '../../bus/tree-bodies.ts';
+import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { newestLevel } from '../../domain/format/levels.ts';
@@ -272,8 +273,8 @@ export class FakeSwarm implements LocalSwarm {
   realUse(): RealUse {
     return unknownUse;
   }
-  taskLogs({ task, options, scope }: LogReading): AsyncIterable<LogChunk | NodeAway> {
-    return this.logs(task, options, scope);
+  async *taskLogs({ task, options, scope }: LogReading): AsyncIterable<LogItem> {
+    for await (const item of this.logs(task, options, scope)) yield 'away' in item ? item : [item];
   }
   tunnel(id: string): Promise<ByteStream> {
     return Promise.reject(daemonFault('Unavailable', `node ${id} is not responding`));

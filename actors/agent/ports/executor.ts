@@ -1,4 +1,3 @@
-import type { LogChunk } from '../../../domain/logs/frames.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
@@ -6,7 +5,7 @@ import type { StoredList } from './agent.ts';
 import type { ControllerHooks } from './hooks.ts';
 import type { LocalNetworks } from './networks.ts';
 
-export type { LogChunk, LogQuery as LogOptions };
+export type { LogQuery as LogOptions };
 
 export type FoundContainer =
   | { readonly kind: 'absent' }
@@ -88,8 +87,8 @@ export interface Executor {
   taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]>;
   /** Removes the container of a task that is no longer assigned. */
   removeOrphan(taskId: string, scope: AbortSignal): Promise<void>;
-  /** Ends with the log (without `follow`) or at abort. The container must have the task's labels. */
-  logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<LogChunk>;
+  /** Yields whole frames (domain/logs/frames.ts). Ends with the log (without `follow`) or at abort. The container must have the task's labels. */
+  logs(task: LogSubject, options: LogQuery, scope: AbortSignal): AsyncIterable<Uint8Array>;
   /** What a running task has used so far. Without it, services do not scale by the load of their tasks here. */
   usage?(task: Task, scope: AbortSignal): Promise<ContainerUsage>;
   /** Calls `onChange` when the engine's networks, and with them the node's subnets, may have changed. Ends with the scope. */

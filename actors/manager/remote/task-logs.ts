@@ -4,7 +4,7 @@ import { BusError } from '../../../bus/ports.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
 import { Fault } from '../../../domain/errors.ts';
 import { limits } from '../../../domain/limits.ts';
-import { chunksIn, type LogChunk } from '../../../domain/logs/frames.ts';
+import { chunksIn, frameHeaderBytes, type LogChunk } from '../../../domain/logs/frames.ts';
 import type { LogQuery } from '../../../domain/logs/options.ts';
 import { LogPosition } from '../../../domain/logs/place.ts';
 import { entryIn } from '../../../domain/maps.ts';
@@ -27,6 +27,9 @@ export interface NodeAway {
   readonly away: string;
 }
 
+/** A batch of lines, or the absence of their node. */
+export type LogItem = readonly LogChunk[] | NodeAway;
+
 export interface LogReading {
   readonly task: Task;
   readonly options: LogQuery;
@@ -45,6 +48,8 @@ const keepEveryMs = 10_000;
 /** Shortest interval between requests for all quiet logs of one client together, ms. */
 const quietAskMs = 20;
 const holdMinMs = 2_000;
+/** Lines are passed on in batches of about this size, which a slow client may leave unread. */
+const batchBytes = 16_384;
 
 /** Reads the logs of tasks from their nodes. A stream that the node no longer knows is opened again at the last line. */
 export class TaskLogs {
@@ -62,7 +67,7 @@ export class TaskLogs {
   }
 
   /** Throws a `Fault`, `Unavailable` when the node does not reply. A followed log waits for the node instead. */
-  async *read(reading: LogReading): AsyncGenerator<LogChunk | NodeAway> {
+  async *read(reading: LogReading): AsyncGenerator<LogItem> {
     const reader = new Reader(this.#ports, reading, (wake) => this.#watch(reading, wake));
     try {
       yield* reader.run();
@@ -107,7 +112,7 @@ class Reader {
     this.#place = new LogPosition(options, task.spec.ContainerSpec.TTY === true);
   }
 
-  async *run(): AsyncGenerator<LogChunk | NodeAway> {
+  async *run(): AsyncGenerator<LogItem> {
     const { scope, task } = this.#reading;
     while (!scope.aborted) {
       try {
@@ -164,7 +169,7 @@ class Reader {
   }
 
   /** Yields the lines, and renews the lease on the node while their reader is slow. */
-  *#lines(frames: Uint8Array): Generator<LogChunk> {
+  *#lines(frames: Uint8Array): Generator<LogItem> {
     if (frames.length === 0) return;
     const chunks = chunksIn(frames);
     if (chunks === undefined) throw new Fault('Internal', 'the node sent invalid log data');
@@ -180,10 +185,19 @@ class Reader {
     };
     keep();
     try {
+      let lines: LogChunk[] = [];
+      let size = 0;
       for (const chunk of chunks) {
         const line = this.#place.take(chunk);
-        if (line !== undefined) yield line;
+        if (line === undefined) continue;
+        lines.push(line);
+        size += frameHeaderBytes + chunk.data.length;
+        if (size < batchBytes) continue;
+        yield lines;
+        lines = [];
+        size = 0;
       }
+      if (size > 0) yield lines;
     } finally {
       clock.clearTimeout(timer);
     }

@@ -14,6 +14,8 @@ type Progress = (line: string) => void;
 
 /** Nine times the output of `seq 20`, with a header of 8 bytes per line. Swarm's response stalls with 1,000 lines per task. */
 const logBytes = 9 * (51 + 8 * 20);
+const lineBytes = 100;
+const bulkLines = 100e6 / lineBytes;
 
 async function medianOf(
   times: number,
@@ -27,6 +29,29 @@ async function medianOf(
   }
   return median(all);
 }
+
+/** The time until so many bytes of a service's logs have arrived; NaN if they do not. */
+const logsMs = (
+  cluster: Cluster,
+  service: string,
+  bytes: number,
+  times: number,
+  progress: Progress,
+): Promise<number> =>
+  medianOf(times, async () => {
+    let received = 0;
+    try {
+      const response = await cluster.open('GET', `/services/${service}/logs?stdout=1`);
+      for await (const { length } of response as AsyncIterable<Buffer>)
+        if ((received += length) >= bytes) return;
+    } catch (error) {
+      progress(String(error));
+    }
+    throw new Error(`${received} of ${bytes} bytes arrived`);
+  }).catch((error: unknown) => {
+    progress(`service logs: ${String(error)}`);
+    return Number.NaN;
+  });
 
 /** CPU in percent of a core, and memory in MB: the mean of the managers, and the worker. */
 async function idleUse(
@@ -126,17 +151,7 @@ export const steps: Readonly<
     await cluster.create('web', 9, { Command: ['sh', '-c', 'seq 20; exec start-sleep'] });
     await cluster.untilRunning(9);
     await sleep(1_000);
-    const logs = await medianOf(5, async () => {
-      let output = '';
-      for await (const chunk of await cluster.open('GET', '/services/web/logs?stdout=1')) {
-        output += String(chunk);
-        if (output.length >= logBytes) return;
-      }
-      throw new Error('the logs are incomplete');
-    }).catch((error: unknown) => {
-      progress(`service logs: ${String(error)}`);
-      return Number.NaN;
-    });
+    const logs = await logsMs(cluster, 'web', logBytes, 5, progress);
     const TaskTemplate = { ContainerSpec: { Image: SLEEP } };
     const rolling = await timed(async () => {
       await cluster.update('web', { TaskTemplate, UpdateConfig: { Parallelism: 1, Monitor: 1e6 } });
@@ -151,6 +166,30 @@ export const steps: Readonly<
       'Rolling update of 9 tasks, ms': rolling,
       '`service logs` of 9 tasks, ms': logs,
     };
+  },
+
+  async logs(cluster, progress) {
+    const script = `yes ${'x'.repeat(lineBytes - 1)} | head -n ${bulkLines}; echo >/tmp/done; exec start-sleep`;
+    const worker = cluster.hosts.host(4);
+    await cluster.send('POST', '/services/create', {
+      Name: 'bulk',
+      TaskTemplate: {
+        ContainerSpec: { Image: SLEEP, Command: ['sh', '-c', script] },
+        Placement: { Constraints: ['node.role==worker'] },
+      },
+    });
+    await cluster.untilRunning(1);
+    const id = await worker.engine.mustDocker('ps', '-q');
+    await poll(async () => (await worker.engine.docker('exec', id, 'cat', '/tmp/done')).code === 0);
+    const pids = cluster.hosts.all.flatMap((host) => host.processes());
+    const before = pids.map(cpuMs);
+    const ms = await logsMs(cluster, 'bulk', bulkLines * (lineBytes + 8), 1, progress);
+    const used = pids.map((pid, i) => [programOf(pid), cpuMs(pid) - Number(before[i])] as const);
+    progress(
+      used.flatMap(([name, cpu]) => (cpu > 200 ? `${name} ${cpu.toFixed(0)} ms` : [])).join(', '),
+    );
+    await cluster.clear();
+    return { '`service logs` of 100 MB, ms': ms };
   },
 
   async deploy(cluster, progress) {

@@ -2,8 +2,8 @@ import {
   abortedError,
   type ContainerUsage,
   EngineError,
-  type LogChunk,
 } from '../../../actors/agent/ports/executor.ts';
+import type { LogChunk } from '../../../domain/logs/frames.ts';
 import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
 import type { PortConfig } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../lib/clock.ts';

@@ -7,13 +7,13 @@ import {
   EngineError,
   type Executor,
   type FoundContainer,
-  type LogChunk,
   type LogOptions,
   type LogSubject,
   NoContainer,
 } from '../../../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
 import { exitError } from '../../../actors/agent/task-status.ts';
+import { toFrames, type LogChunk } from '../../../domain/logs/frames.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
 import { within } from '../../../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
@@ -59,7 +59,11 @@ class SimulatedExecutor implements Executor {
   }
 
   /** Knows nothing of `since`, `timestamps` and `details`. */
-  async *logs(task: LogSubject, options: LogOptions, scope: AbortSignal): AsyncIterable<LogChunk> {
+  async *logs(
+    task: LogSubject,
+    options: LogOptions,
+    scope: AbortSignal,
+  ): AsyncIterable<Uint8Array> {
     const engine = this.#engine;
     try {
       const container = await engine.call('look', task.id, scope, () => engine.get(task.id));
@@ -68,11 +72,11 @@ class SimulatedExecutor implements Executor {
       // as in the engine, the tail is cut before streams are told apart
       const tail = options.tail === 'all' ? container.log.length : Number(options.tail);
       const first = container.log.slice(Math.max(0, container.log.length - tail));
-      for (const chunk of first) if (wanted(chunk)) yield chunk;
+      for (const chunk of first) if (wanted(chunk)) yield toFrames([chunk]);
       for (let at = container.log.length; options.follow; ) {
         for (; at < container.log.length; at += 1) {
           const chunk = container.log[at];
-          if (chunk !== undefined && wanted(chunk)) yield chunk;
+          if (chunk !== undefined && wanted(chunk)) yield toFrames([chunk]);
         }
         if (container.state !== 'running') return;
         await engine.changed(container, scope);

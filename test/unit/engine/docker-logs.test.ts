@@ -1,10 +1,7 @@
 import { expect, test } from '@jest/globals';
-import {
-  EngineError,
-  type LogChunk,
-  type LogOptions,
-} from '../../../actors/agent/ports/executor.ts';
-import { containerLog, framesOf, rawLinesOf } from '../../../engine/docker-logs.ts';
+import { EngineError, type LogOptions } from '../../../actors/agent/ports/executor.ts';
+import { containerLog, framedLines, wholeFrames } from '../../../engine/docker-logs.ts';
+import { chunksIn } from '../../../domain/logs/frames.ts';
 import { limits } from '../../../domain/limits.ts';
 import { bytes, ScriptedEngine } from './builders.ts';
 
@@ -14,10 +11,11 @@ function frame(kind: number, text: string): Buffer {
   header.writeUInt32BE(Buffer.byteLength(text), 4);
   return Buffer.concat([header, Buffer.from(text)]);
 }
-async function collect(chunks: AsyncIterable<LogChunk>): Promise<string[]> {
+async function collect(chunks: AsyncIterable<Uint8Array>): Promise<string[]> {
   const texts: string[] = [];
-  for await (const { stream, data } of chunks)
-    texts.push(`${stream}:${Buffer.from(data).toString()}`);
+  for await (const frames of chunks)
+    for (const { stream, data } of chunksIn(frames) ?? [])
+      texts.push(`${stream}:${Buffer.from(data).toString()}`);
   return texts;
 }
 
@@ -27,7 +25,7 @@ test('frames come whole however they were cut', async () => {
     const parts = Array.from({ length: Math.ceil(all.length / size) }, (_, i) =>
       all.subarray(i * size, (i + 1) * size),
     );
-    expect(await collect(framesOf(bytes(...parts)))).toEqual([
+    expect(await collect(wholeFrames(bytes(...parts)))).toEqual([
       'stdout:a\n',
       'stderr:bb\n',
       'stdout:',
@@ -37,24 +35,46 @@ test('frames come whole however they were cut', async () => {
 });
 
 test("the engine's own error ends the log", async () => {
-  const broken = framesOf(bytes(frame(1, 'a\n'), frame(3, 'Error grabbing logs: x\n')));
+  const broken = wholeFrames(bytes(frame(1, 'a\n'), frame(3, 'Error grabbing logs: x\n')));
   await expect(collect(broken)).rejects.toThrow(new EngineError('Error grabbing logs: x', false));
+});
+
+test("the lines before the engine's error are delivered", async () => {
+  const broken = wholeFrames(bytes(Buffer.concat([frame(1, 'a\n'), frame(3, 'x\n')])));
+  expect((await broken.next()).value).toEqual(frame(1, 'a\n'));
+  await expect(broken.next()).rejects.toThrow('x');
+});
+
+test.each([
+  ['frames', wholeFrames, (text: string) => frame(1, text)],
+  ['terminal output', framedLines, (text: string) => Buffer.from(text)],
+])('batches of %s fit into the smallest response, or have one line', async (_, cut, encode) => {
+  const short = Array.from({ length: 2_000 }, (_, n) => `line ${n}\n`);
+  const lines = [...short, `${'x'.repeat(limits.logAnswerBytesMin)}\n`, ...short];
+  const batches: Uint8Array[] = [];
+  for await (const batch of cut(bytes(Buffer.concat(lines.map(encode))))) batches.push(batch);
+  expect(Buffer.concat(batches).equals(Buffer.concat(lines.map((one) => frame(1, one))))).toBe(
+    true,
+  );
+  const large = batches.filter(({ length }) => length > limits.logAnswerBytesMin);
+  expect(large.map((batch) => chunksIn(batch)?.length)).toEqual([1]);
+  expect(batches.length).toBeLessThan(12);
 });
 
 test('a frame beyond the limit is refused before it is held', async () => {
   const header = Buffer.from([1, 0, 0, 0, 0xff, 0xff, 0xff, 0xff]);
-  await expect(collect(framesOf(bytes(header)))).rejects.toThrow(/too large/);
+  await expect(collect(wholeFrames(bytes(header)))).rejects.toThrow(/too large/);
 });
 
 test("a terminal's output is cut into lines; the last may have no newline", async () => {
-  expect(await collect(rawLinesOf(bytes('a\nb', 'c\n\nd')))).toEqual([
+  expect(await collect(framedLines(bytes('a\nb', 'c\n\nd')))).toEqual([
     'stdout:a\n',
     'stdout:bc\n',
     'stdout:\n',
     'stdout:d',
   ]);
   const long = 'x'.repeat(limits.logFrameBytesMax);
-  expect((await collect(rawLinesOf(bytes(long, 'y')))).map((t) => t.length)).toEqual([
+  expect((await collect(framedLines(bytes(long, 'y')))).map((t) => t.length)).toEqual([
     long.length + 7,
     8,
   ]);

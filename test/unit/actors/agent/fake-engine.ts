@@ -6,9 +6,9 @@ import {
   EngineError,
   type Executor,
   type FoundContainer,
-  type LogChunk,
 } from '../../../../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../../../../actors/agent/ports/hooks.ts';
+import { frame } from '../../../../domain/logs/frames.ts';
 import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
 
 interface Container {
@@ -98,8 +98,8 @@ export class FakeEngine implements Executor {
     await this.#until(() => !this.#away, scope);
   }
 
-  async *logs(task: Task): AsyncIterable<LogChunk> {
-    yield { stream: 'stdout', data: new TextEncoder().encode(`${task.id}\n`) };
+  async *logs(task: Task): AsyncIterable<Uint8Array> {
+    yield frame(1, new TextEncoder().encode(`${task.id}\n`));
   }
 
   controller(task: Task, hooks: ControllerHooks = noHooks): Controller {

@@ -1,9 +1,9 @@
 import {
-  type LogChunk,
   type LogOptions,
   type LogSubject,
   NoContainer,
 } from '../../../../actors/agent/ports/executor.ts';
+import { toFrames, type LogChunk } from '../../../../domain/logs/frames.ts';
 import { logNanosOf } from '../../../../domain/logs/place.ts';
 
 /** Every line that there is. */
@@ -56,7 +56,7 @@ export class LogEngine {
     { id }: LogSubject,
     options: LogOptions,
     scope: AbortSignal,
-  ): AsyncIterable<LogChunk> {
+  ): AsyncIterable<Uint8Array> {
     this.asked.push({ ...options, id });
     this.reading += 1;
     const closed = (): void => {
@@ -72,7 +72,7 @@ export class LogEngine {
     }
   }
 
-  async *#read(id: string, options: LogOptions, scope: AbortSignal): AsyncIterable<LogChunk> {
+  async *#read(id: string, options: LogOptions, scope: AbortSignal): AsyncIterable<Uint8Array> {
     if (!this.entries.has(id)) throw new NoContainer(`of task ${id}`);
     const [seconds = '0', decimals = ''] = options.since.split('.');
     const since = BigInt(seconds) * 1_000_000_000n + BigInt(decimals.padEnd(9, '0') || 0);
@@ -88,7 +88,7 @@ export class LogEngine {
       if (logNanosOf(time) < since || !options[stream]) continue;
       this.taken += 1;
       const prefix = options.timestamps ? `${time} ` : '';
-      yield { stream, data: new TextEncoder().encode(`${prefix}${text}\n`) };
+      yield toFrames([{ stream, data: new TextEncoder().encode(`${prefix}${text}\n`) }]);
     }
   }
 

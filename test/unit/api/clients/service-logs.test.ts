@@ -32,14 +32,15 @@ class Logs {
     swarm: { taskLogs: (reading: LogReading) => this.#read(reading) },
   } as unknown as Parameters<typeof readLogPage>[0];
 
-  async *#read({ task, options }: LogReading): AsyncGenerator<LogChunk> {
+  async *#read({ task, options }: LogReading): AsyncGenerator<readonly LogChunk[]> {
     const since = Number(options.since.split('.')[1] ?? 0);
     const written = this.#written[task.id] ?? [];
     // like Docker's: everything from the first such line on
     const first = written.findIndex(([at]) => at >= since);
     const behind = first < 0 ? [] : written.slice(first);
-    for (const [at, text] of behind.slice(-Number(options.tail)))
-      yield { stream: 'stdout', data: Buffer.from(`${time(at)} ${text}\n`) };
+    yield behind
+      .slice(-Number(options.tail))
+      .map(([at, text]) => ({ stream: 'stdout', data: Buffer.from(`${time(at)} ${text}\n`) }));
   }
 
   /** Page by page until there is no more. */
@@ -123,7 +124,7 @@ test('lines keep what is in them; text without a time is left out', async () => 
     { stream: 'stdout', data: Buffer.from('the rest of a long line\n') },
   ];
   const logs = new Logs({ a: [] });
-  const swarm = { taskLogs: () => chunks };
+  const swarm = { taskLogs: () => [chunks] };
   const source = { ...logs.source, swarm } as unknown as typeof logs.source;
   const { lines } = await readLogPage(source, logs.tasks, {});
   expect(lines.map(({ stream, text }) => [stream, text])).toEqual([

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { chunksIn, frame, frameOf } from '../../../../domain/logs/frames.ts';
+import { chunksIn, frame, toFrames } from '../../../../domain/logs/frames.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const joined = (...parts: readonly Uint8Array[]): Uint8Array =>
@@ -15,7 +15,7 @@ test('what was put into frames comes out of them', () => {
     { stream: 'stderr', data: bytes('') },
     { stream: 'stdout', data: bytes('x'.repeat(70_000)) },
   ] as const;
-  expect(chunksIn(joined(...chunks.map(frameOf)))).toEqual(chunks);
+  expect(chunksIn(toFrames(chunks))).toEqual(chunks);
   expect(chunksIn(new Uint8Array())).toEqual([]);
 });
 

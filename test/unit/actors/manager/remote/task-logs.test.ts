@@ -84,8 +84,14 @@ function build() {
     const run = async (): Promise<void> => {
       const reading = { task: aTask(), options, share: () => 1, scope: end.signal };
       for await (const item of logs.read(reading)) {
-        out.push('away' in item ? `(${item.away} away)` : Buffer.from(item.data).toString().trim());
-        await pace();
+        const texts =
+          'away' in item
+            ? [`(${item.away} away)`]
+            : item.map(({ data }) => Buffer.from(data).toString().trim());
+        for (const text of texts) {
+          out.push(text);
+          await pace();
+        }
       }
       out.push('end');
     };
