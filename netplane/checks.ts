@@ -12,11 +12,15 @@ export interface ChecksOptions {
   readonly isUnsettled: () => boolean;
   /** Makes the next check verify all rules and peers. */
   readonly invalidate: () => void;
+  /** Sets up the ports of new containers without a program. Resolves with false if they need a check. */
+  readonly admit: () => Promise<boolean>;
   readonly check: () => Promise<void>;
 }
 
 /** The shortest time between the starts of two checks, seconds. */
 const gapS = { flushed: 1, changed: 3, idle: 60 } as const;
+/** nft monitor reads all rules first, and starts over whenever they change. With many services that can go on and on. */
+const startLimitS = 4;
 const verifyEveryS = 360;
 /** The engine's rules are restored by the second check that misses them. */
 const checksAfterFlush = 2;
@@ -30,9 +34,13 @@ export class Checks {
   #monitor: AbortController | undefined;
   #isComplete: (() => boolean) | undefined;
   #isChanged = true;
+  #hasNewPorts = false;
+  #wasUsed = true;
   #urgentChecks = 0;
   #checkedS = 0;
   #verifiedS = 0;
+  #startedS = 0;
+  #isStarting = false;
   /** The earliest restart of a failed monitor. */
   #retryS = 0;
 
@@ -50,12 +58,13 @@ export class Checks {
     this.#checkedS = Number.NEGATIVE_INFINITY;
     this.#verifiedS = seconds();
     for (; !scope.aborted; await tick(clock, 1_000, scope))
-      await this.#step(seconds()).catch((error: unknown) => problems.report('checks', error));
+      await this.#step(seconds).catch((error: unknown) => problems.report('checks', error));
     this.#stopMonitor();
   }
 
-  async #step(nowS: number): Promise<void> {
-    const { check, invalidate, isUsed, problems } = this.#options;
+  async #step(seconds: () => number): Promise<void> {
+    const nowS = seconds();
+    const { admit, check, invalidate, isUsed, problems } = this.#options;
     if (nowS - this.#verifiedS >= verifyEveryS) {
       this.#verifiedS = nowS;
       this.#checkedS = Number.NEGATIVE_INFINITY;
@@ -63,10 +72,20 @@ export class Checks {
       this.#stopMonitor();
       invalidate();
     }
+    // the setup of the first network reads everything
+    if (isUsed() && !this.#wasUsed) this.#checkedS = nowS;
+    this.#wasUsed = isUsed();
     // changes may be missed until a check begins with a complete monitor
     const isBlind = isUsed() && this.#isComplete?.() !== true;
-    if (isBlind) this.#isChanged = true;
-    else problems.resolve('monitor');
+    this.#isChanged ||= isBlind;
+    if (!isBlind) {
+      this.#isStarting = false;
+      problems.resolve('monitor');
+    } else if (this.#isStarting && nowS - this.#startedS >= startLimitS) this.#giveUpMonitor();
+    if (this.#hasNewPorts) {
+      this.#hasNewPorts = false;
+      if (!(await admit())) this.noteChange();
+    }
     if (nowS - this.#checkedS >= gapS[this.#urgency()]) {
       this.#checkedS = nowS;
       this.#isChanged = isBlind;
@@ -75,7 +94,7 @@ export class Checks {
       problems.resolve('checks');
     }
     if (!isUsed()) this.#stopMonitor();
-    else if (this.#monitor === undefined && nowS >= this.#retryS) this.#startMonitor(nowS);
+    else if (this.#monitor === undefined && nowS >= this.#retryS) this.#startMonitor(seconds());
   }
 
   #urgency(): keyof typeof gapS {
@@ -86,21 +105,29 @@ export class Checks {
   #startMonitor(nowS: number): void {
     const { machine, problems } = this.#options;
     const listener: MonitorListener = {
-      onChange: (isFlush) => {
-        this.#isChanged = true;
-        if (isFlush) this.#urgentChecks = checksAfterFlush;
+      onChange: (change) => {
+        if (change === 'port') this.#hasNewPorts = true;
+        else this.#isChanged = true;
+        if (change === 'flush') this.#urgentChecks = checksAfterFlush;
       },
       onFailure: ({ message }) => {
-        this.#stopMonitor();
-        this.#retryS = nowS + gapS.idle;
+        this.#giveUpMonitor();
         problems.report('monitor', `networks are checked every ${gapS.changed} s: ${message}`);
       },
     };
+    this.#startedS = nowS;
+    this.#isStarting = true;
     this.#monitor = new AbortController();
     this.#isComplete = machine.monitor(listener, this.#monitor.signal);
   }
 
+  #giveUpMonitor(): void {
+    this.#retryS = this.#startedS + gapS.idle;
+    this.#stopMonitor();
+  }
+
   #stopMonitor(): void {
+    this.#isStarting = false;
     this.#monitor?.abort();
     this.#monitor = undefined;
     this.#isComplete = undefined;

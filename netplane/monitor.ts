@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { follow, run } from './run.ts';
 
+/** `port`: of a bridge's port, as when a container starts. `flush`: another program's table is gone, as after `nft flush ruleset`. */
+export type Change = 'port' | 'flush' | 'other';
+
 export interface MonitorListener {
-  /** @param isFlush whether another program's table was deleted, as by `nft flush ruleset` */
-  readonly onChange: (isFlush: boolean) => void;
+  readonly onChange: (change: Change) => void;
   /** Not called after the end of the scope. */
   readonly onFailure: (error: Error) => void;
 }
@@ -16,18 +18,18 @@ const harmless =
   /^(?:\w+ element |trace |# new generation |(?!delete table )\w+ \w+ \w+ natswarm(?: |$))/;
 const flush = /^delete table \w+ (?!natswarm(?: |$))/;
 
-/**
- * Follows changes of devices, routes and nftables. Lost events count as a change: nft reports them in its output, and ip prints
- * the events that filled its buffer.
- */
+/** Output of `ip monitor` about the engine's devices of containers, and a bridge's own reports of its ports. */
+const port = /^(?:Deleted )?(?:\d+:|inet) veth[0-9a-f]{7}\b|^\d+: \S+ \S+ mtu \d+ master /;
+
+/** Follows changes of devices, routes and nftables. Both programs complain of lost events, which counts as a change. */
 export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   // IPv6 addresses and routes are not repaired, and router advertisements renew them often
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
   const onRules = (line: string): void => {
-    if (!harmless.test(line)) onChange(flush.test(line));
+    if (!harmless.test(line)) onChange(flush.test(line) ? 'flush' : 'other');
   };
   const pids = [
-    follow(ip, () => onChange(false), onFailure, scope),
+    follow(ip, (line) => onChange(port.test(line) ? 'port' : 'other'), onFailure, scope),
     follow(['nft', 'monitor'], onRules, onFailure, scope),
   ];
   // iptables-legacy reports no changes

@@ -112,6 +112,8 @@ class Plane implements NodeNetplane {
       isUsed: () => this.#presences.size > 0,
       isUnsettled: () => common.problems.needsCheck || this.#isWaiting,
       invalidate: () => this.#traffic.invalidate(),
+      admit: async () =>
+ (await Promise.all(Array.from(this.#presences.values(), (one) => this.#devices.hairpin(one)))).every(Boolean),
       check: () => this.check(),
     });
     for (const table of options.tables.all()) this.#trace(table, []);
@@ -129,7 +131,8 @@ class Plane implements NodeNetplane {
     if (touched === undefined || table === undefined) return;
     const presences = this.#trace(table, touched.keys);
     this.#events.emit('table');
-    this.#checks.noteChange();
+    // devices depend on the rows of the network and its nodes
+    if (touched.keys.has(rowKey({ kind: 'network', id: networkId }))) this.#checks.noteChange();
     if (presences.length === 0) return;
     this.#traffic.cut(touched, table.network?.overlay);
     const starting = put.filter(

@@ -46,6 +46,8 @@ export class Presence {
   dns: string | undefined;
   /** Index of the device that has the `peers` of the last `take`. */
   #told: number | undefined;
+  /** Index of a device that has no peers yet. */
+  #created: number | undefined;
 
   constructor(table: Table, subnet = 0) {
     this.id = standInId(table.id, subnet);
@@ -53,26 +55,33 @@ export class Presence {
     this.subnet = subnet;
   }
 
-  get isCurrent(): boolean {
-    return this.#told === this.device;
+  /** Whether the device's peers are known without reading them. */
+  get isKnown(): boolean {
+    return this.device === this.#told || this.device === this.#created;
+  }
+
+  noteCreated(): void {
+    this.#created = this.device;
   }
 
   /** Notes that other programs may have changed the device's peers. */
   invalidate(): void {
+    this.#created = undefined;
     this.#told = undefined;
   }
 
   /**
    * Returns the changes for the device; `done` must be called when they were applied.
-   * @param found its peers; necessary only if `isCurrent` is false
+   * @param found its peers; necessary only if `isKnown` is false
    */
   news(found: ReadonlyMap<string, string> = new Map()): {
     readonly changes: EntryChanges;
     readonly done: () => void;
   } {
     const { device } = this;
-    const changes = this.isCurrent ? this.peers.take() : changesFrom(found, this.peers.takeAll());
-    this.#told = undefined;
+    const changes =
+      this.#told === device ? this.peers.take() : changesFrom(found, this.peers.takeAll());
+    this.invalidate();
     return { changes: reachable(changes, this.isOverIpv6), done: () => (this.#told = device) };
   }
 }

@@ -19,7 +19,7 @@ export const run: RunProgram = async (command, input) => {
   throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
 };
 
-/** Follows the output of a program until the scope or this process ends. Returns its PID. */
+/** Follows both outputs of a program until the scope or this process ends. Returns its PID. */
 export function follow(
   command: readonly string[],
   onLine: (line: string) => void,
@@ -27,7 +27,7 @@ export function follow(
   scope: AbortSignal,
 ): number | undefined {
   const child = startProcess(command, { isBound: true, scope });
-  createInterface(child.stdout).on('line', onLine);
+  for (const output of [child.stdout, child.stderr]) createInterface(output).on('line', onLine);
   const fail = (why: string): void => {
     if (!scope.aborted) onFailure(new Error(`${command.join(' ')} ended: ${why}`));
   };

@@ -145,7 +145,7 @@ export class Traffic {
   async #updatePeers(): Promise<void> {
     const { presences, names, machine } = this.#options;
     const here = [...presences.values()].filter(({ device }) => device !== undefined);
-    const found = here.every(({ isCurrent }) => isCurrent) ? undefined : await machine.peers();
+    const found = here.every(({ isKnown }) => isKnown) ? undefined : await machine.peers();
     const lines = { ip: [] as string[], bridge: [] as string[] };
     const told = here.map((presence) => {
       const device = names.vxlan(presence.id);

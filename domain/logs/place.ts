@@ -120,9 +120,15 @@ function concat(parts: readonly Uint8Array[]): Uint8Array {
 
 /** The timestamp of a line; undefined if there is none. */
 function timeOf(data: Uint8Array): string | undefined {
-  const end = data.subarray(0, timeLengthMax + 1).indexOf(space);
-  if (end < timeLengthMin || data[10] !== 0x54) return undefined;
-  return String.fromCharCode(...data.subarray(0, end));
+  // runs for every line: views and iterators of bytes would take most of a manager's time
+  const codes: number[] = [];
+  for (let at = 0; data[at] !== space; at++) {
+    if (at === timeLengthMax || at === data.length) return undefined;
+    codes.push(data[at] as number);
+  }
+  return codes.length < timeLengthMin || data[10] !== 0x54
+    ? undefined
+    : String.fromCharCode(...codes);
 }
 
 /** Parses RFC 3339 with up to nine decimals to nanoseconds since 1970; returns 0 for anything else. */

@@ -72,11 +72,14 @@ export class Devices {
   }
 
   /** Prepares the bridge for containers that have started; by a full run only if necessary. */
-  async admit({ id, mtu }: Presence, mayHavePorts: boolean): Promise<void> {
-    const { machine, names } = this.#options;
-    const devices = { bridge: names.bridge(id), vxlan: names.vxlan(id), mtu };
+  async admit(presence: Presence, mayHavePorts: boolean): Promise<void> {
     this.#expectsPorts ||= mayHavePorts;
-    if (mayHavePorts || !(await machine.hairpin(devices))) await this.repair();
+    if (mayHavePorts || !(await this.hairpin(presence))) await this.repair();
+  }
+
+  hairpin({ id, mtu }: Presence): Promise<boolean> {
+    const { machine, names } = this.#options;
+    return machine.hairpin({ bridge: names.bridge(id), vxlan: names.vxlan(id), mtu });
   }
 
   /** Rejects with the first error. */
@@ -114,10 +117,11 @@ export class Devices {
       const unsealed = await encryption.update();
       if (unsealed !== undefined || here.some(({ table }) => table.network?.isEncrypted))
         found = { ...found, links: await machine.links() };
+      const before = found.links;
       const isMore = await this.#makeMissing(here, found, unsealed);
       if (here.length > 0 && (isMore || isUnverified || this.#isFirst)) await this.#acceptPackets();
-      if (isLess || isMore) found = await this.#look(here);
-      await this.#settle(here, found);
+      if (isLess || isMore) found = await this.#lookAgain();
+      await this.#settle(here, found, before);
       this.#isFirst = false;
       problems.resolve('devices');
     } catch (error) {
@@ -139,7 +143,7 @@ export class Devices {
   }
 
   /** Inspects the machine. The engine is contacted only if necessary: a started container changes only devices. */
-  async #look(here: readonly Presence[], isUnverified = false): Promise<ObservedNetworks> {
+  async #look(here: readonly Presence[], isUnverified: boolean): Promise<ObservedNetworks> {
     const { machine, names, self } = this.#options;
     const expectsPorts = this.#expectsPorts;
     this.#expectsPorts = false;
@@ -154,6 +158,12 @@ export class Devices {
     ]);
     this.#notePublished(firewall);
     return { links, networks, firewall, routing };
+  }
+
+  /** What a run has changed, as far as its result depends on it. */
+  async #lookAgain(): Promise<ObservedNetworks> {
+    const [links, networks] = await Promise.all([this.#options.machine.links(), this.#askEngine()]);
+    return { links, networks, firewall: undefined, routing: undefined };
   }
 
   /** Whether rules for IPv6 are needed in the engine's firewall. */
@@ -300,13 +310,18 @@ export class Devices {
   }
 
   /** Records the result. */
-  async #settle(here: readonly Presence[], found: ObservedNetworks): Promise<void> {
+  async #settle(
+    here: readonly Presence[],
+    found: ObservedNetworks,
+    before: ObservedNetworks['links'],
+  ): Promise<void> {
     const { problems } = this.#options;
     for (const [presence, overlay] of this.#overlays(here, found)) {
       const { id, bridge, vxlan, gateway, local = '' } = overlay;
       const device = found.links.get(vxlan);
       const isHere = presence.problem === undefined && device?.bridge === bridge;
       presence.device = isHere ? device?.index : undefined;
+      if (!before.has(vxlan)) presence.noteCreated();
       presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
       const standIn = found.networks?.find((network) => network.id === id);

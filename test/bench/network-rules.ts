@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ipv4Text } from '../../domain/network/ipv4.ts';
 import type { TableRow } from '../../domain/network/rows.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
@@ -75,7 +76,11 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
       return `service/s${n}`;
     };
     const changes: number[] = [];
-    for (let n = 0; n < 20; n++) changes.push(await timed([turn(n)]));
+    for (let n = 0; n < 20; n++) {
+      // changes without a pause count as a burst, and are delayed (netplane/pace.ts)
+      await sleep(500);
+      changes.push(await timed([turn(n)]));
+    }
     const many = performance.now();
     await Promise.all(Array.from({ length: 1_000 }, (_, n) => timed([turn(n)])));
     return { loadMs, changeMs: median(changes), changesMs: performance.now() - many };

@@ -44,7 +44,9 @@ async function measure(system: System, progress: (line: string) => void): Promis
     for (const [name, step] of Object.entries(steps)) {
       if (name !== 'form' && !SWARM_STEPS.includes(name)) continue;
       const pids =
-        system === 'natswarm' && name !== 'losses' ? { leader: cluster.via.pid('daemon') } : {};
+        system === 'natswarm' && name !== 'losses'
+          ? { leader: cluster.via.pid('daemon'), worker: hosts.host(4).pid('daemon') }
+          : {};
       const rows = await profiled(name, pids, () => step(cluster, progress));
       for (const [row, value] of Object.entries(rows)) progress(`${row}: ${value.toFixed(2)}`);
       Object.assign(all, rows);

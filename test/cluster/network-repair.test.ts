@@ -117,6 +117,11 @@ test.each([
     `ip route flush table all dev ${bridge} type unicast`,
     'ip -4 route show table all | sort',
   ],
+  [
+    'the hairpin mode of containers',
+    'for port in /sys/class/net/ns-*/brif/veth*; do echo 0 >$port/hairpin_mode; done',
+    'cat /sys/class/net/ns-*/brif/veth*/hairpin_mode',
+  ],
   ['a routing rule', 'ip rule del priority 1000', 'ip rule'],
   [
     'a kernel setting',
@@ -126,6 +131,14 @@ test.each([
 ])('the loss of %s is repaired, and the checks end again', async (_, damage, probe) => {
   await untilIdle();
   expect(await repairMs(worker, damage, probe)).toBeLessThan(promptMs);
+});
+
+test('a container that starts and ends causes no check', async () => {
+  await untilIdle();
+  const before = started().length - 1;
+  await worker.engine.mustDocker('run', '--rm', WEB_1, 'true');
+  await untilIdle();
+  expect(started().slice(before, -1)).toEqual([]);
 });
 
 test('changes of iptables-legacy, which has no events, are repaired', async () => {

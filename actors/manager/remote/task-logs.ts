@@ -48,6 +48,9 @@ const keepEveryMs = 10_000;
 /** Shortest interval between requests for all quiet logs of one client together, ms. */
 const quietAskMs = 20;
 const holdMinMs = 2_000;
+/** A response costs as much as hundreds of lines, so a reader that is ahead lets them gather, ms. A short log ends before that. */
+const gatherMs = 10;
+const promptAnswers = 3;
 /** Lines are passed on in batches of about this size, which a slow client may leave unread. */
 const batchBytes = 16_384;
 
@@ -100,6 +103,8 @@ class Reader {
   #stream = '';
   #isOpen = false;
   #seq = 0;
+  /** Whether the last response was small because this reader is faster than the node's engine. */
+  #isAhead = false;
   #failures = 0;
   #failingSince = 0;
   #isAwayReported = false;
@@ -158,9 +163,12 @@ class Reader {
     const holdMs = within(holdMinMs, quietAskMs * share(), limits.logHoldMsMax);
     const ask = { ask: 'next', stream: this.#stream, seq: this.#seq + 1, bytes, holdMs } as const;
     const { clock } = this.#ports;
+    if (this.#isAhead) await pause(clock, gatherMs, scope);
     const asked = clock.now();
     const answer = await this.#ask(ask, holdMs + lateMs);
     this.#seq += 1;
+    const size = answer.frames.length;
+    this.#isAhead = this.#seq > promptAnswers && size > 0 && size < bytes / 2;
     if (answer.frames.length > 0 || answer.end) return answer;
     this.#place.quiet(answer.at);
     // a node that replies too early must not keep its manager busy

@@ -11,7 +11,7 @@ async function idleNode() {
   const clock = new VirtualClock();
   const end = new AbortController();
   const monitors: (MonitorListener & { readonly scope: AbortSignal })[] = [];
-  const state = { isUsed: true, isUnsettled: false, isComplete: true, onCheck: (): void => {} };
+  const state = { isUsed: true, isUnsettled: false, isComplete: true, admits: true, onCheck: (): void => {} };
   const events: string[] = [];
   let times: number[] = [];
   const checks = new Checks({
@@ -25,6 +25,7 @@ async function idleNode() {
     isUsed: () => state.isUsed,
     isUnsettled: () => state.isUnsettled,
     invalidate: () => events.push('invalidate'),
+    admit: async () => (events.push('admit'), state.admits),
     check: async () => {
       times.push(Math.round(clock.now() / 1_000));
       state.onCheck();
@@ -55,7 +56,7 @@ test('an idle node is checked once a minute', async () => {
 
 test('a change is followed by one check within a second', async () => {
   const { until, monitor, checks } = await idleNode();
-  monitor().onChange(false);
+  monitor().onChange('other');
   expect(await until(20)).toEqual([11]);
   checks.noteChange();
   expect(await until(30)).toEqual([21]);
@@ -63,18 +64,28 @@ test('a change is followed by one check within a second', async () => {
 
 test('continuous changes cause a check every 3 s, but a flush does not wait', async () => {
   const { until, monitor } = await idleNode();
-  expect(await until(20, () => monitor().onChange(false))).toEqual([11, 14, 17, 20]);
-  monitor().onChange(true);
+  expect(await until(20, () => monitor().onChange('other'))).toEqual([11, 14, 17, 20]);
+  monitor().onChange('flush');
   expect(await until(30)).toEqual([21, 22]);
+});
+
+test('new containers cause a check only if their ports cannot be set up without one', async () => {
+  const { until, monitor, state, events } = await idleNode();
+  for (let n = 0; n < 100; n++) monitor().onChange('port');
+  expect(await until(20)).toEqual([]);
+  expect(events).toEqual(['admit']);
+  state.admits = false;
+  monitor().onChange('port');
+  expect(await until(30)).toEqual([21]);
 });
 
 test('a change during a check causes another one', async () => {
   const { until, monitor, state } = await idleNode();
   state.onCheck = () => {
     state.onCheck = () => undefined;
-    monitor().onChange(false);
+    monitor().onChange('other');
   };
-  monitor().onChange(false);
+  monitor().onChange('other');
   expect(await until(30)).toEqual([11, 14]);
 });
 
@@ -107,6 +118,20 @@ test('a failed monitor is replaced by polling, and is started at most once a min
   expect(events).toEqual(['network_trouble', 'network_mended']);
 });
 
+test('a monitor that does not become ready is stopped after 4 s, and tried again a minute later', async () => {
+  const { until, state, running } = await idleNode();
+  await until(359);
+  state.isComplete = false;
+  await until(363);
+  expect(running()).toHaveLength(1);
+  await until(364);
+  expect(running()).toHaveLength(0);
+  expect(await until(419)).toHaveLength(18);
+  expect(running()).toHaveLength(0);
+  await until(420);
+  expect(running()).toHaveLength(1);
+});
+
 test('the full verification runs without a monitor, and a new one follows', async () => {
   const { until, state, monitors, running, events } = await idleNode();
   await until(359);
@@ -116,6 +141,15 @@ test('the full verification runs without a monitor, and a new one follows', asyn
   expect(events).toEqual(['invalidate']);
   expect(during).toEqual([0, 1]);
   expect(monitors).toHaveLength(2);
+});
+
+test('the setup of the first network counts as a check', async () => {
+  const { until, state, checks } = await idleNode();
+  state.isUsed = false;
+  await until(20);
+  state.isUsed = true;
+  checks.noteChange();
+  expect(await until(30)).toEqual([24]);
 });
 
 test('the monitor runs only while the node has networks and the scope lasts', async () => {
