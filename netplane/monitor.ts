@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { follow, run } from './run.ts';
 
-/** `port`: of a bridge's port, as when a container starts. `flush`: another program's table is gone, as after `nft flush ruleset`. */
+/** `port`: of a bridge's port, as when a container starts. `flush`: the engine's table is gone, as after `nft flush ruleset`. */
 export type Change = 'port' | 'flush' | 'other';
 
 export interface MonitorListener {
@@ -13,11 +13,9 @@ export interface MonitorListener {
 /** Watches until the scope ends. The returned function tells whether every change from now on is reported. */
 export type Monitor = (listener: MonitorListener, scope: AbortSignal) => () => boolean;
 
-/** Output of `nft monitor` that needs no check: elements, traces, and changes of natswarm's tables short of their deletion. */
-const harmless =
-  /^(?:\w+ element |trace |# new generation |(?!delete table )\w+ \w+ \w+ natswarm(?: |$))/;
-const flush = /^delete table \w+ (?!natswarm(?: |$))/;
-
+/** Output of `nft monitor` about natswarm's own tables. A check finds only their deletion, which deletes their chains. */
+const own = /^(?!delete chain )\w+ \w+ \w+ natswarm /;
+const flush = /^delete chain ip filter FORWARD\b/;
 /** Output of `ip monitor` about the engine's devices of containers, and a bridge's own reports of its ports. */
 const port = /^(?:Deleted )?(?:\d+:|inet) veth[0-9a-f]{7}\b|^\d+: \S+ \S+ mtu \d+ master /;
 
@@ -26,11 +24,13 @@ export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   // IPv6 addresses and routes are not repaired, and router advertisements renew them often
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
   const onRules = (line: string): void => {
-    if (!harmless.test(line)) onChange(flush.test(line) ? 'flush' : 'other');
+    if (!own.test(line)) onChange(flush.test(line) ? 'flush' : 'other');
   };
   const pids = [
     follow(ip, (line) => onChange(port.test(line) ? 'port' : 'other'), onFailure, scope),
-    follow(['nft', 'monitor'], onRules, onFailure, scope),
+    // Never elements: there are several for each service, and nft 1.0.6 crashes or hangs when it prints pairs of ranges.
+    follow(['nft', 'monitor', 'rules'], onRules, onFailure, scope),
+    follow(['nft', 'monitor', 'chains'], onRules, onFailure, scope),
   ];
   // iptables-legacy reports no changes
   let seesIptables = false;

@@ -113,7 +113,11 @@ class Plane implements NodeNetplane {
       isUnsettled: () => common.problems.needsCheck || this.#isWaiting,
       invalidate: () => this.#traffic.invalidate(),
       admit: async () =>
- (await Promise.all(Array.from(this.#presences.values(), (one) => this.#devices.hairpin(one)))).every(Boolean),
+        (
+          await Promise.all(
+            Array.from(this.#presences.values(), (one) => this.#devices.hairpin(one)),
+          )
+        ).every(Boolean),
       check: () => this.check(),
     });
     for (const table of options.tables.all()) this.#trace(table, []);

@@ -134,11 +134,33 @@ test.each([
 });
 
 test('a container that starts and ends causes no check', async () => {
+  // the first one changes the state of the engine's bridge
+  await worker.engine.mustDocker('run', '--detach', WEB_1);
   await untilIdle();
   const before = started().length - 1;
   await worker.engine.mustDocker('run', '--rm', WEB_1, 'true');
   await untilIdle();
   expect(started().slice(before, -1)).toEqual([]);
+});
+
+test('a firewall that begins to drop packets gets natswarm’s rules', async () => {
+  await untilIdle();
+  await sh(
+    worker,
+    'nft add table inet own; nft add chain inet own in "{ type filter hook forward priority 0; }"',
+  );
+  await untilIdle();
+  await sh(worker, 'nft chain inet own in "{ policy drop; }"');
+  const began = performance.now();
+  const hasRules = async (): Promise<boolean> =>
+    (await sh(worker, 'nft list table inet own')).includes('natswarm');
+  await until(hasRules, promptMs, 'the rules');
+  expect(performance.now() - began).toBeLessThan(promptMs);
+  await sh(worker, 'nft delete table inet own');
+});
+
+test('the monitors have survived all of that', () => {
+  expect(readFileSync(worker.daemon.logFile, 'utf8')).not.toContain('"of":"monitor"');
 });
 
 test('changes of iptables-legacy, which has no events, are repaired', async () => {
@@ -150,7 +172,7 @@ test('changes of iptables-legacy, which has no events, are repaired', async () =
 
 test('monitors end with a killed daemon', async () => {
   const monitors = worker.processes().filter(isMonitor);
-  expect(monitors).toHaveLength(2);
+  expect(monitors).toHaveLength(3);
   await worker.killDaemon();
   await until(() => !monitors.some(isMonitor), 1_000, 'the monitors to end');
   await worker.startDaemon();
@@ -159,7 +181,7 @@ test('monitors end with a killed daemon', async () => {
 test('a flushed ruleset is repaired after a monitor has died', async () => {
   await untilIdle();
   const monitors = worker.processes().filter(isMonitor);
-  expect(monitors).toHaveLength(2);
+  expect(monitors).toHaveLength(3);
   for (const pid of monitors) process.kill(pid, 'SIGKILL');
   expect(await repairMs(worker, 'nft flush ruleset', allRules)).toBeLessThan(promptMs);
 });
