@@ -13,21 +13,34 @@ export interface MonitorListener {
 /** Watches until the scope ends. The returned function tells whether every change from now on is reported. */
 export type Monitor = (listener: MonitorListener, scope: AbortSignal) => () => boolean;
 
-/** Output of `nft monitor` about natswarm's own tables. A check finds only their deletion, which deletes their chains. */
-const own = /^(?!delete chain )\w+ \w+ \w+ natswarm /;
+/** Output of `nft monitor` that needs no check. */
+const harmless = [
+  // a check finds only the deletion of natswarm's tables, which deletes their chains
+  /^(?!delete chain )\w+ \w+ \w+ natswarm /,
+  // the engine has such a rule for each container
+  /^\w+ rule ip6? raw PREROUTING /,
+];
 const flush = /^delete chain ip filter FORWARD\b/;
-/** Output of `ip monitor` about the engine's devices of containers, and a bridge's own reports of its ports. */
-const port = /^(?:Deleted )?(?:\d+:|inet) veth[0-9a-f]{7}\b|^\d+: \S+ \S+ mtu \d+ master /;
+
+/** Output of `ip monitor` about the engine's devices of containers, and what bridges report when their ports change. */
+const port = [
+  /^(?:Deleted )?(?:\d+:|inet) veth[0-9a-f]{7}\b/,
+  /^\d+: \S+ \S+ mtu \d+ master /,
+  / event FEATURE CHANGE /,
+];
+
+const matches = (line: string, patterns: readonly RegExp[]): boolean =>
+  patterns.some((pattern) => pattern.test(line));
 
 /** Follows changes of devices, routes and nftables. Both programs complain of lost events, which counts as a change. */
 export const monitorChanges: Monitor = ({ onChange, onFailure }, scope) => {
   // IPv6 addresses and routes are not repaired, and router advertisements renew them often
   const ip = ['ip', '-4', '-oneline', 'monitor', 'link', 'address', 'route', 'rule', 'netconf'];
   const onRules = (line: string): void => {
-    if (!own.test(line)) onChange(flush.test(line) ? 'flush' : 'other');
+    if (!matches(line, harmless)) onChange(flush.test(line) ? 'flush' : 'other');
   };
   const pids = [
-    follow(ip, (line) => onChange(port.test(line) ? 'port' : 'other'), onFailure, scope),
+    follow(ip, (line) => onChange(matches(line, port) ? 'port' : 'other'), onFailure, scope),
     // Never elements: there are several for each service, and nft 1.0.6 crashes or hangs when it prints pairs of ranges.
     follow(['nft', 'monitor', 'rules'], onRules, onFailure, scope),
     follow(['nft', 'monitor', 'chains'], onRules, onFailure, scope),
