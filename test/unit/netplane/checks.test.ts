@@ -11,7 +11,13 @@ async function idleNode() {
   const clock = new VirtualClock();
   const end = new AbortController();
   const monitors: (MonitorListener & { readonly scope: AbortSignal })[] = [];
-  const state = { isUsed: true, isUnsettled: false, isComplete: true, admits: true, onCheck: (): void => {} };
+  const state = {
+    isUsed: true,
+    isUnsettled: false,
+    isComplete: true,
+    admits: true,
+    onCheck: (): void => {},
+  };
   const events: string[] = [];
   let times: number[] = [];
   const checks = new Checks({
