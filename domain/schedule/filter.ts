@@ -91,13 +91,7 @@ function resources(task: Task): readonly Filter[] {
 }
 
 function plugins(spec: TaskSpec): readonly Filter[] {
-  if (runsPlugin(spec))
-    return [
-      onNode(
-        ({ description }) => levelOf(description) >= pluginsLevel,
-        'natswarm is too old for services of runtime "plugin" on',
-      ),
-    ];
+  if (runsPlugin(spec)) return [tooOldFor('services of runtime "plugin"', pluginsLevel)];
   const volumes = (spec.ContainerSpec.Mounts ?? []).flatMap((mount) => {
     const name = mount.Type === 'volume' ? mount.VolumeOptions?.DriverConfig?.Name : undefined;
     return name === undefined || name === '' || name === 'local' ? [] : [name];
@@ -105,15 +99,11 @@ function plugins(spec: TaskSpec): readonly Filter[] {
   const log = spec.LogDriver?.Name ?? '';
   const needsLog = log !== '' && log !== 'none';
   if (volumes.length === 0 && !needsLog) return [];
-  return [
-    {
-      accepts: ({ node }) =>
-        volumes.every((name) => hasPlugin(node, 'Volume', name)) &&
-        // Nodes that list no log drivers at all accept any.
-        (!needsLog || !tellsOf(node, 'Log') || hasPlugin(node, 'Log', log)),
-      explain: (count) => `missing plugin on ${nodes(count)}`,
-    },
-  ];
+  const hasAll = (node: Node): boolean =>
+    volumes.every((name) => hasPlugin(node, 'Volume', name)) &&
+    // Nodes that list no log drivers at all accept any.
+    (!needsLog || !tellsOf(node, 'Log') || hasPlugin(node, 'Log', log));
+  return [onNode(hasAll, 'missing plugin on')];
 }
 
 const pluginsOf = (node: Node) => node.description?.engine.plugins ?? [];
@@ -142,21 +132,11 @@ function networks({ spec, addresses = [] }: Task, view: View): readonly Filter[]
   const used = addresses.flatMap(({ networkId }) => view.get('network', networkId) ?? []);
   const local = localNetworks({ spec, addresses }).flatMap((id) => view.get('network', id) ?? []);
   const specs = used.map(({ spec }) => spec);
-  const filters = [
-    onNode(
-      ({ description }) => levelOf(description) >= networksLevel,
-      'natswarm is too old for networks on',
-    ),
-  ];
+  const filters = [tooOldFor('networks', networksLevel)];
   for (const network of [...used, ...local]) {
     const level = levelFor(network);
-    if (level <= networksLevel) continue;
-    filters.push(
-      onNode(
-        ({ description }) => levelOf(description) >= level,
-        `natswarm is too old for networks with ${levelReason(network.spec)} on`,
-      ),
-    );
+    if (level > networksLevel)
+      filters.push(tooOldFor(`networks with ${levelReason(network.spec)}`, level));
   }
   const drivers = local.flatMap(({ spec: { Driver } }) => (localDrivers.has(Driver) ? [] : Driver));
   if (drivers.length > 0)
@@ -184,79 +164,52 @@ function networks({ spec, addresses = [] }: Task, view: View): readonly Filter[]
 const dependencies = ({ ContainerSpec }: TaskSpec): readonly Filter[] =>
   referencesOf(ContainerSpec).length === 0
     ? []
-    : [
-        onNode(
-          ({ description }) => levelOf(description) >= dependenciesLevel,
-          'natswarm is too old for secrets and configs on',
-        ),
-      ];
+    : [tooOldFor('secrets and configs', dependenciesLevel)];
 
 export const onNode = (accepts: (node: Node) => boolean, refusal: string): Filter => ({
   accepts: ({ node }) => accepts(node),
   explain: (count) => `${refusal} ${nodes(count)}`,
 });
 
+const tooOldFor = (feature: string, level: number): Filter =>
+  onNode(
+    ({ description }) => levelOf(description) >= level,
+    `natswarm is too old for ${feature} on`,
+  );
+
 /** Older nodes would run these as ordinary containers. */
 const sidecarsAndBackups = (spec: TaskSpec): readonly Filter[] =>
-  ownerNameOf(spec) || backupPlanOf(spec)
-    ? [
-        onNode(
-          ({ description }) => levelOf(description) >= homesLevel,
-          'natswarm is too old for sidecars and backups on',
-        ),
-      ]
-    : [];
+  ownerNameOf(spec) || backupPlanOf(spec) ? [tooOldFor('sidecars and backups', homesLevel)] : [];
 
 /** Older nodes would ignore these labels, and open a port on all addresses. */
 const engineOptions = (spec: TaskSpec): readonly Filter[] =>
   hasEngineLabels(spec.ContainerSpec.Labels)
-    ? [
-        onNode(
-          ({ description }) => levelOf(description) >= copiesLevel,
-          'natswarm is too old for security options, bound host ports and shared volumes on',
-        ),
-      ]
+    ? [tooOldFor('security options, bound host ports and shared volumes', copiesLevel)]
     : [];
 
 /** Older nodes would neither isolate a routed task nor set the variables. */
 const routesAndVariables = ({ spec, addresses = [] }: Task, view: View): readonly Filter[] =>
   hasEnvSecrets(spec.ContainerSpec) ||
   addresses.some(({ networkId }) => isProxyNetwork(view, networkId))
-    ? [
-        onNode(
-          ({ description }) => levelOf(description) >= proxyLevel,
-          'natswarm is too old for HTTPS routes and secrets in variables on',
-        ),
-      ]
+    ? [tooOldFor('HTTPS routes and secrets in variables', proxyLevel)]
     : [];
 
 function constraints(spec: TaskSpec): readonly Filter[] {
   const parsed = parseConstraints(spec.Placement?.Constraints ?? []);
   if (parsed.length === 0) return [];
-  return [
-    {
-      accepts: ({ node }) => nodeMatches(parsed, node),
-      explain: (count) => `scheduling constraints not satisfied on ${nodes(count)}`,
-    },
-  ];
+  return [onNode((node) => nodeMatches(parsed, node), 'scheduling constraints not satisfied on')];
 }
 
 function platforms(spec: TaskSpec): readonly Filter[] {
   const wanted = (spec.Placement?.Platforms ?? []).map(normalized);
   if (wanted.length === 0) return [];
-  return [
-    {
-      accepts: ({ node }) => {
-        const found = node.description?.platform;
-        if (found === undefined) return false;
-        const { os, arch } = normalized({ OS: found.os, Architecture: found.architecture });
-        return wanted.some(
-          (p) => (p.os === '' || p.os === os) && (p.arch === '' || p.arch === arch),
-        );
-      },
-      explain: (count) => `unsupported platform on ${nodes(count)}`,
-    },
-  ];
+  const isSupported = ({ description }: Node): boolean => {
+    const found = description?.platform;
+    if (found === undefined) return false;
+    const { os, arch } = normalizedPlatform(found.os, found.architecture);
+    return wanted.some((p) => (p.os === '' || p.os === os) && (p.arch === '' || p.arch === arch));
+  };
+  return [onNode(isSupported, 'unsupported platform on')];
 }
 
 /** Refuse nodes whose owner has not allowed the devices and privileges that the task needs. */
