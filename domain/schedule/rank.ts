@@ -58,7 +58,7 @@ export function pickHosts(
   if (ranking.packs) return packed(set.byLoad(), ranking);
   const labels = labelsOf(preferences);
   if (labels.length === 0) return inOrder(set.byLoad(), ranking);
-  return picksOf(branch([...set.byLoad()], labels, ranking));
+  return branch([...set.byLoad()], labels, ranking).picker;
 }
 
 type Label = (node: Node) => string;
@@ -158,7 +158,7 @@ interface Branch {
   /** Tasks of the service on the hosts of this branch. */
   load: number;
   readonly order: number;
-  readonly next: () => LoadedNode | undefined;
+  readonly picker: Picker;
 }
 
 /** Spreads tasks evenly over the values of the first label, within each value over those of the second, and so on. */
@@ -170,32 +170,23 @@ function branch(
 ): Branch {
   const [label, ...rest] = labels;
   const load = hosts.reduce((sum, host) => sum + ofService(host, ranking), 0);
-  if (label === undefined) {
-    const picker = inOrder(hosts, ranking);
-    return { load, order, next: () => picker.next().value ?? undefined };
-  }
+  if (label === undefined) return { load, order, picker: inOrder(hosts, ranking) };
   // nodes without the label form one group
   const byValue = groupBy(hosts, ({ node }) => label(node));
   const groups = [...byValue].sort(([a], [b]) => compareText(a, b));
   const children = groups.map(([, group], i) => branch(group, rest, ranking, i));
   const heap = new Heap(children, (a, b) => a.load - b.load || a.order - b.order);
-  return { load, order, next: () => nextOf(heap) };
+  return { load, order, picker: spreadOver(heap) };
 }
 
-/** Returns a host of the branch with the fewest tasks, and removes full branches. */
-function nextOf(heap: Heap<Branch>): LoadedNode | undefined {
+/** Yields a host of the branch with the fewest tasks, and removes full branches. */
+function* spreadOver(heap: Heap<Branch>): Generator<LoadedNode, void> {
   for (let least = heap.top; least !== undefined; least = heap.top) {
-    const host = least.next();
+    const { value: host } = least.picker.next();
     if (host !== undefined) {
       least.load += 1;
       heap.grown();
-      return host;
-    }
-    heap.drop();
+      yield host;
+    } else heap.drop();
   }
-  return undefined;
-}
-
-function* picksOf(root: Branch): Generator<LoadedNode, void> {
-  for (let host = root.next(); host !== undefined; host = root.next()) yield host;
 }
