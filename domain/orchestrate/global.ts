@@ -3,7 +3,7 @@ import type { Node } from '../model/objects.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
 import { heldTemplate } from './canaries.ts';
-import { newTask, wantedAs } from './new-task.ts';
+import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from './slot.ts';
 
@@ -25,9 +25,7 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
       if (newestOf(slot) !== undefined) slots.push(slot);
       else if (builder.isFull) builder.wake(builder.now);
       else {
-        const extras = { desired: wantedAs(service) };
-        const held = heldTemplate(builder, slot);
-        builder.create(slot, newTask(service, node.id, builder.now, extras, held));
+        builder.create(slot, { desired: wantedAs(service) }, heldTemplate(builder, slot));
         slots.push(slot);
       }
     }

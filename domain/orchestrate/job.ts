@@ -6,7 +6,6 @@ import { scheduleOf } from '../spec/schedule-labels.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
-import { newTask } from './new-task.ts';
 import { repairSlot } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { completionOf, isIdle, type Slot } from './slot.ts';
@@ -68,12 +67,12 @@ function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
 
 /** Replaces outdated tasks that still wait for a node or for their restart delay. */
 function replaceUnbegun(builder: ServicePlanBuilder, slot: Slot): void {
-  const { service, now } = builder;
+  const { service } = builder;
   for (const task of slot.tasks) {
     const hasBegun =
       task.desired !== 'ready' && taskStateRank[task.status.state] >= taskStateRank.assigned;
     if (!isWanted(task.desired) || hasBegun || task.specVersion === service.specVersion) continue;
-    builder.create(slot, newTask(service, slot.key, now, { replaces: task.id }));
+    builder.create(slot, { replaces: task.id });
     builder.shutdown(slot, task);
   }
 }
@@ -120,7 +119,7 @@ function slotsAtWork(
   builder: ServicePlanBuilder,
   { MaxConcurrent, TotalCompletions }: ReplicatedJob,
 ): readonly Slot[] {
-  const { service, slots, now } = builder;
+  const { slots, now } = builder;
   const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
   const atWork = open.filter((slot) => !isIdle(slot));
   if (atWork.length < open.length)
@@ -132,7 +131,7 @@ function slotsAtWork(
       break;
     }
     const slot = builder.slot(key);
-    builder.create(slot, newTask(service, key, now, { desired: 'complete' }));
+    builder.create(slot, { desired: 'complete' });
     atWork.push(slot);
   }
   return atWork;

@@ -7,7 +7,9 @@ import type { Draft } from '../store/changes.ts';
 import type { DesiredState } from '../task-state.ts';
 import type { SlotKey } from './slot.ts';
 
-type Extras = Partial<Pick<Task, 'desired' | 'startAfter' | 'replaces' | 'byUpdate' | 'restarts'>>;
+export type TaskExtras = Partial<
+  Pick<Task, 'desired' | 'startAfter' | 'replaces' | 'byUpdate' | 'restarts'>
+>;
 
 /** The desired state of a task that may start at once. */
 export const wantedAs = (service: Service): DesiredState =>
@@ -20,7 +22,7 @@ export function newTask(
   service: Service,
   key: SlotKey,
   now: number,
-  extras: Extras,
+  extras: TaskExtras,
   template: Template = templateFrom(service),
 ): Omit<Draft<'task'>, 'id'> {
   return {

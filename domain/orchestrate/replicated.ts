@@ -1,7 +1,6 @@
 import { hasAffinity } from '../schedule/affinity.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
-import { newTask } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, runs, type Slot, wantedOf } from './slot.ts';
 
@@ -38,8 +37,7 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
       break;
     }
     const slot = builder.slot(key);
-    const held = heldTemplate(builder, slot);
-    builder.create(slot, newTask(builder.service, key, builder.now, { desired: 'running' }, held));
+    builder.create(slot, { desired: 'running' }, heldTemplate(builder, slot));
     made.push(slot);
   }
   return made;

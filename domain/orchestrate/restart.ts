@@ -8,7 +8,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { strandingOf } from '../volumes/outage.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
-import { newTask, wantedAs } from './new-task.ts';
+import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
@@ -171,21 +171,13 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
     last.runningAt === undefined;
   const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
   const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
-  builder.create(
-    slot,
-    newTask(
-      service,
-      slot.key,
-      now,
-      {
-        replaces: last.id,
-        ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
-        ...((updated || unfinished) && { byUpdate: true }),
-        ...(restarts > 0 && { restarts }),
-      },
-      held,
-    ),
-  );
+  const extras = {
+    replaces: last.id,
+    ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
+    ...((updated || unfinished) && { byUpdate: true }),
+    ...(restarts > 0 && { restarts }),
+  };
+  builder.create(slot, extras, held);
 }
 
 /**

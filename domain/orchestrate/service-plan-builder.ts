@@ -5,12 +5,13 @@ import { entryIn } from '../maps.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { type Reason, ReasonCounts } from '../model/reason.ts';
-import { ownPartOf } from '../model/template.ts';
+import { ownPartOf, type Template } from '../model/template.ts';
 import type { Change, Draft } from '../store/changes.ts';
 import { assertAdvances } from '../store/succession.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal, isWanted, type TaskState, taskStateRank } from '../task-state.ts';
 import { DirtyCheck } from './dirty.ts';
+import { newTask, type TaskExtras } from './new-task.ts';
 import type { Plan } from './plan.ts';
 import { type Slot, type SlotKey, slotsOf } from './slot.ts';
 
@@ -120,7 +121,9 @@ export class ServicePlanBuilder {
     this.#reasons.add(reason, count);
   }
 
-  create(slot: Slot, draft: Omit<Draft<'task'>, 'id'>): Task {
+  /** Adds a `newTask` to the slot. */
+  create(slot: Slot, extras: TaskExtras, template?: Template): Task {
+    const draft = newTask(this.#service, slot.key, this.now, extras, template);
     const object: Draft<'task'> = { id: this.#newId(), ...draft };
     this.#taskChanges.set(object.id, { op: 'put', kind: 'task', object });
     const task = { ...object, meta: { version: 0, createdAt: this.now, updatedAt: this.now } };

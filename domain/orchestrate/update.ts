@@ -1,7 +1,6 @@
 import type { Task } from '../model/objects.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
-import { newTask } from './new-task.ts';
 import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from './slot.ts';
@@ -159,13 +158,10 @@ function take(builder: ServicePlanBuilder, slot: Slot, { startFirst }: Rollout):
   const old = wantedOf(slot);
   const last = old.at(-1) ?? newestOf(slot);
   const waits = !startFirst || old.length === 0;
-  builder.create(
-    slot,
-    newTask(builder.service, slot.key, builder.now, {
-      byUpdate: true,
-      ...(waits && last !== undefined && { replaces: last.id }),
-    }),
-  );
+  builder.create(slot, {
+    byUpdate: true,
+    ...(waits && last !== undefined && { replaces: last.id }),
+  });
   if (!startFirst) for (const task of old) builder.shutdown(slot, task);
 }
 
