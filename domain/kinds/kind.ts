@@ -3,7 +3,7 @@ import type { Stored } from '../model/objects.ts';
 /** The keys of an object in an index: one, several or none. */
 export type Keys = string | readonly string[] | undefined;
 
-/** Describes a kind of stored object for the store. A new kind is a file with a `KindRow`, and its row in `table.ts`. */
+/** Describes a kind of stored object for the store. Each kind has one in `table.ts`. */
 export interface KindRow<T extends Stored, Index extends string> {
   /** The spec, which users write, has its own version (`Meta.versionOfSpec`), since natswarm changes the other fields. */
   readonly hasVersionOfSpec: boolean;

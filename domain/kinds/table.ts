@@ -1,35 +1,74 @@
+import type { Client } from '../model/client.ts';
+import type { Dependency } from '../model/dependency.ts';
+import { nameKey, nodeNames } from '../model/node-names.ts';
+import type { Cluster, Network, Node } from '../model/objects.ts';
+import type { Domain, ProxySettings } from '../model/proxy.ts';
+import type { ClusterVolume } from '../model/volume.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
 import { actorKind } from './actor.ts';
-import { clientKind } from './client.ts';
-import { clusterKind } from './cluster.ts';
-import { configKind, secretKind } from './dependency.ts';
-import { homeKind } from './home.ts';
-import type { KindRow } from './kind.ts';
-import { networkKind } from './network.ts';
-import { nodeKind } from './node.ts';
-import { domainKind, proxyKind } from './proxy.ts';
+import { type KindRow, kindRow } from './kind.ts';
 import { registryKind } from './registry.ts';
 import { requestKind } from './request.ts';
 import { serviceKind } from './service.ts';
 import { taskKind } from './task.ts';
-import { volumeKind } from './volume.ts';
+
+const dependencyKind = kindRow<Dependency>()({
+  hasVersionOfSpec: false,
+  indexes: {
+    /** Names are unique without regard to case. */
+    name: ({ spec, replacedBy }) =>
+      replacedBy === undefined ? spec.Name.toLowerCase() : undefined,
+  },
+});
 
 /** The kinds of stored objects. Store, log records, checkpoints and backups use this table. */
 export const table = {
   actor: actorKind,
-  client: clientKind,
-  cluster: clusterKind,
-  config: configKind,
-  domain: domainKind,
-  home: homeKind,
-  network: networkKind,
-  node: nodeKind,
-  proxy: proxyKind,
+  client: kindRow<Client>()({
+    hasVersionOfSpec: false,
+    indexes: {
+      /** Names are unique without regard to case. */
+      name: ({ spec }) => spec.Name.toLowerCase(),
+    },
+  }),
+  cluster: kindRow<Cluster>()({ hasVersionOfSpec: false, indexes: {} }),
+  config: dependencyKind,
+  domain: kindRow<Domain>()({ hasVersionOfSpec: false, indexes: {} }),
+  home: kindRow<VolumeHome>()({
+    hasVersionOfSpec: false,
+    indexes: {
+      anonymousOf: ({ anonymousOf }) => anonymousOf,
+      transfer: ({ transfer }) => transfer?.id,
+    },
+  }),
+  network: kindRow<Network>()({
+    hasVersionOfSpec: false,
+    indexes: {
+      name: ({ spec }) => spec.Name,
+      /** At most one network has it. */
+      ingress: ({ spec }) => (spec.Ingress ? 'ingress' : undefined),
+    },
+  }),
+  node: kindRow<Node>()({
+    hasVersionOfSpec: true,
+    indexes: {
+      /** Managers only; nothing needs a list of the workers. */
+      role: ({ role }) => (role === 'manager' ? role : undefined),
+      /** Reported names, to find nodes with the same one. */
+      name: (node) => nodeNames.flatMap((name) => nameKey(node, name) ?? []),
+      wireguardKey: ({ description }) => description?.wireguardKey,
+    },
+  }),
+  proxy: kindRow<ProxySettings>()({ hasVersionOfSpec: false, indexes: {} }),
   registry: registryKind,
   request: requestKind,
-  secret: secretKind,
+  secret: dependencyKind,
   service: serviceKind,
   task: taskKind,
-  volume: volumeKind,
+  volume: kindRow<ClusterVolume>()({
+    hasVersionOfSpec: false,
+    indexes: { name: ({ spec }) => spec.Name, group: ({ spec }) => spec.Group },
+  }),
 };
 type Table = typeof table;
 
