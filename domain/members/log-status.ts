@@ -5,9 +5,7 @@ import { formOf } from './form.ts';
 import type { LogSurvey } from './plan.ts';
 
 /** The state log, as seen by one manager. */
-export interface LogStatus {
-  readonly generation: number;
-  readonly form: LogForm['form'];
+export interface LogStatus extends LogForm {
   /** The last record that this manager has applied. */
   readonly index: number;
   /** The cluster's feature level. */

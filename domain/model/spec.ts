@@ -8,8 +8,11 @@ import type {
   containerType,
   genericType,
   mountType,
+  placementType,
   resourcesType,
+  restartType,
   secretReferenceType,
+  updateConfigType,
 } from '../spec/task-types.ts';
 import type { PluginSpec } from './plugin.ts';
 
@@ -20,26 +23,18 @@ export interface Annotations {
   readonly Labels: Labels;
 }
 
-export interface RestartPolicy {
+export interface RestartPolicy extends TypeOf<typeof restartType> {
   readonly Condition?: 'none' | 'on-failure' | 'any';
-  readonly Delay?: number;
-  readonly MaxAttempts?: number;
-  readonly Window?: number;
 }
 
 export type DiscreteOrNamedResource = TypeOf<typeof genericType>;
 export type ResourceRequirements = TypeOf<typeof resourcesType>;
 
-export interface Platform {
-  readonly Architecture?: string;
-  readonly OS?: string;
-}
-export interface Placement {
-  readonly Constraints?: readonly string[];
+export interface Placement extends Omit<TypeOf<typeof placementType>, 'Preferences'> {
   readonly Preferences?: readonly { readonly Spread?: { readonly SpreadDescriptor: string } }[];
-  readonly MaxReplicas?: number;
-  readonly Platforms?: readonly Platform[];
 }
+
+export type Platform = NonNullable<Placement['Platforms']>[number];
 
 export type MountType = 'bind' | 'volume' | 'tmpfs' | 'npipe' | 'cluster';
 export interface Mount
@@ -98,12 +93,8 @@ export interface TaskSpec {
   readonly Runtime?: string;
 }
 
-export interface UpdateConfig {
-  readonly Parallelism: number;
-  readonly Delay?: number;
+export interface UpdateConfig extends TypeOf<typeof updateConfigType> {
   readonly FailureAction?: 'pause' | 'continue' | 'rollback';
-  readonly Monitor?: number;
-  readonly MaxFailureRatio: number;
   readonly Order?: 'stop-first' | 'start-first';
 }
 

@@ -1,25 +1,9 @@
 import type { RestartPolicy, UpdateConfig } from '../model/spec.ts';
 import { compact } from './compact.ts';
 import type { TypeOf } from './decode.ts';
-import {
-  always,
-  duration,
-  float32,
-  omitEmpty,
-  pointer,
-  struct,
-  textType,
-  uint64,
-} from './decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-
-export const restartType = struct('swarm.RestartPolicy', {
-  Condition: omitEmpty(textType('swarm.RestartPolicyCondition')),
-  Delay: pointer(duration),
-  MaxAttempts: pointer(uint64),
-  Window: pointer(duration),
-});
+import type { restartType, updateConfigType } from './task-types.ts';
 
 export function restartFrom(wire: TypeOf<typeof restartType>): RestartPolicy {
   const Condition = wire.Condition ?? 'any';
@@ -33,15 +17,6 @@ export function checkRestart(policy: RestartPolicy | undefined): void {
   if ((policy?.Delay ?? 0) < 0) throw invalid('TaskSpec: restart-delay cannot be negative');
   if ((policy?.Window ?? 0) < 0) throw invalid('TaskSpec: restart-window cannot be negative');
 }
-
-export const updateConfigType = struct('swarm.UpdateConfig', {
-  Parallelism: always(uint64),
-  Delay: omitEmpty(duration),
-  FailureAction: omitEmpty(textType()),
-  Monitor: omitEmpty(duration),
-  MaxFailureRatio: always(float32),
-  Order: omitEmpty(textType()),
-});
 
 export function updateConfigFrom(wire: TypeOf<typeof updateConfigType>): UpdateConfig {
   const { FailureAction = 'pause', Order = 'stop-first' } = wire;

@@ -16,16 +16,8 @@ const names = {
 } as const;
 export const publishLabels = Object.values(names);
 
-export interface Publishing {
-  /** Tasks see the node's address instead of the client's. */
-  readonly hidesClients: boolean;
-  /** A node with a serving task of the service sends its clients only there. */
-  readonly prefersLocal: boolean;
-  /** The only IPv4 address or interface on which nodes publish the ports; absent for all. */
-  readonly bind?: string;
-  /** Nodes publish the ports even if a program of the host listens on them. */
-  readonly takesOver?: true;
-}
+export type Publishing = Required<Pick<ServiceRow, 'hidesClients' | 'prefersLocal'>> &
+  Pick<ServiceRow, 'bind' | 'takesOver'>;
 
 /** A valid interface name of Linux; a value that looks like an address must be one. */
 const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;

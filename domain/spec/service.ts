@@ -29,19 +29,19 @@ import { badRequest, invalid } from './faults.ts';
 import { checkPlacementLabel, checkPriorityLabel, checkStartLabel } from './labels.ts';
 import { checkName } from './name.ts';
 import { checkNetworks, networksFrom, networksType } from './networks.ts';
-import { checkPlacement, placementFrom, placementType } from './placement.ts';
-import {
-  checkRestart,
-  checkUpdateConfig,
-  restartFrom,
-  restartType,
-  updateConfigFrom,
-  updateConfigType,
-} from './policies.ts';
+import { checkPlacement, placementFrom } from './placement.ts';
+import { checkRestart, checkUpdateConfig, restartFrom, updateConfigFrom } from './policies.ts';
 import { checkEndpoint, endpointSpecFrom, endpointType } from './ports.ts';
 import { checkPublishLabels } from './publish-labels.ts';
 import { checkResources, resourcesFrom } from './resources.ts';
-import { containerType, pluginType, resourcesType } from './task-types.ts';
+import {
+  containerType,
+  placementType,
+  pluginType,
+  resourcesType,
+  restartType,
+  updateConfigType,
+} from './task-types.ts';
 
 export const taskType = struct('swarm.TaskSpec', {
   ContainerSpec: pointer(containerType),

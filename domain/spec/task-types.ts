@@ -1,9 +1,10 @@
-/** Docker's types for the parts of a task's spec. `domain/model/` derives the stored types from them. */
+/** Docker's types for the parts of a task's spec, and for its updates. `domain/model/` derives the stored types from them. */
 import {
   always,
   base64Bytes,
   boolType,
   duration,
+  float32,
   int64,
   listType,
   nullable,
@@ -13,6 +14,7 @@ import {
   struct,
   textType,
   uint32,
+  uint64,
 } from './decode.ts';
 
 const limit = struct('swarm.Limit', {
@@ -196,4 +198,37 @@ export const pluginType = struct('runtime.PluginSpec', {
   ),
   disabled: omitEmpty(boolType),
   env: omitEmpty(listType(textType())),
+});
+
+export const placementType = struct('swarm.Placement', {
+  Constraints: omitEmpty(listType(textType())),
+  Preferences: omitEmpty(
+    listType(
+      struct('swarm.PlacementPreference', {
+        Spread: nullable(struct('swarm.SpreadOver', { SpreadDescriptor: always(textType()) })),
+      }),
+    ),
+  ),
+  MaxReplicas: omitEmpty(uint64, 40),
+  Platforms: omitEmpty(
+    listType(
+      struct('swarm.Platform', { Architecture: omitEmpty(textType()), OS: omitEmpty(textType()) }),
+    ),
+  ),
+});
+
+export const restartType = struct('swarm.RestartPolicy', {
+  Condition: omitEmpty(textType('swarm.RestartPolicyCondition')),
+  Delay: pointer(duration),
+  MaxAttempts: pointer(uint64),
+  Window: pointer(duration),
+});
+
+export const updateConfigType = struct('swarm.UpdateConfig', {
+  Parallelism: always(uint64),
+  Delay: omitEmpty(duration),
+  FailureAction: omitEmpty(textType()),
+  Monitor: omitEmpty(duration),
+  MaxFailureRatio: always(float32),
+  Order: omitEmpty(textType()),
 });
