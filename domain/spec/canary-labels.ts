@@ -1,5 +1,5 @@
 /** How many tasks an update replaces first, from labels, because Docker's spec has no fields for it. */
-import { durationIn } from '../duration.ts';
+import { durationWithin } from '../duration.ts';
 import { isJob } from '../model/mode.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
@@ -27,10 +27,8 @@ function shareIn(text: string): Canary['countOf'] | undefined {
   return (total) => Math.min(total - 1, percent === '%' ? Math.ceil((total * given) / 100) : given);
 }
 
-function waitIn(labels: Labels): number | undefined {
-  const ms = durationIn(labelOf(labels, names.wait) ?? '');
-  return ms !== undefined && ms <= waitMsMax ? ms : undefined;
-}
+const waitIn = (labels: Labels): number | undefined =>
+  durationWithin(labelOf(labels, names.wait) ?? '', 0, waitMsMax);
 
 export function canaryOf(labels: Labels): Canary | undefined {
   const countOf = shareIn(labelOf(labels, names.count) ?? '');

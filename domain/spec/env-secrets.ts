@@ -2,7 +2,7 @@ import { stackOf } from '../clients/rights.ts';
 import type { ContainerSpec, Labels } from '../model/spec.ts';
 import { pathOf, type Reference, referencesOf } from './dependency.ts';
 import { invalid } from './faults.ts';
-import { labelOf } from './labels.ts';
+import { itemsOf } from './labels.ts';
 
 /** A container label: `VARIABLE=SECRET,…`. The task's node sets the variables. */
 export const envSecretsLabel = 'natswarm.secrets.env';
@@ -20,10 +20,7 @@ export function envSecretsOf(
   container: ContainerSpec,
   serviceLabels: Labels,
 ): ReadonlyMap<string, Reference> {
-  const entries =
-    labelOf(container.Labels ?? {}, envSecretsLabel)
-      ?.split(/[\s,]+/)
-      .filter(Boolean) ?? [];
+  const entries = itemsOf(container.Labels ?? {}, envSecretsLabel);
   const secrets = referencesOf(container).filter(({ kind }) => kind === 'secret');
   const variables = new Map<string, Reference>();
   for (const entry of entries) {

@@ -1,5 +1,5 @@
 /** What an update waits for besides its tasks, from labels, because Docker's spec has no fields for it. */
-import { durationIn } from '../duration.ts';
+import { durationWithin } from '../duration.ts';
 import { isJob } from '../model/mode.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
@@ -22,10 +22,8 @@ export interface UpdateCheck extends ProbeUrl {
   readonly timeoutMs: number;
 }
 
-function timeoutIn(labels: Labels): number | undefined {
-  const ms = durationIn(labelOf(labels, names.timeout) ?? '') ?? 0;
-  return ms >= timeoutMs.least && ms <= timeoutMs.most ? ms : undefined;
-}
+const timeoutIn = (labels: Labels): number | undefined =>
+  durationWithin(labelOf(labels, names.timeout) ?? '', timeoutMs.least, timeoutMs.most);
 
 export function updateCheckOf(labels: Labels): UpdateCheck | undefined {
   const url = probeUrlIn(labelOf(labels, names.check) ?? '');

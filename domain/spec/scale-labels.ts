@@ -1,5 +1,5 @@
 /** How a service scales by its load, from labels, because Docker's spec has no fields for it. */
-import { durationIn } from '../duration.ts';
+import { durationWithin } from '../duration.ts';
 import { limits } from '../limits.ts';
 import { usesMesh } from '../model/ports.ts';
 import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
@@ -119,10 +119,7 @@ const idleMsDefault = 300_000;
 /** At least some reports of the nodes. */
 const idleMsMin = 30_000;
 const idleMsMax = 30 * 86_400_000;
-const idleIn = (text: string): number | undefined => {
-  const ms = durationIn(text) ?? 0;
-  return ms >= idleMsMin && ms <= idleMsMax ? ms : undefined;
-};
+const idleIn = (text: string): number | undefined => durationWithin(text, idleMsMin, idleMsMax);
 
 /** The time without connections after which the service has no tasks until the next one, ms; undefined if it always has some. */
 export const idleMsOf = (spec: RuledSpec): number | undefined =>

@@ -1,10 +1,10 @@
 /** When a service may be updated, from labels, because Docker's spec has no fields for it. */
-import { durationIn } from '../duration.ts';
+import { durationWithin } from '../duration.ts';
 import { isJob } from '../model/mode.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
-import type { NextRun } from './schedule-labels.ts';
+import type { NextRun, Schedule } from './schedule-labels.ts';
 
 const names = {
   pattern: 'natswarm.update-window',
@@ -15,16 +15,15 @@ export const windowLabels = Object.values(names);
 const durationBounds = { least: 60_000, most: 9_999 * 3_600_000 } as const;
 
 /** Returns undefined for an invalid length of a window. */
-function durationOf(labels: Labels): number | undefined {
-  const ms = durationIn(labelOf(labels, names.duration) ?? '1h') ?? 0;
-  return ms >= durationBounds.least && ms <= durationBounds.most ? ms : undefined;
-}
+const durationOf = (labels: Labels): number | undefined =>
+  durationWithin(
+    labelOf(labels, names.duration) ?? '1h',
+    durationBounds.least,
+    durationBounds.most,
+  );
 
-export interface UpdateWindows {
-  /** When the windows open, as a crontab pattern. */
-  readonly pattern: string;
-  /** Name of the IANA database; `UTC` by default. */
-  readonly timezone: string;
+/** The schedule says when the windows open. */
+export interface UpdateWindows extends Pick<Schedule, 'pattern' | 'timezone'> {
   readonly durationMs: number;
 }
 
