@@ -32,17 +32,10 @@ export function surplus(open: readonly Unauthenticated[], shares: Shares): reado
 export function loser<S extends Pick<Unauthenticated, 'address'>>(
   open: Iterable<S>,
 ): S | undefined {
-  const held = new Map<string, { readonly first: S; count: number }>();
-  let most: { readonly first: S; readonly count: number } | undefined;
-  for (const one of open) {
-    const key = holderOf(one.address);
-    const holder = held.get(key) ?? { first: one, count: 0 };
-    holder.count++;
-    held.set(key, holder);
-  }
-  for (const holder of held.values())
-    if (most === undefined || holder.count > most.count) most = holder;
-  return most?.first;
+  let most: readonly S[] = [];
+  for (const held of groupBy(open, ({ address }) => holderOf(address)).values())
+    if (held.length > most.length) most = held;
+  return most[0];
 }
 
 /** The largest share per address with which all together have at most `max`. */

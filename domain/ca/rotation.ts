@@ -3,6 +3,7 @@ import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Cluster, FormerRoot, RootRotation } from '../model/objects.ts';
 import type { CaRequest } from '../spec/cluster.ts';
+import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import type { CaTools, RootMaterial } from './ports.ts';
 import { externalUrls } from './signing.ts';
@@ -45,11 +46,8 @@ export function caAfter(cluster: Cluster, request: CaRequest, ctx: CaContext): C
   return desired === '' ? afterNoCertificate(it) : afterCertificate(it);
 }
 
-const stateOf = ({ rootCa, rootRotation, formerRoots }: Cluster): CaState => ({
-  rootCa,
-  ...(rootRotation !== undefined && { rootRotation }),
-  ...(formerRoots !== undefined && { formerRoots }),
-});
+const stateOf = ({ rootCa, rootRotation, formerRoots }: Cluster): CaState =>
+  compact({ rootCa, rootRotation, formerRoots });
 
 const urlsFor = ({ request, present, ctx }: Case, rootPem: string): readonly string[] =>
   externalUrls(request.externalCas, rootPem, present, ctx.ca.normalize);
@@ -100,10 +98,7 @@ function afterCertificate(it: Case): CaState {
 /** Keeps the present root with this key, and cancels a running rotation. */
 function settled({ cluster, ctx }: Case, keyPem: string): CaState {
   const formerRoots = formerRootsOf(cluster, ctx, cluster.rootCa.certPem);
-  return {
-    rootCa: { ...cluster.rootCa, keyPem },
-    ...(formerRoots !== undefined && { formerRoots }),
-  };
+  return compact({ rootCa: { ...cluster.rootCa, keyPem }, formerRoots });
 }
 
 function begun(it: Case, root: RootMaterial): CaState {
@@ -114,11 +109,7 @@ function begun(it: Case, root: RootMaterial): CaState {
     startedAt: ctx.now,
   };
   const formerRoots = formerRootsOf(cluster, ctx, root.certPem);
-  return {
-    rootCa: cluster.rootCa,
-    rootRotation,
-    ...(formerRoots !== undefined && { formerRoots }),
-  };
+  return compact({ rootCa: cluster.rootCa, rootRotation, formerRoots });
 }
 
 /** Signs with the present root, which all nodes trust, never with that of a running rotation. */

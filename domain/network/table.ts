@@ -10,8 +10,8 @@ import {
   type Service,
   type Task,
 } from '../model/objects.ts';
+import { isMeshPort } from '../model/ports.ts';
 import { proxyId } from '../model/proxy.ts';
-import type { PortConfig } from '../model/spec.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
@@ -152,7 +152,7 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
     ...(idleMsOf(spec) !== undefined && { holdsClients: true }),
   } as const;
   if (network.spec.Ingress) {
-    const ports = (endpoint?.ports ?? []).filter(isMeshed);
+    const ports = (endpoint?.ports ?? []).filter(isMeshPort);
     return ports.length === 0
       ? undefined
       : {
@@ -169,8 +169,6 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
   const leadsTo = isByTasks || virtualIp === undefined ? {} : { virtualIp };
   return { ...common, aliases: target.Aliases ?? [], ...leadsTo, ports: [] };
 }
-
-const isMeshed = ({ PublishMode }: PortConfig): boolean => PublishMode === 'ingress';
 
 /** The names that users gave to an attached container. */
 function namesOf(

@@ -79,21 +79,18 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
     if (isAllowed === undefined) unreadable.push(task.id);
     else if (!isAllowed)
       changes.push(
-        patchOf('task', task.id, {
-          status: {
-            ...task.status,
-            state: 'rejected',
-            at: ctx.now,
-            message: 'task rejected by constraint enforcer',
-            err: 'assigned node no longer meets constraints',
-          },
-        }),
+        rejection(task, 'constraint', 'assigned node no longer meets constraints', ctx.now),
       );
   }
   const [example] = unreadable;
   if (example === undefined) return bounded(ctx, changes);
   const reason = { kind: 'tasks-unreadable', example, count: unreadable.length } as const;
   return { ...bounded(ctx, changes), reasons: [reason] };
+}
+
+export function rejection({ id, status }: Task, enforcer: string, err: string, at: number): Change {
+  const message = `task rejected by ${enforcer} enforcer`;
+  return patchOf('task', id, { status: { ...status, state: 'rejected', at, message, err } });
 }
 
 /** Takes the task's share of the capacity if it may stay. Returns undefined if the task cannot be read. */

@@ -4,6 +4,7 @@ import type { ClusterVolume, PublishState, VolumePublication } from '../model/vo
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { rejection } from './plan-node.ts';
 
 /**
  * Plans on which nodes a volume must be: where tasks use it, and no longer where none does. A volume of scope `single` leaves its
@@ -21,23 +22,14 @@ export function planVolume(view: View, id: string, now: number): readonly Change
     publications.length === volume.publications.length &&
     publications.every((one, i) => one === volume.publications[i]);
   return [
-    ...rejected.map((task) => rejection(task, now)),
+    ...rejected.map((task) =>
+      rejection(task, 'volume', 'attached to volume which is being drained', now),
+    ),
     ...(isSame ? [] : [patchOf('volume', id, { publications })]),
   ];
 }
 
 const isRunning = (task: Task): boolean => isWanted(task.desired);
-
-const rejection = ({ id, status }: Task, at: number): Change =>
-  patchOf('task', id, {
-    status: {
-      ...status,
-      state: 'rejected',
-      at,
-      message: 'task rejected by volume enforcer',
-      err: 'attached to volume which is being drained',
-    },
-  });
 
 function publicationsFor(
   { spec, publications }: ClusterVolume,

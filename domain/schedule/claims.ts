@@ -1,4 +1,5 @@
 import { listIn } from '../kinds/kind.ts';
+import { entryIn } from '../maps.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { DiscreteOrNamedResource } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
@@ -29,7 +30,7 @@ export class Claims {
         ({ NamedResourceSpec: one }) => (one?.Kind === kind ? [one] : []),
       );
       if (named.length === 0) return [{ DiscreteResourceSpec: { Kind: kind, Value: count } }];
-      const taken = this.#takenOn(node.id);
+      const taken = entryIn(this.#taken, node.id, () => this.#takenOn(node.id));
       const free = named.filter((one) => !taken.has(`${kind}=${one.Value}`)).slice(0, count);
       for (const { Value } of free) taken.add(`${kind}=${Value}`);
       return free.map((NamedResourceSpec) => ({ NamedResourceSpec }));
@@ -37,14 +38,11 @@ export class Claims {
   }
 
   #takenOn(nodeId: string): Set<string> {
-    const known = this.#taken.get(nodeId);
-    if (known !== undefined) return known;
     const taken = new Set<string>();
     for (const task of this.#view.tasksOfNode(nodeId))
       if (holdsPlace(task))
         for (const { NamedResourceSpec: one } of listIn<DiscreteOrNamedResource>(task.generic))
           if (one !== undefined) taken.add(`${one.Kind}=${one.Value}`);
-    this.#taken.set(nodeId, taken);
     return taken;
   }
 }

@@ -199,32 +199,21 @@ export const stringMap: GoType<Readonly<Record<string, string>>> = scalar(
   { type: 'object', additionalProperties: mapItem.schema },
   (value, reading) => {
     const source = objectOf(value, mapName);
-    const out: Record<string, string> = {};
+    const entries: [string, string][] = [];
     for (const key of Object.keys(source).sort()) {
       const item = source[key] ?? '';
       count(reading, key.length * 3);
       try {
-        setOwn(out, key, mapItem.read(item, reading));
+        entries.push([key, mapItem.read(item, reading)]);
       } catch (error) {
         if (leavesOut(reading, error)) continue;
         throw at(key, false, error);
       }
     }
-    return out;
+    // a plain assignment to `__proto__` would change the object instead of adding the key
+    return Object.fromEntries(entries);
   },
 );
-
-/** A plain assignment to `__proto__` would change the object instead of adding the key. */
-function setOwn(out: Record<string, string>, key: string, value: string): void {
-  if (key !== '__proto__') out[key] = value;
-  else
-    Object.defineProperty(out, key, {
-      value,
-      enumerable: true,
-      configurable: true,
-      writable: true,
-    });
-}
 
 function objectOf(value: unknown, name: string): Readonly<Record<string, unknown>> {
   if (!isRecord(value)) throw new Mismatch(kindOf(value), name);

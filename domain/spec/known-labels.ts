@@ -85,14 +85,9 @@ export function checkServiceLabelNames(
   { Labels: labels, TaskTemplate }: ServiceSpec,
   ...before: readonly (ServiceSpec | undefined)[]
 ): void {
-  const ofContainer = (spec: ServiceSpec | undefined): Labels =>
-    spec?.TaskTemplate.ContainerSpec.Labels ?? {};
-  const there = (labelsOf: (spec: ServiceSpec | undefined) => Labels | undefined): Labels =>
-    Object.assign({}, ...before.map(labelsOf));
-  checkLabelNames(
-    'service',
-    labels,
-    there((spec) => spec?.Labels),
-  );
-  checkLabelNames('container', TaskTemplate.ContainerSpec.Labels ?? {}, there(ofContainer));
+  const ofServices = before.map((spec) => spec?.Labels);
+  checkLabelNames('service', labels, Object.assign({}, ...ofServices));
+  const ofContainers = before.map((spec) => spec?.TaskTemplate.ContainerSpec.Labels);
+  const own = TaskTemplate.ContainerSpec.Labels ?? {};
+  checkLabelNames('container', own, Object.assign({}, ...ofContainers));
 }

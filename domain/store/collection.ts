@@ -1,4 +1,5 @@
 import type { Keys, KindRow } from '../kinds/kind.ts';
+import { entryIn } from '../maps.ts';
 import type { Stored } from '../model/objects.ts';
 
 type Found<T> = ReadonlyMap<string, T>;
@@ -61,19 +62,14 @@ class KeyIndex<T extends Stored> {
     const keys = this.#listOf(after);
     if (before !== undefined)
       for (const key of this.#listOf(before)) if (!keys.includes(key)) this.#drop(key, before.id);
-    if (after !== undefined) for (const key of keys) this.#enter(key, after);
+    if (after !== undefined)
+      for (const key of keys) entryIn(this.#byKey, key, () => new Map()).set(after.id, after);
   }
 
   #listOf(object: T | undefined): readonly string[] {
     const keys = object && this.#keysOf(object);
     if (keys === undefined) return none;
     return Array.isArray(keys) ? (keys as readonly string[]) : [keys as string];
-  }
-
-  #enter(key: string, object: T): void {
-    const found = this.#byKey.get(key);
-    if (found === undefined) this.#byKey.set(key, new Map([[object.id, object]]));
-    else found.set(object.id, object);
   }
 
   #drop(key: string, id: string): void {
