@@ -4,9 +4,8 @@ import type { TemplateBudget } from './budget.ts';
 import { Expressions, type Means } from './expressions.ts';
 import { sprint } from './format.ts';
 import type { Branch, List, Pipeline, Statement, TemplateSet } from './nodes.ts';
-import { isTrue, type Nil, sortedEntries, string, type Value } from './value.ts';
+import { type Any, indirect, isTrue, sortedEntries, string, type Value } from './value.ts';
 
-type Any = Value | Nil;
 /** How a statement ended. */
 type Flow = 'go on' | 'break' | 'continue';
 
@@ -81,7 +80,7 @@ export class Evaluation {
   #action(pipeline: Pipeline, dot: Any): Flow {
     const value = this.#expressions.pipeline(pipeline, dot);
     if (pipeline.variables.length > 0) return 'go on';
-    const shown = value?.kind === 'pointer' ? value.to : value;
+    const shown = indirect(value);
     this.#print(shown === undefined ? '<no value>' : sprint([shown]));
     return 'go on';
   }
@@ -107,7 +106,7 @@ export class Evaluation {
   }
 
   *#elements(value: Any, { variables }: Pipeline): Generator<readonly [key: Any, element: Any]> {
-    const item = value?.kind === 'pointer' ? value.to : value;
+    const item = indirect(value);
     if (item === undefined) return;
     if (item.kind === 'map') {
       for (const [key, element] of sortedEntries(item.value)) yield [string(key), string(element)];

@@ -3,10 +3,9 @@ import { quote } from '../go-text.ts';
 import type { TemplateBudget } from './budget.ts';
 import { CallError, TemplateError } from './error.ts';
 import type { Functions, TemplateFunction } from './functions.ts';
-import type { CommandNode, Operand, Pipeline } from './nodes.ts';
-import { int, isTrue, type Nil, string, typeOf, type Value } from './value.ts';
+import type { CommandNode, Operand, Pipeline, Placed } from './nodes.ts';
+import { type Any, int, isTrue, string, typeOf, type Value } from './value.ts';
 
-type Any = Value | Nil;
 /** Nothing was piped into a command; nil can be. */
 const nothing = Symbol('nothing');
 type Piped = Any | typeof nothing;
@@ -17,15 +16,10 @@ export interface Means {
   readonly functions: Functions;
 }
 
-interface Node {
-  readonly at: number;
-  readonly text: string;
-}
-
 export class Expressions {
   /** The template that is evaluated and the node, for error texts. */
   template: string;
-  node: Node | undefined;
+  node: Placed | undefined;
   /** The variables that are known, the innermost last. */
   variables: { readonly name: string; value: Any }[];
   readonly #budget: TemplateBudget;
@@ -75,7 +69,7 @@ export class Expressions {
     return this.#literal(head, dot);
   }
 
-  #notFunction = ({ text }: Node): TemplateError =>
+  #notFunction = ({ text }: Placed): TemplateError =>
     this.error(`can't give argument to non-function ${text}`);
 
   #literal(node: Operand, dot: Any): Any {
@@ -133,7 +127,7 @@ export class Expressions {
 
   // ------------------------------------------------------------------------------ functions
 
-  #call(name: string, args: readonly Operand[], piped: Piped, dot: Any, node: Node): Any {
+  #call(name: string, args: readonly Operand[], piped: Piped, dot: Any, node: Placed): Any {
     const given = args.length + (piped === nothing ? 0 : 1);
     if (name === 'call') return this.#callValue(args, piped, dot, node);
     const called = this.#functions[name] as TemplateFunction;
@@ -162,7 +156,7 @@ export class Expressions {
   }
 
   /** No value of a template is a function, so `call` always fails. */
-  #callValue(args: readonly Operand[], piped: Piped, dot: Any, node: Node): never {
+  #callValue(args: readonly Operand[], piped: Piped, dot: Any, node: Placed): never {
     const given = args.length + (piped === nothing ? 0 : 1);
     if (given === 0) throw this.error('wrong number of args for call: want at least 1 got 0');
     const values = args.map((arg) => this.#argument(arg, 'any', dot));

@@ -2,18 +2,18 @@
 import { CallError } from './error.ts';
 import { sprint, sprintf, sprintln } from './format.ts';
 import {
+  type Any,
   bool,
   compareStrings,
+  indirect,
   int,
   isTrue,
-  type Nil,
   string,
   typeOf,
   utf8Bytes,
   type Value,
 } from './value.ts';
 
-type Any = Value | Nil;
 /** `string` takes strings only. */
 type Parameter = 'string' | 'any';
 export interface TemplateFunction {
@@ -34,8 +34,6 @@ function join(args: readonly Any[]): Any {
   if (separator === undefined) throw fail('runtime error: slice bounds out of range [1:0]');
   return string(rest.join(separator));
 }
-
-const indirect = (value: Any): Any => (value?.kind === 'pointer' ? value.to : value);
 
 /** An index into bytes. */
 function indexOf(index: Any, end: number): number {

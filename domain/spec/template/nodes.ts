@@ -1,6 +1,6 @@
 /** The syntax tree of a template. `at` is the offset that error texts name, `text` how they print the node. */
 
-interface Placed {
+export interface Placed {
   readonly at: number;
   readonly text: string;
 }

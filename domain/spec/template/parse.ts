@@ -36,9 +36,7 @@ export class Parser {
   #takesDefinition(): boolean {
     const start = this.#reader.place;
     if (this.#reader.take().kind === '{{' && this.#reader.takeSpaced().kind === 'define') {
-      const token = this.#reader.takeSpaced();
-      if (token.kind !== 'string') throw this.#reader.unexpected(token, 'define clause');
-      const name = this.#pipelines.unquoted(token);
+      const { name } = this.#templateName('define clause');
       this.#reader.expect('}}', 'define clause');
       this.#body(name, 'define clause');
       return true;
@@ -106,8 +104,7 @@ export class Parser {
   }
 
   #jump(kind: 'break' | 'continue'): Statement {
-    const token = this.#reader.takeSpaced();
-    if (token.kind !== '}}') throw this.#reader.unexpected(token, `{{${kind}}}`);
+    this.#reader.expect('}}', `{{${kind}}}`);
     if (this.#loops === 0) throw this.#reader.error(`{{${kind}}} outside {{range}}`);
     return { kind };
   }
@@ -164,8 +161,7 @@ export class Parser {
   }
 
   #templateName(where: string): { readonly at: number; readonly name: string } {
-    const token = this.#reader.takeSpaced();
-    if (token.kind !== 'string') throw this.#reader.unexpected(token, where);
+    const token = this.#reader.expect('string', where);
     return { at: token.at, name: this.#pipelines.unquoted(token) };
   }
 }

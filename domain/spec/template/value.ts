@@ -19,6 +19,7 @@ export type Value =
   | { readonly kind: 'pointer'; readonly to: Struct };
 /** Nil has no type and no kind. */
 export type Nil = undefined;
+export type Any = Value | Nil;
 
 export const string = (value: string): Value => ({ kind: 'string', value });
 export const bool = (value: boolean): Value => ({ kind: 'bool', value });
@@ -27,6 +28,8 @@ export const int = (value: number | bigint): Value => ({
   type: 'int',
   value: BigInt(value),
 });
+
+export const indirect = (value: Any): Any => (value?.kind === 'pointer' ? value.to : value);
 
 export function typeOf(value: Value): string {
   if (value.kind === 'int' || value.kind === 'struct') return value.type;
@@ -38,23 +41,9 @@ export function typeOf(value: Value): string {
 
 /** Neither nil nor the zero value of its type; structs are always true. */
 export function isTrue(value: Value | Nil): boolean {
-  switch (value?.kind) {
-    case undefined:
-      return false;
-    case 'string':
-      return value.value !== '';
-    case 'bool':
-      return value.value;
-    case 'int':
-      return value.value !== 0n;
-    case 'float':
-      return value.value !== 0;
-    case 'map':
-      return Object.keys(value.value).length > 0;
-    case 'struct':
-    case 'pointer':
-      return true;
-  }
+  if (value === undefined) return false;
+  if (value.kind === 'map') return Object.keys(value.value).length > 0;
+  return value.kind === 'struct' || value.kind === 'pointer' || Boolean(value.value);
 }
 
 export const utf8Bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
