@@ -1,7 +1,7 @@
 import { levelBefore, levelOf } from '../format/levels.ts';
 import type { Cluster, Task } from '../model/objects.ts';
 import { templateKey, templateOf } from '../model/template.ts';
-import type { AssignmentPart } from './outbox.ts';
+import type { AssignmentPart, OutboxInput } from './outbox.ts';
 
 /*
  * Support for managers and nodes of 8ddd89b, for which each task in the log, in checkpoints and in assignments has its whole template.
@@ -14,26 +14,16 @@ export const areTasksWhole = (cluster: Cluster | undefined): boolean =>
 
 /** Assignments for nodes of version 0 (`wireFormat`): the full set in one part, then increments. */
 export class WholeTasks {
-  readonly #task: (id: string) => Task | undefined;
-  readonly #sizeOf: (value: unknown) => number;
+  readonly #input: Omit<OutboxInput, 'has'>;
   readonly #waiting: Set<string>;
   readonly #told = new Set<string>();
   #isFirst = true;
   /** Such a node acknowledges a part only with its next heartbeat. */
   readonly isTakenUnsaid = true;
 
-  /**
-   * @param ids the tasks that are assigned to the node
-   * @param task the present task, if it is assigned to the node
-   */
-  constructor(
-    ids: Iterable<string>,
-    task: (id: string) => Task | undefined,
-    sizeOf: (value: unknown) => number,
-  ) {
-    this.#waiting = new Set(ids);
-    this.#task = task;
-    this.#sizeOf = sizeOf;
+  constructor(input: Omit<OutboxInput, 'has'>) {
+    this.#input = input;
+    this.#waiting = new Set(input.ids);
   }
 
   add(ids: Iterable<string>): void {
@@ -47,7 +37,7 @@ export class WholeTasks {
     const put: Task[] = [];
     const remove: string[] = [];
     for (const id of this.#waiting) {
-      const task = this.#task(id);
+      const task = this.#input.task(id);
       if (task !== undefined) put.push(task);
       else if (this.#told.delete(id)) remove.push(id);
     }
@@ -55,7 +45,7 @@ export class WholeTasks {
     for (const { id } of put) this.#told.add(id);
     if (!full && put.length + remove.length === 0) return undefined;
     const part = { full, more: false, templates: [], put, ended: [], remove };
-    return { part, bytes: this.#sizeOf(put) };
+    return { part, bytes: this.#input.sizeOf(put) };
   }
 }
 

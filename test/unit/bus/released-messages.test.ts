@@ -134,11 +134,11 @@ test('assignments of 8ddd89b are read, and its nodes get them as its managers ma
       if (template === undefined) throw new Error(`no spec of ${own.id}`);
       return taskFrom(own, template);
     });
-    const parts = new WholeTasks(
-      tasks.map(({ id }) => id),
-      (id) => tasks.find((task) => task.id === id),
-      packedBytes,
-    );
+    const parts = new WholeTasks({
+      ids: tasks.map(({ id }) => id),
+      task: (id) => tasks.find((task) => task.id === id),
+      sizeOf: packedBytes,
+    });
     const { full: _, remove: __, ...part } = parts.next()?.part ?? {};
     expect(written({ ...body, ...part })).toMatchObject({ ...body });
   }

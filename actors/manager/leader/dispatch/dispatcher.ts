@@ -240,7 +240,7 @@ export class Dispatcher {
       const found = assignmentOf(replica.store, nodeId, id);
       return found && knownAt(featureLevel, withNodeFields(replica.store, found));
     };
-    if (wire === undefined) return new WholeTasks(ids, task, packedBytes);
+    if (wire === undefined) return new WholeTasks({ ids, task, sizeOf: packedBytes });
     const kept = has?.generation === term.generation ? has.templates : [];
     return new Outbox({ ids, has: kept, task, sizeOf: packedBytes });
   }

@@ -16,7 +16,11 @@ const term = { generation: 1, epoch: 1, session: 's' };
 
 test('a node of version 0 gets its tasks whole: all in the first message, then what changes', () => {
   const tasks = new Map(['a', 'b'].map((id) => [id, buildTask(id)]));
-  const parts = new WholeTasks(['a', 'b'], (id) => tasks.get(id), packedBytes);
+  const parts = new WholeTasks({
+    ids: ['a', 'b'],
+    task: (id) => tasks.get(id),
+    sizeOf: packedBytes,
+  });
   expect(parts.next()?.part).toMatchObject({ full: true, put: [...tasks.values()], remove: [] });
   expect(parts.next()).toBeUndefined();
   const stopped = buildTask('b', { desired: 'shutdown' });
@@ -27,7 +31,7 @@ test('a node of version 0 gets its tasks whole: all in the first message, then w
 });
 
 test('a node without tasks gets an empty full set', () => {
-  const parts = new WholeTasks([], () => undefined, packedBytes);
+  const parts = new WholeTasks({ ids: [], task: () => undefined, sizeOf: packedBytes });
   expect(parts.next()?.part).toMatchObject({ full: true, put: [], remove: [] });
 });
 
