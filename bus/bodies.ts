@@ -3,7 +3,7 @@ import { rooms } from '../domain/disk-room.ts';
 import { limits } from '../domain/limits.ts';
 import { startsKept } from '../domain/members/starts.ts';
 import { leaderTerm } from './protocol.ts';
-import { count, countWithin, lenient, readAs, reader, shortText } from './wire.ts';
+import { count, countWithin, lenient, listWithin, readAs, reader, shortText } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
 /* Messages between managers. Readers return undefined for a body of another form. */
@@ -112,7 +112,7 @@ const startTold = v.object({
   /** The hash of the last record in its journal. */
   hash: v.pipe(v.string(), v.regex(/^(?:[0-9a-f]{64})?$/)),
   /** The sender's last starts and the end of its journal, as `OwnDisk` has them. */
-  starts: v.pipe(v.array(start), v.maxLength(startsKept), v.readonly()),
+  starts: listWithin(start, startsKept),
   kept: lenient(count),
   /** The newest state of the receiver's disk that the sender knows. */
   seen: lenient(v.object({ ...start.entries, kept: count, generation: lenient(count) })),

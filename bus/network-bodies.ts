@@ -7,7 +7,7 @@ import type { TableRow } from '../domain/network/rows.ts';
 import { bucketsOfTable } from '../domain/network/table-digest.ts';
 import { pack, unpack } from './codec.ts';
 import { type LeaderTerm, leaderTerm } from './protocol.ts';
-import { bytesWithin, count, cutList, listOf, name, reader } from './wire.ts';
+import { bytesWithin, count, cutList, listOf, listWithin, name, reader } from './wire.ts';
 import { refusalBody } from './wire-fault.ts';
 
 /* Messages about networks' tables. All have one subject, so that a node receives them in order. */
@@ -54,7 +54,7 @@ export type TableNews = WithoutTerm<NetworkNews>;
 /** `{}` requests the node's networks; with digests of its buckets, the differences in the table of one. An empty list: all of it. */
 const tablesAsk = v.object({
   networkId: v.exactOptional(id),
-  digests: v.exactOptional(v.pipe(v.array(count), v.maxLength(bucketsOfTable), v.readonly())),
+  digests: v.exactOptional(listWithin(count, bucketsOfTable)),
 });
 export type TablesAsk = Readonly<v.InferOutput<typeof tablesAsk>>;
 export const tablesAskFrom = reader(tablesAsk);

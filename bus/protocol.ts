@@ -13,6 +13,7 @@ import {
   cutText,
   lenient,
   listOf,
+  listWithin,
   name,
   readAs,
   reader,
@@ -51,11 +52,7 @@ const hello = v.pipe(
     has: lenient(
       v.object({
         generation: count,
-        templates: v.pipe(
-          v.array(name(limits.statusTextLengthMax)),
-          v.maxLength(limits.helloTemplatesMax),
-          v.readonly(),
-        ),
+        templates: listWithin(name(limits.statusTextLengthMax), limits.helloTemplatesMax),
       }),
     ),
     /** Version of the bodies that the agent writes (`wireFormat`), and the highest feature level that it supports. */
@@ -141,12 +138,7 @@ export const taskStatusFrom = reader(taskStatus);
 
 /** At most `limits.statusReportTasksMax` updates: agents never send more. */
 const statusReport = v.object({
-  updates: v.pipe(
-    v.array(v.unknown()),
-    v.maxLength(limits.statusReportTasksMax),
-    v.array(v.object({ taskId: id, status: taskStatus })),
-    v.readonly(),
-  ),
+  updates: listWithin(v.object({ taskId: id, status: taskStatus }), limits.statusReportTasksMax),
 });
 export type StatusReport = Readonly<v.InferOutput<typeof statusReport>>;
 export const statusUpdatesFrom = (body: unknown): StatusReport['updates'] | undefined =>
@@ -167,10 +159,9 @@ export type Heartbeat = Readonly<v.InferOutput<typeof heartbeat>>;
 export const heartbeatFrom = reader(heartbeat);
 
 const place = shortText(limits.statusTextLengthMax);
-const managerList = v.pipe(
-  v.array(v.object({ nodeId: place, addr: place, bus: place })),
-  v.maxLength(limits.managersMax),
-  v.readonly(),
+const managerList = listWithin(
+  v.object({ nodeId: place, addr: place, bus: place }),
+  limits.managersMax,
 );
 export const isManagerList = (value: unknown): value is MembershipNotice['managers'] =>
   v.is(managerList, value);

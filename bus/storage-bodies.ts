@@ -2,7 +2,16 @@ import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { leaderTerm } from './protocol.ts';
-import { count, countWithin, cutLabels, cutLine, name, reader, shortText } from './wire.ts';
+import {
+  count,
+  countWithin,
+  cutLabels,
+  cutLine,
+  listWithin,
+  name,
+  reader,
+  shortText,
+} from './wire.ts';
 
 /* The leader's requests about a node's local volumes, and the node's responses. */
 
@@ -11,7 +20,7 @@ const id = name(limits.descriptionNameMax);
 const labels = cutLabels(limits.statusTextLengthMax);
 const port = countWithin(1, 65_535);
 const perVolume = <Schema extends v.GenericSchema>(schema: Schema) =>
-  v.pipe(v.array(v.unknown()), v.maxLength(limits.volumeHomesMax), v.array(schema), v.readonly());
+  listWithin(schema, limits.volumeHomesMax);
 
 const dataId = v.exactOptional(v.pipe(v.string(), v.check(isDataId)));
 const settings = shortText(65_536);
@@ -86,18 +95,15 @@ export const storageReplies = {
     contents: v.exactOptional(perVolume(contents)),
   }),
   snapshots: v.object({
-    snapshots: v.pipe(
-      v.array(v.unknown()),
-      v.maxLength(limits.snapshotsListedMax),
-      v.array(
-        v.object({
-          id: cutLine(64),
-          at: countWithin(0, 8.64e15),
-          method: cutLine(32),
-          history: cutLine(32),
-          bytes: v.exactOptional(count),
-        }),
-      ),
+    snapshots: listWithin(
+      v.object({
+        id: cutLine(64),
+        at: countWithin(0, 8.64e15),
+        method: cutLine(32),
+        history: cutLine(32),
+        bytes: v.exactOptional(count),
+      }),
+      limits.snapshotsListedMax,
     ),
   }),
   offer: v.object({ port }),

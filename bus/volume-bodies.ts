@@ -1,12 +1,9 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import { name, reader } from './wire.ts';
-import { refusalBody } from './wire-fault.ts';
 
 const id = name(limits.descriptionNameMax);
 
 /** The leader asks a node to unmount a volume that none of its tasks uses. */
 const volumeLeave = v.object({ id, volumeId: name(limits.statusTextLengthMax), driver: id });
 export const volumeLeaveFrom = reader(volumeLeave);
-
-export const volumeReplyFrom = reader(v.union([v.object({ ok: v.literal(true) }), refusalBody]));

@@ -38,6 +38,10 @@ export const countWithin = (least: number, most: number) =>
 export const bytesWithin = (lengthMax: number) =>
   v.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= lengthMax);
 
+/** Refused when it is longer, before any element is checked. */
+export const listWithin = <Schema extends v.GenericSchema>(schema: Schema, lengthMax: number) =>
+  v.pipe(v.array(v.unknown()), v.maxLength(lengthMax), v.array(schema), v.readonly());
+
 /** Checks the first `lengthMax` elements and drops the rest. */
 export const cutList = <Schema extends v.GenericSchema>(schema: Schema, lengthMax: number) =>
   v.pipe(

@@ -1,5 +1,5 @@
 import { subjects } from '../../../../bus/subjects.ts';
-import { volumeReplyFrom } from '../../../../bus/volume-bodies.ts';
+import { statusReplyFrom } from '../../../../bus/protocol.ts';
 import { faultOf } from '../../../../bus/wire-fault.ts';
 import { volumeSecrets } from '../../../../domain/assign/node-volume.ts';
 import { errorText } from '../../../../domain/errors.ts';
@@ -156,7 +156,7 @@ export class VolumeReconciler implements ClusterReconciler {
     const body = { id, volumeId: info?.VolumeID ?? '', driver: spec.Driver.Name };
     const { bus } = this.#ports;
     const answer = await bus.request(subjects.node(nodeId, 'volume'), body, limits.volumeStepMs);
-    const reply = volumeReplyFrom(answer);
+    const reply = statusReplyFrom(answer);
     if (reply?.ok === true) return {};
     throw reply === undefined ? new Error('unknown answer') : faultOf(reply.error);
   }
