@@ -1,19 +1,21 @@
+import * as v from 'valibot';
 import { Fault } from '../domain/errors.ts';
 import { pack, unpack } from './codec.ts';
 import type { Checkpoint } from './ports.ts';
+import { bytesWithin, readAs } from './wire.ts';
+
+export const checkpointBody = v.object({
+  seq: v.pipe(v.number(), v.safeInteger()),
+  hash: v.string(),
+  data: bytesWithin(Number.POSITIVE_INFINITY),
+});
 
 export const packCheckpoint = ({ seq, hash, data }: Checkpoint): Uint8Array =>
   pack({ seq, hash, data });
 
 /** Throws `Fault` for an invalid checkpoint. */
 export function unpackCheckpoint(bytes: Uint8Array): Checkpoint {
-  const { seq, hash, data } = unpack(bytes) as Partial<Checkpoint>;
-  if (
-    typeof seq !== 'number' ||
-    !Number.isSafeInteger(seq) ||
-    typeof hash !== 'string' ||
-    !(data instanceof Uint8Array)
-  )
-    throw new Fault('Unknown', 'the manager sent no checkpoint');
-  return { seq, hash, data };
+  const checkpoint = readAs(checkpointBody, unpack(bytes));
+  if (checkpoint === undefined) throw new Fault('Unknown', 'the manager sent no checkpoint');
+  return checkpoint;
 }
