@@ -3,6 +3,14 @@ import type { Clock } from '../../lib/clock.ts';
 import type { BusTls } from './dialer.ts';
 import type { ClusterChanges, NatsServer } from './server.ts';
 
+interface Settling {
+  /** How long no other request may come, ms. */
+  readonly quietMs: number;
+  /** When the work begins in any case, ms after the request. */
+  readonly latestMs: number;
+}
+const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
+
 /**
  * How long a change of the server's files waits for others: each reload closes every node's connection, and a root rotation
  * changes much at once. Certificates of a new root follow soon after it; certificates of a removed root are refused by the auth
@@ -17,7 +25,7 @@ const settling = {
 
 export interface ServerReloadsOptions {
   readonly server: Pick<NatsServer, 'reload'>;
-  readonly clock: Pick<Clock, 'now' | 'setTimeout' | 'clearTimeout'>;
+  readonly clock: Clock;
   /** The certificate and roots that the server should have now. */
   readonly tls: () => BusTls;
   readonly cluster: () => ClusterChanges;
@@ -25,31 +33,57 @@ export interface ServerReloadsOptions {
   readonly onFailed: (error: Error) => void;
 }
 
-/** Makes a server use changed certificates, roots and peers, with as few reloads as possible. */
+/** Makes a server use changed certificates, roots and peers, with as few reloads as possible, never two at a time. */
 export class ServerReloads {
   readonly #options: ServerReloadsOptions;
-  readonly #gathered: Gathered;
   /** The certificates with which the server runs. */
   #tls: BusTls;
+  #timer: number | undefined;
+  #quietMs = never.quietMs;
+  /** On the clock. */
+  #latestAt = never.latestMs;
+  #isReloading = false;
 
   constructor(options: ServerReloadsOptions) {
     this.#options = options;
     this.#tls = options.tls();
-    this.#gathered = new Gathered(() => this.#reload(), options.clock, options.onFailed);
   }
 
   certificatesChanged(): void {
-    this.#gathered.ask(settling[kindOf(this.#tls, this.#options.tls())]);
+    this.#ask(settling[kindOf(this.#tls, this.#options.tls())]);
   }
   peersChanged(): void {
-    this.#gathered.ask(settling.urgent);
+    this.#ask(settling.urgent);
   }
+
+  /** Drops requests whose reload has not begun. */
   end(): void {
-    this.#gathered.end();
+    this.#quietMs = never.quietMs;
+    this.#latestAt = never.latestMs;
+    this.#options.clock.clearTimeout(this.#timer);
+  }
+
+  /** The most urgent of the requests since the last reload decides. */
+  #ask({ quietMs, latestMs }: Settling): void {
+    this.#quietMs = Math.min(this.#quietMs, quietMs);
+    this.#latestAt = Math.min(this.#latestAt, this.#options.clock.now() + latestMs);
+    if (!this.#isReloading) this.#schedule();
+  }
+
+  #schedule(): void {
+    const { clock, onFailed } = this.#options;
+    clock.clearTimeout(this.#timer);
+    const waitMs = Math.min(this.#quietMs, this.#latestAt - clock.now());
+    const begin = (): void => {
+      this.#reload().catch(onFailed);
+    };
+    this.#timer = clock.setTimeout(begin, Math.max(0, waitMs));
   }
 
   async #reload(): Promise<void> {
     const { server, tls, cluster, onReloaded, onFailed } = this.#options;
+    this.end();
+    this.#isReloading = true;
     try {
       const next = tls();
       const isReloaded = await server.reload(next, cluster());
@@ -57,7 +91,10 @@ export class ServerReloads {
       if (isReloaded) onReloaded();
     } catch (error) {
       onFailed(error as Error);
-      this.#gathered.ask(settling.failed);
+      this.#ask(settling.failed);
+    } finally {
+      this.#isReloading = false;
+      if (this.#latestAt < never.latestMs) this.#schedule();
     }
   }
 }
@@ -70,72 +107,3 @@ function kindOf(before: BusTls, after: BusTls): keyof typeof settling {
 
 const rootsIn = ({ ca }: BusTls): readonly string[] =>
   readCertificates(ca).map(({ x509 }) => x509.fingerprint256);
-
-interface Settling {
-  /** How long no other request may come, ms. */
-  readonly quietMs: number;
-  /** When the work begins in any case, ms after the request. */
-  readonly latestMs: number;
-}
-const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
-
-/** Debounces work: many requests in a row run it once when they have settled, never twice at a time. */
-class Gathered {
-  readonly #work: () => Promise<void>;
-  readonly #onFailed: (error: Error) => void;
-  readonly #clock: Pick<Clock, 'now' | 'setTimeout' | 'clearTimeout'>;
-  #timer: number | undefined;
-  #quietMs = never.quietMs;
-  /** On the clock. */
-  #latestAt = never.latestMs;
-  #isWorking = false;
-
-  constructor(
-    work: () => Promise<void>,
-    clock: Pick<Clock, 'now' | 'setTimeout' | 'clearTimeout'>,
-    onFailed: (error: Error) => void,
-  ) {
-    this.#work = work;
-    this.#onFailed = onFailed;
-    this.#clock = clock;
-  }
-
-  /** The most urgent of the requests since the last run decides. */
-  ask({ quietMs, latestMs }: Settling): void {
-    this.#quietMs = Math.min(this.#quietMs, quietMs);
-    this.#latestAt = Math.min(this.#latestAt, this.#clock.now() + latestMs);
-    if (!this.#isWorking) this.#schedule();
-  }
-
-  /** Drops requests whose work has not begun. */
-  end(): void {
-    this.#quietMs = never.quietMs;
-    this.#latestAt = never.latestMs;
-    this.#unschedule();
-  }
-
-  #schedule(): void {
-    this.#unschedule();
-    const waitMs = Math.min(this.#quietMs, this.#latestAt - this.#clock.now());
-    const begin = (): void => {
-      this.#begin().catch(this.#onFailed);
-    };
-    this.#timer = this.#clock.setTimeout(begin, Math.max(0, waitMs));
-  }
-
-  #unschedule(): void {
-    this.#clock.clearTimeout(this.#timer);
-    this.#timer = undefined;
-  }
-
-  async #begin(): Promise<void> {
-    this.end();
-    this.#isWorking = true;
-    try {
-      await this.#work();
-    } finally {
-      this.#isWorking = false;
-      if (this.#latestAt < never.latestMs) this.#schedule();
-    }
-  }
-}
