@@ -1,17 +1,8 @@
 import { jetstreamManager } from '@nats-io/jetstream';
+import { limits } from '../../domain/limits.ts';
 import { BusError, type LogRecord } from '../ports.ts';
 import { statusOf, toBusError } from './errors.ts';
 import type { NatsLink } from './link.ts';
-
-export interface BatchOptions {
-  readonly stream: string;
-  readonly from: number;
-  readonly recordsMax: number;
-  /** The server stops behind the record that exceeds it. */
-  readonly bytesMax: number;
-  /** The longest pause between two records, ms. */
-  readonly timeoutMs: number;
-}
 
 const notFound = 404;
 
@@ -21,7 +12,10 @@ const notFound = 404;
  */
 export async function readBatch(
   link: NatsLink,
-  options: BatchOptions,
+  stream: string,
+  from: number,
+  recordsMax: number,
+  pauseMsMax: number,
 ): Promise<readonly LogRecord[]> {
   const { direct } = await jetstreamManager(link.connection(), { checkAPI: false });
   const records: LogRecord[] = [];
@@ -32,16 +26,17 @@ export async function readBatch(
   // the package does not end a batch whose connection is lost, and has one time limit for all of it
   const timer = setTimeout(
     () => end(new BusError('timeout', 'the state log is not responding')),
-    options.timeoutMs,
+    pauseMsMax,
   );
   const unsubscribe = link.onConnection(() =>
     end(new BusError('disconnected', 'the connection to the state log was lost')),
   );
   try {
-    const batch = await direct.getBatch(options.stream, {
-      seq: options.from,
-      batch: options.recordsMax,
-      max_bytes: options.bytesMax,
+    const batch = await direct.getBatch(stream, {
+      seq: from,
+      batch: recordsMax,
+      // the server stops behind the record that exceeds it
+      max_bytes: limits.logReadBytesMax,
       // its iterator would keep the subscription
       callback: (done, { seq, data }) => {
         if (done !== null) return end(done.err);

@@ -6,7 +6,6 @@ import {
   type StreamConfig,
 } from '@nats-io/jetstream';
 import type { Msg, NatsConnection } from 'nats';
-import { limits } from '../../domain/limits.ts';
 import type { AppendOutcome, LogRecord, StateLog, Unsubscribe } from '../ports.ts';
 import { LogError, toBusError } from './errors.ts';
 import { callJetStream } from './jetstream.ts';
@@ -136,13 +135,7 @@ export class NatsLog implements StateLog {
   }
 
   read(from: number, max: number): Promise<readonly LogRecord[]> {
-    return readBatch(this.#link, {
-      stream: logNames.stream,
-      from,
-      recordsMax: max,
-      bytesMax: limits.logReadBytesMax,
-      timeoutMs: requestTimeoutMs,
-    });
+    return readBatch(this.#link, logNames.stream, from, max, requestTimeoutMs);
   }
 
   /** JetStream sends this request to the stream's leader, unlike the direct gets of `read`. */

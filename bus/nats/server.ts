@@ -289,33 +289,20 @@ async function writeConfig(options: ServerOptions, name: string, files: Files): 
   await replaceFile(files.tls.key, options.tls.key);
   await replaceFile(files.tls.cert, options.tls.cert);
   await replaceFile(files.tls.ca, options.tls.ca);
-  await replaceFile(files.config, configText(options, name, files));
+  const { log, system, bus, auth } = options.users;
+  const users = {
+    log: log.publicKey,
+    system: system.publicKey,
+    bus: bus.publicKey,
+    auth: auth.publicKey,
+  };
+  const text = serverConfig({ ...options, serverName: name, tlsFiles: files.tls, users });
+  await replaceFile(files.config, text);
 }
 
 /** Whether a reload would change nothing. */
 const isSame = (one: ServerOptions, other: ServerOptions): boolean =>
   JSON.stringify([one.tls, one.cluster]) === JSON.stringify([other.tls, other.cluster]);
-
-function configText(options: ServerOptions, serverName: string, files: Files): string {
-  const { host, port, websocket, storeDir, issuer, users, cluster, connectionsMax } = options;
-  return serverConfig({
-    serverName,
-    host,
-    port,
-    storeDir,
-    tlsFiles: files.tls,
-    issuer,
-    users: {
-      log: users.log.publicKey,
-      system: users.system.publicKey,
-      bus: users.bus.publicKey,
-      auth: users.auth.publicKey,
-    },
-    ...(cluster === undefined ? {} : { cluster }),
-    ...(websocket === undefined ? {} : { websocket }),
-    ...(connectionsMax === undefined ? {} : { connectionsMax }),
-  });
-}
 
 /**
  * JetStream's peer ID is a hash of the server's name, and a wiped store must not return under its old one. The file also shows

@@ -1,5 +1,6 @@
 import { type Shares, surplus, type Unauthenticated } from '../../domain/fair-share.ts';
 import { limits } from '../../domain/limits.ts';
+import { groupBy } from '../../domain/maps.ts';
 import { type Clock, tick } from '../../lib/clock.ts';
 import type { NatsLink } from './link.ts';
 import { connectionsOf, kickMany } from './server-requests.ts';
@@ -68,10 +69,8 @@ export class UnauthenticatedConnections {
 
 /** The addresses with most connections, for the log. */
 function busiest(strangers: readonly Unauthenticated[]): readonly object[] {
-  const counts = new Map<string, number>();
-  for (const { address } of strangers) counts.set(address, (counts.get(address) ?? 0) + 1);
-  return [...counts]
-    .sort(([, a], [, b]) => b - a)
-    .slice(0, shown)
-    .map(([address, connections]) => ({ address, connections }));
+  return [...groupBy(strangers, ({ address }) => address)]
+    .map(([address, { length }]) => ({ address, connections: length }))
+    .sort((a, b) => b.connections - a.connections)
+    .slice(0, shown);
 }
