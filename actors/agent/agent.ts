@@ -100,19 +100,17 @@ export async function removeContainers({
 }
 
 /** The agent's part `tasks`: applies assignments in order. */
-const workerLogic = fromCallback<
-  { readonly type: 'assign'; readonly assign: Assign },
-  { readonly worker: Worker }
->(({ input, receive }) => {
-  receive(({ assign }) => input.worker.apply(assign));
-});
+const workerLogic = fromCallback<{ readonly type: 'assign'; readonly assign: Assign }, Worker>(
+  ({ input: worker, receive }) => receive(({ assign }) => worker.apply(assign)),
+);
 
-/** The scope of a machine's current incarnation. Its logic is made earlier. */
-class Scope {
-  signal = new AbortController().signal;
-  begin(signal: AbortSignal): void {
-    this.signal = signal;
-  }
+/** A machine that needs the scope of its current incarnation. Its logic is made earlier. */
+function scopedPart(logicOf: (scope: () => AbortSignal) => Part['logic']): Part {
+  let current = new AbortController().signal;
+  const input = (scope: AbortSignal): void => {
+    current = scope;
+  };
+  return { logic: logicOf(() => current), input };
 }
 
 /** A node's agent. It runs the containers of assigned tasks, with or without a leader. */
@@ -155,14 +153,14 @@ export class Agent {
   start(): void {
     const parts = grow(trees.agent, {
       ...this.#options.imageParts,
-      session: this.#sessionPart(),
-      engine: this.#enginePart(),
+      session: scopedPart((scope) => this.#sessionLogic(scope)),
+      engine: scopedPart((scope) => this.#engineLogic(scope)),
       'subnet-watcher': this.#subnetsPart(),
       netplane: this.#netplanePart(),
       tasks: this.#tasksPart(),
-      logs: this.#logsPart(),
+      logs: { logic: feedHandlerLogic, input: (scope) => logHandler({ ...this.#options, scope }) },
       tunnels: this.#tunnelsPart(),
-      tree: this.#treePart(),
+      tree: { logic: treeHandlerLogic, input: () => this.#options },
       usage: this.#usagePart(),
       proxy: this.#proxy && asyncChild(this.#proxy.run.bind(this.#proxy)),
     });
@@ -255,19 +253,14 @@ export class Agent {
 
   /** Sends a new hello if the node's description has changed. Tasks continue. */
   refresh(): void {
-    this.#supervisor.get('session')?.send({ type: 'refresh' });
+    this.#supervisor.send('session', { type: 'refresh' });
   }
 
-  #resync(): void {
-    this.#supervisor.get('session')?.send({ type: 'resync' });
-  }
-
-  #sessionPart(): Part {
+  #sessionLogic(scope: () => AbortSignal): Part['logic'] {
     const { executor, onSession, describe = (signal) => executor.describe(signal) } = this.#options;
-    const scope = new Scope();
-    const logic = sessionLogic({
+    return sessionLogic({
       ...this.#options,
-      scope: () => scope.signal,
+      scope,
       onCloned: (reason) => {
         // the leader would take the notice for the original's
         this.#stopAnnounced = Promise.resolve();
@@ -278,7 +271,7 @@ export class Agent {
       templates: (generation) => this.#worker?.templates(generation) ?? [],
       describe,
       engine: () => this.#engineTrouble(),
-      onAssign: (assign) => this.#supervisor.get('tasks')?.send({ type: 'assign', assign }),
+      onAssign: (assign) => this.#supervisor.send('tasks', { type: 'assign', assign }),
       onSession: (session, heartbeatMs) => {
         this.#hasSession = session !== undefined;
         this.#reporter.setSession(this.#hasSession, heartbeatMs);
@@ -286,7 +279,6 @@ export class Agent {
         onSession?.(session);
       },
     });
-    return { logic, input: (own) => scope.begin(own) };
   }
 
   #engineTrouble(): EngineTrouble | undefined {
@@ -294,20 +286,18 @@ export class Agent {
     return error === undefined ? undefined : { error, graceMs: this.#options.engineGraceMs };
   }
 
-  #enginePart(): Part {
+  #engineLogic(scope: () => AbortSignal): Part['logic'] {
     const { executor, log } = this.#options;
-    const scope = new Scope();
-    const logic = engineLogic({
-      check: (signal) => inScope([signal, scope.signal], (own) => executor.check(own)),
+    return engineLogic({
+      check: (signal) => inScope([signal, scope()], (own) => executor.check(own)),
       onState: (error) => {
         if (error === this.#engineError) return;
         this.#engineError = error;
         if (error === undefined) log('engine_back', {});
         else log('engine_lost', { error }, 'warn');
-        this.#supervisor.get('session')?.send({ type: 'engine' });
+        this.#supervisor.send('session', { type: 'engine' });
       },
     });
-    return { logic, input: (own) => scope.begin(own) };
   }
 
   #subnetsPart(): Part | undefined {
@@ -353,14 +343,11 @@ export class Agent {
         const isFirst = this.#worker === undefined;
         const worker = new Worker({ ...this.#options, scope, reporter: this.#reporter, hooks });
         this.#worker = worker;
-        if (!isFirst) this.#resync(); // the full set restores what the failed worker knew
-        return { worker };
+        // the full set restores what the failed worker knew
+        if (!isFirst) this.#supervisor.send('session', { type: 'resync' });
+        return worker;
       },
     };
-  }
-
-  #treePart(): Part {
-    return { logic: treeHandlerLogic, input: () => this.#options };
   }
 
   #usagePart(): Part | undefined {
@@ -369,13 +356,6 @@ export class Agent {
     if (usage === undefined) return undefined;
     const running = (): readonly Task[] => this.#worker?.running() ?? [];
     return asyncChild((scope) => reportUsage({ ...this.#options, usage, running }, scope));
-  }
-
-  #logsPart(): Part {
-    return {
-      logic: feedHandlerLogic,
-      input: (scope) => logHandler({ ...this.#options, scope }),
-    };
   }
 
   #tunnelsPart(): Part | undefined {
