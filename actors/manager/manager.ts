@@ -97,7 +97,7 @@ export class Manager {
 
   /** Before the end of this daemon: another manager leads from now on, while this one still serves its clients. Never rejects. */
   async handOver(agent: { announceStop(): Promise<void> } | undefined): Promise<void> {
-    await this.#leadership.serving()?.untilReplaceable();
+    await this.#leadership.serving()?.lease.untilReplaceable();
     // a leader records its own stop: the next one would ignore the notice until it has its lease
     if (this.isLeading()) await agent?.announceStop();
     await this.#leadership.handOver();

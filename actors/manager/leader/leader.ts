@@ -64,11 +64,11 @@ export type LeaderEvent =
 export class Leader {
   readonly term: LeaderTerm;
   readonly commands: LeaderCommands;
+  readonly committer: Committer;
+  readonly lease: Lease;
   readonly #ports: LeaderPorts;
-  readonly #lease: Lease;
   readonly #logServers: LogServersReconciler;
   readonly #autoscaler: Autoscaler;
-  readonly #volumes: VolumeReconciler;
   readonly #reconcilers: Reconcilers;
   readonly #children: readonly ActorSpec[];
   readonly #parts: Supervisor;
@@ -80,9 +80,10 @@ export class Leader {
   constructor(ports: LeaderPorts) {
     const { replica, committer, generation, emit } = ports;
     this.#ports = ports;
+    this.committer = committer;
     this.term = { generation, epoch: committer.epoch };
     const lease = new Lease({ ...ports, term: this.term, emit: (event) => this.#onLease(event) });
-    this.#lease = lease;
+    this.lease = lease;
     const shared = {
       ...ports,
       term: this.term,
@@ -94,13 +95,12 @@ export class Leader {
       view: replica.store,
       propose: committer.propose.bind(committer),
       now: committer.now,
+      wake: (name: string) => this.#reconcilers.wake(name),
     };
     const ca = ports.ca && new CaReconciler({ ...shared, ...ports.ca });
     this.commands = new LeaderCommands(shared, ca, (sent) => this.#autoscaler.takeLoad(sent));
     this.#logServers = new LogServersReconciler(shared);
-    const wake = (name: string): void => this.#reconcilers.wake(name);
-    this.#autoscaler = new Autoscaler({ ...shared, wake: () => wake(this.#autoscaler.name) });
-    this.#volumes = new VolumeReconciler({ ...shared, wake: () => wake(this.#volumes.name) });
+    this.#autoscaler = new Autoscaler(shared);
     this.#reconcilers = new Reconcilers({
       ...shared,
       objects: objectReconcilers,
@@ -112,12 +112,12 @@ export class Leader {
         featureLevelOf(shared),
         this.#autoscaler,
         new UpdateChecks(shared),
-        this.#volumes,
+        new VolumeReconciler(shared),
         new PluginNetworks(shared),
         volumeHomesOf(shared),
         volumeSizesOf(shared),
         new VolumeTransfers(shared),
-        new Certificates({ ...shared, wake }),
+        new Certificates(shared),
         imageCleanupOf(shared),
         stoppedHostsOf(shared),
       ],
@@ -153,7 +153,7 @@ export class Leader {
       this.#autoscaler.subscribe(),
     );
     // the first plans of a large cluster take a while, and clients wait for the lease
-    this.#lease.start();
+    this.lease.start();
     this.#isServing = this.mayServe();
     this.#reconcilers.start();
     this.#parts.startAll(this.#children);
@@ -161,7 +161,7 @@ export class Leader {
 
   /** Ends the term: this manager no longer answers as the leader. */
   async end(): Promise<void> {
-    const leaseEnded = this.#lease.stop();
+    const leaseEnded = this.lease.stop();
     this.#ports.committer.retire();
     for (const unsubscribe of this.#subscriptions.splice(0)) unsubscribe();
     await Promise.all([leaseEnded, this.#reconcilers.stop(), this.#parts.stopAll()]);
@@ -181,7 +181,7 @@ export class Leader {
 
   /** A majority of the managers supports this leader at this moment. */
   mayServe(): boolean {
-    return this.#lease.isHeld();
+    return this.lease.isHeld();
   }
 
   /** Index of the state, which has all acknowledged writes. */
@@ -189,25 +189,11 @@ export class Leader {
     return this.#ports.replica.store.index;
   }
 
-  get committer(): Committer {
-    return this.#ports.committer;
-  }
-
-  /** Resolves when a successor would get its lease at once. Requests go on. Never rejects. */
-  untilReplaceable(): Promise<void> {
-    return this.#lease.untilReplaceable();
-  }
-
   /** Prepares the end of this term while requests go on. Resolves with the manager that should lead next. Never rejects. */
   handOver(): Promise<string | undefined> {
     const { committer } = this.#ports;
-    const acknowledgedAt = (id: string): number | undefined => this.#lease.acknowledgedAt(id);
+    const acknowledgedAt = (id: string): number | undefined => this.lease.acknowledgedAt(id);
     return handOver({ ...this.#ports, acknowledgedAt, finish: () => committer.finish() });
-  }
-
-  /** The first record that another manager may still need: all earlier ones are on every manager's disk. */
-  neededFrom(): number {
-    return this.#lease.neededFrom();
   }
 
   /** Gives all nodes but `except` more time to return, because a manager has closed connections. */

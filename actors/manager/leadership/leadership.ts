@@ -135,7 +135,7 @@ export class Leadership {
 
   /** The first record that another manager may still need; 0 if this manager does not lead. */
   neededFrom(): number {
-    return this.#leader?.neededFrom() ?? 0;
+    return this.#leader?.lease.neededFrom() ?? 0;
   }
 
   /** Calls the leader's method of this name. Returns false while another manager leads. */

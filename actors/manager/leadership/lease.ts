@@ -97,7 +97,7 @@ export class Lease {
     return (this.#undelivered.get(manager) ?? 0) >= termMs.absentHeartbeats;
   }
 
-  /** Resolves when the next leader need not wait for a manager that has just started, or after the longest such wait. */
+  /** Resolves when the next leader need not wait for a manager that has just started, or after the longest such wait. Never rejects. */
   async untilReplaceable(): Promise<void> {
     const { clock, managers } = this.#ports;
     const deadline = clock.now() + termMs.grantGap + termMs.heartbeatEvery;

@@ -28,11 +28,8 @@ export const termMs = {
 } as const;
 
 /** The managers of the cluster that count for a majority. */
-export function managersOf(view: View): readonly string[] {
-  const ids: string[] = [];
-  for (const node of view.managers()) if (isVoter(node)) ids.push(node.id);
-  return ids;
-}
+export const managersOf = (view: View): readonly string[] =>
+  [...view.managers()].filter(isVoter).map(({ id }) => id);
 
 /** The nodes that get the leader's heartbeats: the managers, and those that are about to be. */
 export const listenersOf = (view: View): readonly string[] =>

@@ -24,11 +24,6 @@ interface Elsewhere {
   readonly manager: string;
   readonly epoch: number;
 }
-/** The leader, in this process or in another one. Undefined: it certainly did nothing, so another one may be asked. */
-interface LeaderHandle {
-  command(name: string, body: unknown): Promise<ForwardOutcome<Committed<unknown>>>;
-  index(): Promise<ForwardOutcome<number>>;
-}
 
 /** How long a request waits for a leader, ms, until it gets Swarm's no-leader text. */
 const leaderPatienceMs = 5_000;
@@ -47,7 +42,7 @@ export class LeaderRouter<Leader extends Serving> {
   readonly #ports: LeaderRouterPorts<Leader>;
   readonly #forwards: PendingForwards;
   /** A reply is valid for all callers that came before the request was sent. */
-  readonly #index = new Rounds(() => this.#retry(() => this.#leader()?.index()));
+  readonly #index = new Rounds(() => this.#retry(() => this.#tryIndex()));
   /** Wakes requests that wait for a leader. */
   readonly #changes = new ChangeSignal();
   #closed = false;
@@ -73,7 +68,7 @@ export class LeaderRouter<Leader extends Serving> {
   /** Durable, and in this manager's copy, when it resolves. Rejects with a Fault. */
   async command(name: string, body: unknown): Promise<Committed<unknown>> {
     const { replica, clock } = this.#ports;
-    const done = await this.#retry(() => this.#leader()?.command(name, body));
+    const done = await this.#retry(() => this.#tryCommand(name, body));
     // The command is done even if this copy does not catch up in time: a read waits for that again.
     await replica.reached(done.index, clock, catchUpMs);
     return done;
@@ -101,21 +96,23 @@ export class LeaderRouter<Leader extends Serving> {
     return this.#retry(() => Promise.resolve(this.#ports.here()));
   }
 
-  #leader(): LeaderHandle | undefined {
-    const { here, elsewhere } = this.#ports;
-    const leader = here();
+  /** Undefined: the leader certainly did nothing, so another one may be asked. */
+  #tryCommand(
+    name: string,
+    body: unknown,
+  ): Promise<ForwardOutcome<Committed<unknown>>> | undefined {
+    const leader = this.#ports.here();
     if (leader !== undefined)
-      return {
-        command: (name, body) =>
-          this.#inTime(leader.commands.run(name, body)).catch(unlessNotTaken),
-        index: () => Promise.resolve(leader.index()),
-      };
-    const other = elsewhere();
-    if (other.manager === '') return undefined;
-    return {
-      command: (name, body) => this.#forward(other, name, body),
-      index: () => this.#askIndex(other.manager),
-    };
+      return this.#inTime(leader.commands.run(name, body)).catch(unlessNotTaken);
+    const other = this.#ports.elsewhere();
+    return other.manager === '' ? undefined : this.#forward(other, name, body);
+  }
+
+  #tryIndex(): Promise<ForwardOutcome<number>> | undefined {
+    const leader = this.#ports.here();
+    if (leader !== undefined) return Promise.resolve(leader.index());
+    const { manager } = this.#ports.elsewhere();
+    return manager === '' ? undefined : this.#askIndex(manager);
   }
 
   /** Repeats an attempt, with whichever manager leads by then, until there is a result or the time limit. */

@@ -101,16 +101,12 @@ class ManagerSteps {
   readonly #own: OwnManager;
   /** Steps that have not ended; an aborted one ends in its own time. */
   readonly #running = new Set<Promise<unknown>>();
-  #log: LogRun;
+  log: LogRun;
   #serverEnd = new AbortController();
 
   constructor(own: OwnManager) {
     this.#own = own;
-    this.#log = new LogRun(own);
-  }
-
-  get log(): LogRun {
-    return this.#log;
+    this.log = new LogRun(own);
   }
 
   /** One incarnation of the machine; the next one waits until all of this one has ended. */
@@ -138,8 +134,8 @@ class ManagerSteps {
   }
 
   async openLog(): Promise<LogMembership> {
-    this.#log = new LogRun(this.#own);
-    await this.#log.open();
+    this.log = new LogRun(this.#own);
+    await this.log.open();
     return this.#own.membership;
   }
 
@@ -150,7 +146,7 @@ class ManagerSteps {
 
   async #end(): Promise<void> {
     const running = [...this.#running];
-    await this.#log.close();
+    await this.log.close();
     this.#serverEnd.abort();
     await Promise.all(running);
   }

@@ -29,7 +29,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 
 export interface AutoscalerPorts extends AdmissionPorts, ReconcilerPorts {
   /** Makes a plan at once. */
-  readonly wake: () => void;
+  readonly wake: (name: string) => void;
 }
 
 interface Reported extends TaskUsage {
@@ -193,6 +193,6 @@ export class Autoscaler implements ClusterReconciler {
       const history = this.#histories.get(id);
       if (history !== undefined) this.#histories.set(id, { ...history, usedAt: now() });
     }
-    if (held.length > 0) wake();
+    if (held.length > 0) wake(this.name);
   }
 }

@@ -31,7 +31,7 @@ export interface VolumeReconcilerPorts
   /** Without it volumes are not created. */
   readonly volumeControllers?: VolumeControllers | undefined;
   /** Makes the next plan due. */
-  readonly wake: () => void;
+  readonly wake: (name: string) => void;
 }
 
 const backoff = { firstMs: 1_000, maxMs: 60_000 };
@@ -116,7 +116,7 @@ export class VolumeReconciler implements ClusterReconciler {
         const others = this.#running.get(volume.id)?.filter((one) => !isSameStep(one, step)) ?? [];
         if (others.length > 0) this.#running.set(volume.id, others);
         else this.#running.delete(volume.id);
-        wake();
+        wake(this.name);
       });
     background(work, report, 'volume_step_failed');
   }
