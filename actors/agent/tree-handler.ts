@@ -3,7 +3,7 @@ import { type TreeAnswer, type TreeRow, treeAskFrom } from '../../bus/tree-bodie
 import { wireFault } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { printableLine } from '../../domain/printable.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { Runtime } from '../../lib/runtime.ts';
 import type { Registry, TreeLine } from '../../supervisors/registry.ts';
 import type { Message } from '../mailboxes.ts';
 
@@ -37,11 +37,7 @@ export const treeHandlerLogic = fromCallback<Message, TreeHandlerInput>(
     });
   },
 );
-interface TreeHandlerInput {
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly wallNow: () => number;
-}
+type TreeHandlerInput = Pick<Runtime, 'clock' | 'wallNow'> & { readonly registry: Registry };
 const malformed = {
   ok: false,
   error: wireFault(new Fault('InvalidArgument', 'not a request for actors')),

@@ -23,6 +23,13 @@ export interface RequestPorts {
   readonly clock: Clock;
 }
 
+export interface WaitingPorts extends RequestPorts {
+  /** Shows what a task waits for. */
+  readonly note: (taskId: string, message: string) => void;
+  /** Whether a leader can be asked. */
+  readonly hasSession: () => boolean;
+}
+
 /** Swarm's session backoff begins like this (swarm-compat §4.6). */
 const backoff = { firstMs: 100, maxMs: searchMs.helloPauseMax };
 

@@ -13,12 +13,7 @@ import { pause } from '../../../lib/clock.ts';
 import { abortedError, EngineError } from '../ports/executor.ts';
 import type { PullingHost, TaskHook } from '../ports/hooks.ts';
 import type { ImageExchange, ImageProgress, LocatedImage } from '../ports/images.ts';
-import type { RequestPorts } from '../uplink.ts';
-
-interface ImagesHookPorts extends RequestPorts {
-  readonly note: (taskId: string, message: string) => void;
-  readonly hasSession: () => boolean;
-}
+import type { WaitingPorts } from '../uplink.ts';
 
 /** Timeout of a request to the leader, which asks all nodes, ms. */
 const answerMs = 10_000;
@@ -30,10 +25,10 @@ const searchesMax = 4;
 
 /** Gets images that no registry gives from other nodes of the cluster. */
 export class ImagesHook implements TaskHook {
-  readonly #ports: ImagesHookPorts;
+  readonly #ports: WaitingPorts;
   readonly #images: ImageExchange;
 
-  constructor(ports: ImagesHookPorts, images: ImageExchange) {
+  constructor(ports: WaitingPorts, images: ImageExchange) {
     this.#ports = ports;
     this.#images = images;
   }

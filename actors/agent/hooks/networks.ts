@@ -8,14 +8,9 @@ import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
 import type { Netplane } from '../ports/networks.ts';
 import { isRetryable, shortErrorText } from '../task-status.ts';
-import { type RequestPorts, refusalOf } from '../uplink.ts';
+import { type WaitingPorts, refusalOf } from '../uplink.ts';
 
-interface NetworksHookPorts extends RequestPorts {
-  /** Whether a leader can be asked. */
-  readonly hasSession: () => boolean;
-  /** Shows what a task waits for. */
-  readonly note?: (taskId: string, message: string) => void;
-}
+type NetworksHookPorts = Omit<WaitingPorts, 'note'> & Partial<WaitingPorts>;
 
 /** Time for the leader's record and for all nodes to apply it, and the pause before the next request, ms. */
 const startLimitMs = 5_000;

@@ -12,13 +12,13 @@ import type { ImageExchange, LocatedImage } from '../ports/images.ts';
 import type { Netplane } from '../ports/networks.ts';
 import type { NodeVolumes } from '../ports/volumes.ts';
 import { shortErrorText } from '../task-status.ts';
-import type { RequestPorts } from '../uplink.ts';
+import type { WaitingPorts } from '../uplink.ts';
 import { filesHook } from './files.ts';
 import { ImagesHook } from './images.ts';
 import { NetworksHook } from './networks.ts';
 import { volumesHook } from './volumes.ts';
 
-export interface HookPorts extends RequestPorts {
+export interface HookPorts extends WaitingPorts {
   /** Without it tasks are on overlay networks only. */
   readonly localNetworks?: TaskHook | undefined;
   readonly proxy?: TaskHook | undefined;
@@ -30,10 +30,6 @@ export interface HookPorts extends RequestPorts {
   readonly images?: ImageExchange;
   /** Without it tasks get no volumes of the cluster. */
   readonly volumes?: NodeVolumes;
-  /** Shows what a task waits for. */
-  readonly note: (taskId: string, message: string) => void;
-  /** Whether a leader can be asked. */
-  readonly hasSession: () => boolean;
 }
 
 export const taskHooks = ({

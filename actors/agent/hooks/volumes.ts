@@ -7,18 +7,13 @@ import { pause } from '../../../lib/clock.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { TaskHook } from '../ports/hooks.ts';
 import type { NodeVolumes } from '../ports/volumes.ts';
-import { fetchDependency, type RequestPorts } from '../uplink.ts';
-
-interface VolumesHookPorts extends RequestPorts {
-  /** Shows what a task waits for. */
-  readonly note: (taskId: string, message: string) => void;
-}
+import { fetchDependency, type WaitingPorts } from '../uplink.ts';
 
 const backoff = { firstMs: 1_000, maxMs: 15_000 };
 
 /** Mounts volumes of the cluster for tasks. The leader has them unmounted when no task of the node uses them. */
 export function volumesHook(
-  ports: VolumesHookPorts,
+  ports: Omit<WaitingPorts, 'hasSession'>,
   volumes: NodeVolumes,
 ): Required<Pick<TaskHook, 'prepare' | 'starting'>> {
   /** Waits until the leader has attached the volume to this node. */

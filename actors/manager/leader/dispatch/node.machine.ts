@@ -1,5 +1,5 @@
 import { assertEvent, assign, fromPromise, setup, type SnapshotFrom } from 'xstate';
-import type { Assign, Hello, HelloReply, LeaderTerm } from '../../../../bus/protocol.ts';
+import type { Assign, Heartbeat, Hello, HelloReply, LeaderTerm } from '../../../../bus/protocol.ts';
 import { wireFault } from '../../../../bus/wire-fault.ts';
 import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
@@ -32,12 +32,7 @@ export interface SessionPorts {
 }
 export type NodeEvent =
   | { readonly type: 'hello'; readonly hello: Hello; readonly reply: (reply: HelloReply) => void }
-  | {
-      readonly type: 'heartbeat';
-      readonly session: string;
-      readonly seq?: number;
-      readonly engine?: EngineTrouble;
-    }
+  | ({ readonly type: 'heartbeat' } & Omit<Heartbeat, 'stops'>)
   | { readonly type: 'overdue' }
   | { readonly type: 'changed'; readonly ids: readonly string[] }
   /** The node leaves the swarm. `reply` is called when that is committed. */
