@@ -40,7 +40,6 @@ export const addressOf = (ports: ChildPorts, id: string): string =>
 
 /** One incarnation of a child: a separate root actor with a scope that is aborted on every kind of end. */
 export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
-  readonly id: string;
   readonly actor: Actor<T>;
   readonly #address: string;
   readonly #ports: ChildPorts;
@@ -51,7 +50,6 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
 
   /** `onExit` receives every end except a `stop()`. Throws what `spec.input` throws. */
   constructor(spec: ActorSpec<T>, ports: ChildPorts, onExit: (exit: ChildExit) => void) {
-    this.id = spec.id;
     this.#ports = ports;
     this.#address = addressOf(ports, spec.id);
     this.#spec = spec;

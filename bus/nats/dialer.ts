@@ -106,13 +106,13 @@ export class Dialer {
         this.#timeouts = isTimeout ? this.#timeouts + 1 : 0;
         // The other side accepts the connection and stays silent. The library leaks the socket of such an attempt, except in
         // its own loop. Servers that have sent their greeting end the attempt themselves.
-        silent = isTimeout && !this.#isRemote;
+        silent = isTimeout && !this.isRemote;
       }
       await pause(systemClock, this.#pace.next(), signal);
     }
   }
 
-  get #isRemote(): boolean {
+  get isRemote(): boolean {
     return this.#options.isRemote === true;
   }
 
@@ -123,7 +123,7 @@ export class Dialer {
       const first = turn % this.#servers.length;
       return [...this.#servers.slice(first), ...this.#servers.slice(0, first)];
     };
-    while (this.#isRemote) {
+    while (this.isRemote) {
       const found = new AbortController();
       const over = firstToEnd([signal, found.signal]);
       const greeter = await firstGreeting(inTurn, pause(systemClock, complainEveryMs, over));
@@ -155,7 +155,7 @@ export class Dialer {
 
   #timeoutMs(): number {
     const { connect: limits } = searchMs;
-    if (!this.#isRemote) return ownTimeoutMs;
+    if (!this.isRemote) return ownTimeoutMs;
     return limits[Math.min(this.#timeouts, limits.length - 1)] ?? ownTimeoutMs;
   }
 

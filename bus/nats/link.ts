@@ -20,7 +20,6 @@ interface Interest {
 export class NatsLink {
   readonly closed: Promise<void>;
   readonly #dialer: Dialer;
-  readonly #isRemote: boolean;
   readonly #onError: (error: Error) => void;
   readonly #end = sharedScope();
   readonly #listeners = new Set<(connected: boolean) => void>();
@@ -29,14 +28,8 @@ export class NatsLink {
   /** The last connection was closed although a server responded elsewhere. */
   #wasMute = false;
 
-  constructor(
-    connection: NatsConnection,
-    dialer: Dialer,
-    onError: (error: Error) => void,
-    isRemote: boolean,
-  ) {
+  constructor(connection: NatsConnection, dialer: Dialer, onError: (error: Error) => void) {
     this.#dialer = dialer;
-    this.#isRemote = isRemote;
     this.#onError = onError;
     this.closed = this.#live(connection);
   }
@@ -146,7 +139,7 @@ export class NatsLink {
   #begin(connection: NatsConnection): void {
     this.#connection = connection;
     this.#follow(connection).catch(this.#onError);
-    if (this.#isRemote) this.#watch(connection).catch(this.#onError);
+    if (this.#dialer.isRemote) this.#watch(connection).catch(this.#onError);
     for (const interest of this.#interests) begin(interest, connection);
   }
 
@@ -190,5 +183,5 @@ export async function connectLink(
 ): Promise<NatsLink> {
   const dialer = new Dialer(options, onError);
   const connection = await dialer.connect(signal, false);
-  return new NatsLink(connection, dialer, onError, options.isRemote === true);
+  return new NatsLink(connection, dialer, onError);
 }

@@ -63,7 +63,7 @@ export function streamConfig(
 
 export class NatsLog implements StateLog {
   readonly #link: NatsLink;
-  readonly #stall = new Stall(() => performance.now());
+  readonly #stall = new Stall();
   readonly #onError: (error: Error) => void;
   #publisher: { readonly connection: NatsConnection; readonly client: JetStreamClient } | undefined;
 
@@ -228,26 +228,20 @@ const forgottenMs = 3_000;
 
 /** Measures since when a service has not responded: from the first of several requests without a good response. */
 class Stall {
-  readonly #now: () => number;
   #since: number | undefined;
   #askedAt = 0;
   #open = 0;
 
-  /** @param now of a monotonic clock, ms */
-  constructor(now: () => number) {
-    this.#now = now;
-  }
-
   /** ms; 0 while requests get responses, or none are sent. */
   forMs(): number {
-    const now = this.#now();
+    const now = performance.now();
     const waits = this.#open > 0 || now - this.#askedAt < forgottenMs;
     return this.#since === undefined || !waits ? 0 : now - this.#since;
   }
 
   /** @param isAnswer whether this is the requested result */
   async watch<T>(asked: Promise<T>, isAnswer: (answer: T) => boolean): Promise<T> {
-    this.#askedAt = this.#now();
+    this.#askedAt = performance.now();
     this.#since = this.forMs() > 0 ? this.#since : this.#askedAt;
     this.#open += 1;
     try {

@@ -94,7 +94,11 @@ export class NatsServer {
   readonly address: string;
   readonly exited: Promise<ServerExit>;
   readonly #storeLost = new Latch();
+  /** Resolves when the server continues without its store, usually for want of space; only a restart opens it again. */
+  readonly storeLost: Promise<void> = this.#storeLost.opened;
   readonly #removed = new Latch();
+  /** Resolves when the other servers have removed this one: its store is useless then. */
+  readonly removed: Promise<void> = this.#removed.opened;
   readonly #process: Child;
   readonly #files: Files;
   /** The options with which the server runs. */
@@ -131,15 +135,6 @@ export class NatsServer {
 
   get pid(): number {
     return this.#process.pid ?? 0;
-  }
-
-  /** Resolves when the server continues without its store, usually for want of space; only a restart opens it again. */
-  get storeLost(): Promise<void> {
-    return this.#storeLost.opened;
-  }
-  /** Resolves when the other servers have removed this one: its store is useless then. */
-  get removed(): Promise<void> {
-    return this.#removed.opened;
   }
 
   async ready(options: ServerOptions): Promise<void> {

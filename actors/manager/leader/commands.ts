@@ -31,23 +31,17 @@ export interface LeaderCommandsPorts
   /** Without it secrets have no drivers. */
   readonly secretDrivers?: SecretDrivers | undefined;
   readonly networkDrivers?: NetworkDrivers | undefined;
+  readonly ca: Pick<CaReconciler, 'inquire'> | undefined;
+  readonly takeLoad: (sent: SentLoad) => void;
 }
 
 const caCommands: ReadonlySet<string> = new Set(['cluster.update']);
 
 export class LeaderCommands {
   readonly #ports: LeaderCommandsPorts;
-  readonly #ca: Pick<CaReconciler, 'inquire'> | undefined;
-  readonly #takeLoad: (sent: SentLoad) => void;
 
-  constructor(
-    ports: LeaderCommandsPorts,
-    ca: Pick<CaReconciler, 'inquire'> | undefined,
-    takeLoad: (sent: SentLoad) => void,
-  ) {
+  constructor(ports: LeaderCommandsPorts) {
     this.#ports = ports;
-    this.#ca = ca;
-    this.#takeLoad = takeLoad;
   }
 
   subscribe(): Unsubscribe {
@@ -67,7 +61,9 @@ export class LeaderCommands {
     if (refused !== undefined) throw refused;
     const given = { newJoinToken, newUnlockKey, random, nextRun };
     const context = { ...given, now: committer.now(), newId: () => '' };
-    const ca = caCommands.has(name) ? await this.#ca?.inquire(command, body, context) : undefined;
+    const ca = caCommands.has(name)
+      ? await this.#ports.ca?.inquire(command, body, context)
+      : undefined;
     if (name === 'secret.create') await this.#findDriver(body);
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
     const sender = senderIn(body);
@@ -77,7 +73,7 @@ export class LeaderCommands {
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent }),
     );
-    if (name === 'service.load') this.#takeLoad(done.result as SentLoad);
+    if (name === 'service.load') this.#ports.takeLoad(done.result as SentLoad);
     const about = { command: name, id: idOf(body) ?? idOf(done.result), index: done.index };
     report('command', about, 'debug');
     return done;

@@ -98,7 +98,11 @@ export class Leader {
       wake: (name: string) => this.#reconcilers.wake(name),
     };
     const ca = ports.ca && new CaReconciler({ ...shared, ...ports.ca });
-    this.commands = new LeaderCommands(shared, ca, (sent) => this.#autoscaler.takeLoad(sent));
+    this.commands = new LeaderCommands({
+      ...shared,
+      ca,
+      takeLoad: (sent) => this.#autoscaler.takeLoad(sent),
+    });
     this.#logServers = new LogServersReconciler(shared);
     this.#autoscaler = new Autoscaler(shared);
     this.#reconcilers = new Reconcilers({
