@@ -75,7 +75,7 @@ export class ApiRouter {
         passToTask(this.#deps, req, res, target).catch((error: unknown) =>
           this.#fail(req, res, version, error),
         );
-      else passThrough(this.#deps, req, res, target.raw);
+      else passThrough(this.#deps, { req, res, raw: target.raw });
       return;
     }
     if (wantsContinue) res.writeContinue();

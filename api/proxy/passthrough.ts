@@ -1,7 +1,7 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { type EngineClient, isRepeatable } from '../../engine/engine-client.ts';
-import type { Deps } from '../call.ts';
+import type { Deps, RouteCall } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
 import { answerHeaders, hasBody, hasOneLength, requestHeaders } from '../http/headers.ts';
 import { namesNetworks, withClusterIds } from '../networks/network-ids.ts';
@@ -9,17 +9,16 @@ import { sendError } from '../http/reply.ts';
 
 /**
  * Forwards a request to the engine and its answer to the client, streaming both ways: builds, logs, image loads. If either side closes
- * the connection, the other one is closed. `path`: the path that was routed; `body`: the request's body if it was read already.
+ * the connection, the other one is closed. `raw`: the path for the engine; `body`: the request's body if it was read already.
  */
 export function passThrough(
   deps: Pick<Deps, 'engine' | 'identity'>,
-  req: IncomingMessage,
-  res: ServerResponse,
-  path: string,
+  call: Pick<RouteCall, 'req' | 'res' | 'raw'>,
   body?: Buffer,
   mayReuse = true,
-): void {
+): undefined {
   const { engine, identity } = deps;
+  const { req, res, raw: path } = call;
   if (!hasOneLength(req)) {
     sendError(req, res, identity.headers, new HttpError(400, 'ambiguous length of the body'));
     return;
@@ -39,7 +38,7 @@ export function passThrough(
   toEngine.on('error', () => {
     if (res.writableEnded) return;
     // the engine has just closed an idle connection
-    if (toEngine.reusedSocket && !res.headersSent) passThrough(deps, req, res, path, body, false);
+    if (toEngine.reusedSocket && !res.headersSent) passThrough(deps, call, body, false);
     else sendError(req, res, identity.headers, engine.away());
   });
   // the rest of a body that the engine does not read is discarded

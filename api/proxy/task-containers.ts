@@ -98,7 +98,7 @@ export async function passToTask(
   if (res.destroyed) return;
   const { engine, path, nodeId } = place;
   if (nodeId === undefined || !/^[^?]*\/containers\/[^/]+\/exec(?:\?|$)/.test(path))
-    passThrough({ ...deps, engine }, req, res, path, undefined, nodeId === undefined);
+    passThrough({ ...deps, engine }, { req, res, raw: path }, undefined, nodeId === undefined);
   else {
     deps.log('exec_elsewhere', { path: target.path, node: nodeId });
     if (req.headers.expect !== undefined) res.writeContinue();

@@ -23,15 +23,18 @@ export function containerRoutes(deps: Deps): Routes {
   };
 }
 
-async function list(deps: Deps, { req, res, raw }: RouteCall): Promise<RouteReply | undefined> {
+async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
+  const { res, raw } = call;
   const [path = '', query] = raw.split('?');
   const params = new URLSearchParams(query);
   const filters = await withEngineNetworks(deps, params.get('filters') ?? '');
   const wanted = isTask(filters);
   if (wanted === undefined) {
     if (params.has('filters')) params.set('filters', filters);
-    passThrough(deps, req, res, filters === '' ? raw : `${path}?${params.toString()}`);
-    return undefined;
+    return passThrough(
+      deps,
+      filters === '' ? call : { ...call, raw: `${path}?${params.toString()}` },
+    );
   }
   // The engine must not count the containers that are left out here; with a limit it also returns stopped ones.
   const limit = Number(params.get('limit') ?? 0);
@@ -86,17 +89,12 @@ const truth: ReadonlyMap<string, boolean> = new Map([
   ['0', false],
 ]);
 
-async function create(deps: Deps, { req, res, raw, version }: RouteCall): Promise<undefined> {
-  if (deps.swarm.local().state === 'inactive') {
-    passThrough(deps, req, res, raw);
-    return;
-  }
+async function create(deps: Deps, call: RouteCall): Promise<undefined> {
+  const { req, raw, version } = call;
+  if (deps.swarm.local().state === 'inactive') return passThrough(deps, call);
   const body = await readRequestBody(req);
   const networks = await clusterNetworksAmong(deps, networkWords(body));
-  if (networks.length === 0) {
-    passThrough(deps, req, res, raw, body);
-    return;
-  }
+  if (networks.length === 0) return passThrough(deps, call, body);
   requireAttachable(networks, startFailure);
   const json = parseJson(body.toString());
   const name = new URLSearchParams(raw.split('?')[1]).get('name') ?? '';
@@ -112,7 +110,7 @@ async function create(deps: Deps, { req, res, raw, version }: RouteCall): Promis
     });
   const whole =
     place && Buffer.from(JSON.stringify(createContainerBody(json, version, networks, place)));
-  passThrough(deps, req, res, raw, whole ?? body);
+  return passThrough(deps, call, whole ?? body);
 }
 
 /** Docker finds this error when the container starts, and precedes it with these words. */

@@ -4,11 +4,9 @@ import { passThrough } from '../proxy/passthrough.ts';
 
 /** `natswarm deploy` marks the tags of its builds, so that `image prune` can tell them from the user's. */
 export const imageTagRoutes = (deps: Deps): Routes => ({
-  'POST /images/{name}/tag': async ({ req, res, raw, id, query }) => {
-    if (query.get('natswarm-prunable') !== '1') {
-      passThrough(deps, req, res, raw);
-      return undefined;
-    }
+  'POST /images/{name}/tag': async (call) => {
+    const { id, query } = call;
+    if (query.get('natswarm-prunable') !== '1') return passThrough(deps, call);
     const [repo, tag] = [query.get('repo'), query.get('tag') || 'latest'];
     const record = await deps.trackImage(`${repo}:${tag}`);
     await tagImage(deps.engine, id, repo, tag);

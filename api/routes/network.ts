@@ -54,11 +54,8 @@ export function networkRoutes(deps: Deps): Routes {
   /** Outside of a swarm, only the engine has networks. */
   const merged =
     (answer: Answer): Handler =>
-    async (call) => {
-      if (deps.swarm.local().state !== 'inactive') return answer(deps, call);
-      passThrough(deps, call.req, call.res, call.raw);
-      return undefined;
-    };
+    async (call) =>
+      deps.swarm.local().state === 'inactive' ? passThrough(deps, call) : answer(deps, call);
   return {
     'GET /networks': merged(async (_, { query }) => networkActions.list(deps, listRequest(query))),
     'GET /networks/{id}': merged(inspect),
@@ -104,15 +101,14 @@ function shownInList({ isOfCluster, stored, here }: KnownNetwork) {
 }
 
 async function inspect(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const { req, res, raw, id: word, query } = call;
+  const { id: word, query } = call;
   const isVerbose = query.strictFlag('verbose', true);
   const scope = query.get('scope');
   const predefined = scope === 'swarm' ? await predefinedNetwork(deps, word) : undefined;
   if (predefined !== undefined) return ok(predefined);
   const found = (await knownNetworks(deps)).get(word, scope);
   if (found.isOfCluster) return ok(await inspectOfCluster(deps, found, isVerbose));
-  passThrough(deps, req, res, raw);
-  return undefined;
+  return passThrough(deps, call);
 }
 
 /** Networks that every engine has can be used by services: these see them as networks of the cluster. */
@@ -147,9 +143,8 @@ function rowsOf(view: View, id: string): readonly TableRow[] {
 }
 
 async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const { req, res, raw } = call;
-  checkContentType(req);
-  const body = await readRequestBody(req);
+  checkContentType(call.req);
+  const body = await readRequestBody(call.req);
   const fields = fieldsOfBody(body);
   const isForCluster = isOfCluster(fields);
   const { state, manager } = deps.swarm.local();
@@ -163,8 +158,7 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   const isPlugins = typeof driver === 'string' && !engineDrivers.has(driver);
   if (isPlugins && state === 'active' && fields.get('configonly') !== true)
     return createByPlugin(deps, call, driver, body);
-  passThrough(deps, req, res, raw, body);
-  return undefined;
+  return passThrough(deps, call, body);
 }
 
 /** Throws where the cluster has a network with the name of a new one of the engine, or the other way round. */
@@ -272,8 +266,7 @@ function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   const { isOfCluster: isOurs, id } = (await knownNetworks(deps)).get(call.id);
   if (isOurs) return networkActions.remove(deps, call.caller, id, deps.closing);
-  passThrough(deps, call.req, call.res, call.raw);
-  return undefined;
+  return passThrough(deps, call);
 }
 
 async function prune(deps: Deps, { caller, query }: RouteCall): Promise<RouteReply> {
@@ -282,12 +275,10 @@ async function prune(deps: Deps, { caller, query }: RouteCall): Promise<RouteRep
   return ok({ NetworksDeleted: names.length === 0 ? null : names });
 }
 
-async function connect(deps: Deps, { req, res, raw, id, version }: RouteCall): Promise<undefined> {
+async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
+  const { req, id, version } = call;
   const [network] = await clusterNetworksAmong(deps, [id]);
-  if (network === undefined) {
-    passThrough(deps, req, res, raw);
-    return;
-  }
+  if (network === undefined) return passThrough(deps, call);
   requireAttachable([network]);
   const json = await readJson(req);
   const container = await containerIn(deps, json);
@@ -303,8 +294,8 @@ async function connect(deps: Deps, { req, res, raw, id, version }: RouteCall): P
   if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
   const [name = network.name] = Object.keys(place.endpoints);
   const spoken = isBefore(version, firstWithAddresses) ? firstWithAddresses : version;
-  const path = `/v${spoken}/networks/${encodeURIComponent(name)}/connect`;
-  passThrough(deps, req, res, path, Buffer.from(JSON.stringify(connectBody(json, place))));
+  const raw = `/v${spoken}/networks/${encodeURIComponent(name)}/connect`;
+  return passThrough(deps, { ...call, raw }, Buffer.from(JSON.stringify(connectBody(json, place))));
 }
 
 function containerIn({ engine }: Deps, body: unknown): Promise<InspectedContainer> {
@@ -324,19 +315,18 @@ const placeOf = (
 };
 
 /** The engine has other IDs for the cluster's networks. */
-async function disconnect(
-  deps: Deps,
-  { req, res, raw, id, version }: RouteCall,
-): Promise<undefined> {
+async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
+  const { req, id, version } = call;
   const [network] = await clusterNetworksAmong(deps, [id]);
   const { here, more } = network ?? {};
-  const pathOf = (word: string): string => `/v${version}/networks/${word}/disconnect`;
-  if (network === undefined || more === undefined) {
-    passThrough(deps, req, res, here === undefined ? raw : pathOf(here.Id));
-    return;
-  }
+  const to = (word: string): RouteCall => ({
+    ...call,
+    raw: `/v${version}/networks/${word}/disconnect`,
+  });
+  if (network === undefined || more === undefined)
+    return passThrough(deps, here === undefined ? call : to(here.Id));
   // the container is on one of its subnets
   const json = await readJson(req);
   const own = placeOf(await containerIn(deps, json), network) ?? network.name;
-  passThrough(deps, req, res, pathOf(encodeURIComponent(own)), Buffer.from(JSON.stringify(json)));
+  return passThrough(deps, to(encodeURIComponent(own)), Buffer.from(JSON.stringify(json)));
 }

@@ -32,7 +32,7 @@ export async function loginWarnings({ swarm, engine }: Deps, image: string): Pro
  */
 async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   const { swarm, engine } = deps;
-  const { id: image, req, res, raw } = call;
+  const { id: image, res } = call;
   // only managers have the state
   const view = await swarm
     .read()
@@ -43,8 +43,7 @@ async function resolveDigest(deps: Deps, call: RouteCall): Promise<RouteReply | 
     const found = await inspectDistribution(engine, image, registryAuth).catch(() => undefined);
     if (found !== undefined) return ok(found);
   }
-  if (!res.destroyed) passThrough(deps, req, res, raw);
-  return undefined;
+  return res.destroyed ? undefined : passThrough(deps, call);
 }
 
 export const registryRoutes = (deps: Deps): Routes => ({

@@ -39,15 +39,11 @@ const find = (view: View, word: string): ClusterVolume =>
       pick('volume', word, view.list('volume'), ({ spec }) => spec.Name === word),
   );
 
-function pass(deps: Deps, { req, res, raw }: RouteCall, body?: Buffer): undefined {
-  passThrough(deps, req, res, raw, body);
-}
-
 async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   // the engine's volumes do not need a leader
   const view = await deps.swarm.read().catch(errorText);
-  if (typeof view !== 'string' && view.count('volume') === 0) return pass(deps, call);
+  if (typeof view !== 'string' && view.count('volume') === 0) return passThrough(deps, call);
   const found = (await deps.engine.json(call.raw)) as { readonly Volumes?: readonly unknown[] };
   if (typeof view === 'string')
     return ok({ ...found, Warnings: [`cluster volumes are not listed: ${view}`] });
@@ -57,7 +53,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
 }
 
 async function show(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   try {
     return ok(await deps.engine.json(call.raw));
   } catch (error) {
@@ -72,7 +68,7 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   const body = await readRequestBody(call.req);
   const cluster = fieldsOfBody(body).get('clustervolumespec');
   if (swarm.local().state !== 'active' || cluster === undefined || cluster === null)
-    return pass(deps, call, body);
+    return passThrough(deps, call, body);
   const given = { spec: parseJson(body.toString()), apiVersion: call.version, ...call.caller };
   const made = (await swarm.command('volume.create', given)) as { readonly id: string };
   const view = await swarm.read();
@@ -91,12 +87,12 @@ async function update(
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  if (!hasClusterVolumes(deps, call)) return pass(deps, call);
+  if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   const force = call.query.flag('force');
   try {
     // with `force`, a removal does not say whether there was such a volume
     await deps.engine.json(call.raw);
-    return pass(deps, call);
+    return passThrough(deps, call);
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
   }
