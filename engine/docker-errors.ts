@@ -1,5 +1,6 @@
 import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
 import { linesOf } from '../lib/lines.ts';
+import { jsonFrom } from '../lib/parse-json.ts';
 
 /** An error response of the engine, with its own text. */
 export class EngineReply extends EngineError {
@@ -37,13 +38,8 @@ export function engineError(cause: unknown, scope?: AbortSignal): EngineError {
 
 /** Reads an error response. The body is `{"message": …}`, or plain text from a proxy. */
 export function replyError(status: number, body: string): EngineReply {
-  let message = body.trim();
-  try {
-    const parsed = JSON.parse(body) as { readonly message?: unknown };
-    if (typeof parsed.message === 'string') message = parsed.message;
-  } catch {
-    // not JSON: the text itself
-  }
+  const parsed = jsonFrom(body) as { readonly message?: unknown } | null | undefined;
+  const message = typeof parsed?.message === 'string' ? parsed.message : body.trim();
   return new EngineReply(status, message === '' ? `the engine answered ${status}` : message);
 }
 

@@ -19,6 +19,15 @@ export function parseJson(text: string): unknown {
   }
 }
 
+/** Undefined for anything but JSON. There is no error, which could quote the text. */
+export function jsonFrom(text: string | Buffer): unknown {
+  try {
+    return JSON.parse(text.toString());
+  } catch {
+    return undefined;
+  }
+}
+
 function isJsonPrefix(text: string): boolean {
   try {
     JSON.parse(text);

@@ -8,6 +8,7 @@ import type { JoinHandler } from '../../actors/node/manager/ports.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import { jsonFrom } from '../../lib/parse-json.ts';
 import type { Report } from '../../lib/report.ts';
 import { boundConnections } from '../../sockets/connection-limit.ts';
 import { answerJoin } from './join-routes.ts';
@@ -128,10 +129,7 @@ async function bodyOf(req: IncomingMessage): Promise<unknown> {
   const { joinBodyBytesMax } = limits;
   const tooLarge = new Fault('InvalidArgument', 'request too large');
   if (Number(req.headers['content-length'] ?? 0) > joinBodyBytesMax) throw tooLarge;
-  const body = await readAtMost(req, joinBodyBytesMax, tooLarge);
-  try {
-    return JSON.parse(body.toString('utf8'));
-  } catch {
-    throw new Fault('InvalidArgument', 'the request is not JSON');
-  }
+  const body = jsonFrom(await readAtMost(req, joinBodyBytesMax, tooLarge));
+  if (body === undefined) throw new Fault('InvalidArgument', 'the request is not JSON');
+  return body;
 }

@@ -22,6 +22,7 @@ import {
   verifyNodeCertificate,
 } from '../../pki/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
+import { jsonFrom } from '../../lib/parse-json.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as the server. */
@@ -178,12 +179,9 @@ export interface Exchange {
 
 /** Like `exchangeBytes`, for an answer in JSON. */
 export async function exchange(addr: string, options: Exchange): Promise<unknown> {
-  const bytes = await exchangeBytes(addr, options);
-  try {
-    return JSON.parse(bytes.toString('utf8'));
-  } catch {
-    throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable response`);
-  }
+  const answer = jsonFrom(await exchangeBytes(addr, options));
+  if (answer !== undefined) return answer;
+  throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable response`);
 }
 
 /** Sends one request to a manager's join listener. Rejects with its `Fault`, or `Unavailable` if it does not answer. */
@@ -234,12 +232,8 @@ export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> 
 }
 
 function faultFrom(answer: Buffer): Error {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(answer.toString('utf8'));
-  } catch {
-    return new Error('unreadable answer');
-  }
+  const parsed = jsonFrom(answer);
+  if (parsed === undefined) return new Error('unreadable answer');
   const told = wireFaultFrom(plainFields(parsed)?.['error']);
   return told === undefined ? new Fault('Unknown', 'refused') : faultOf(told);
 }

@@ -2,6 +2,7 @@ import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
 import { limits } from '../../domain/limits.ts';
 import { readAtMost } from '../../domain/read-at-most.ts';
+import { jsonFrom } from '../../lib/parse-json.ts';
 
 /** The address of a plugin, as options of its requests. */
 export type PluginAddress = RequestOptions;
@@ -19,8 +20,8 @@ export async function callPlugin(
   const answer = await send(address, method, JSON.stringify(body), scope);
   const tooLarge = new Error(`the response is larger than ${limits.pluginAnswerBytesMax} bytes`);
   const text = (await readAtMost(answer, limits.pluginAnswerBytesMax, tooLarge)).toString();
-  const parsed = parse(text);
-  if (answer.statusCode === 200 && parsed !== undefined) return parsed;
+  const parsed = jsonFrom(text);
+  if (answer.statusCode === 200 && typeof parsed === 'object' && parsed !== null) return parsed;
   const { Err } = (parsed ?? {}) as { readonly Err?: unknown };
   if (typeof Err === 'string' && Err !== '') throw pluginError(Err);
   throw new Error(
@@ -51,14 +52,4 @@ function send(
       .on('error', reject)
       .end(body);
   });
-}
-
-/** Errors of `JSON.parse` contain parts of the text. */
-function parse(text: string): object | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? value : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 import { countWithin, readAs } from '../../bus/wire.ts';
 import { limits } from '../../domain/limits.ts';
+import { jsonFrom } from '../../lib/parse-json.ts';
 
 export const digestPattern = /^sha256:[0-9a-f]{64}$/;
 
@@ -54,12 +55,4 @@ export function manifestFrom(bytes: Buffer): Manifest | undefined {
     layers: isIndex ? [] : read.layers,
     manifests: isIndex ? read.manifests : [],
   };
-}
-
-function jsonFrom(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString());
-  } catch {
-    return undefined;
-  }
 }
