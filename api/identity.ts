@@ -8,35 +8,28 @@ export class EngineIdentity {
   /** Newest API version that both the engine and natswarm's own routes speak. */
   maxVersion = newestVersion;
   minVersion = oldestVersion;
-  #headers: HeaderMap = {
+  /** For every answer of natswarm. */
+  headers: HeaderMap = {
     'Api-Version': newestVersion,
     'Docker-Experimental': 'false',
     Ostype: 'linux',
     Server: 'Docker/28.5.2 (linux)',
   };
-  #builder: HeaderMap = { 'Builder-Version': '2' };
-
-  /** For every answer of natswarm. */
-  get headers(): HeaderMap {
-    return this.#headers;
-  }
   /** In addition, for answers to a ping. */
-  get pingHeaders(): HeaderMap {
-    return this.#builder;
-  }
+  pingHeaders: HeaderMap = { 'Builder-Version': '2' };
 
   learn(headers: IncomingHttpHeaders): void {
     const version = headers['api-version'];
     if (typeof version !== 'string' || !/^[0-9.]+$/.test(version)) return;
     this.maxVersion = isBefore(version, newestVersion) ? version : newestVersion;
-    this.#headers = {
+    this.headers = {
       'Api-Version': this.maxVersion,
       'Docker-Experimental': text(headers['docker-experimental'], 'false'),
       Ostype: text(headers['ostype'], 'linux'),
-      Server: text(headers['server'], this.#headers['Server'] ?? ''),
+      Server: text(headers['server'], this.headers['Server'] ?? ''),
     };
     const builder = headers['builder-version'];
-    this.#builder = typeof builder === 'string' ? { 'Builder-Version': builder } : {};
+    this.pingHeaders = typeof builder === 'string' ? { 'Builder-Version': builder } : {};
   }
 
   /** The engine's own oldest version, from its /version. */

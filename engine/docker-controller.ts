@@ -133,7 +133,8 @@ export class DockerController implements Controller {
 
   start(scope: AbortSignal): Promise<ContainerRun> {
     return this.#traced('start', async () => {
-      if (!this.#isNew && (await this.#look(scope)) === undefined) throw this.#absent();
+      if (!this.#isNew && (await this.#look(scope)) === undefined)
+        throw new NoContainer(containerName(this.#task));
       if (this.#isNew) {
         await this.#hooks.starting(this.#task, scope);
         this.#isNew = false;
@@ -258,7 +259,7 @@ export class DockerController implements Controller {
 
   /** The result of a start; undefined while it has to wait. */
   #started(facts: Facts | undefined): ContainerRun | undefined {
-    if (facts === undefined) throw this.#absent();
+    if (facts === undefined) throw new NoContainer(containerName(this.#task));
     if (facts.isRunning)
       return facts.health === undefined || facts.health === 'healthy'
         ? containerRunOf(facts)
@@ -357,10 +358,6 @@ export class DockerController implements Controller {
     // the caller receives the error; later calls only wait for the end
     this.#pending = work.catch(() => undefined);
     return work;
-  }
-
-  #absent(): EngineError {
-    return new NoContainer(containerName(this.#task));
   }
 }
 

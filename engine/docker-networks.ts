@@ -1,4 +1,3 @@
-import type Docker from 'dockerode';
 import type { NetworkInspectInfo } from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { StandInNetwork, StandInNetworks } from '../actors/agent/ports/networks.ts';
@@ -21,78 +20,64 @@ const option = {
 export function dockerNetworks(socketPath: string, scope: AbortSignal): StandInNetworks {
   const client = new EngineClient(socketPath);
   scope.addEventListener('abort', () => client.close(), { once: true });
-  return new DockerNetworks(client.docker);
+  const { docker } = client;
+  const labelled = (label: string): Promise<readonly NetworkInspectInfo[]> =>
+    docker.listNetworks({ filters: { label: [label] } });
+  return {
+    async list() {
+      const found = await labelled(standInLabel);
+      return found.filter(({ Labels }) => Labels?.[localLabel] === undefined).map(networkOf);
+    },
+
+    async create(network) {
+      try {
+        await docker.createNetwork(asBody(bodyOf(network)));
+      } catch (error) {
+        const isTaken = error instanceof EngineError && /already exists/.test(error.message);
+        if (!isTaken) throw error;
+        await docker.createNetwork(asBody(bodyOf({ ...network, name: network.id })));
+      }
+    },
+
+    async remove(id, isForced) {
+      for (const { Id } of await labelled(`${standInLabel}=${id}`)) {
+        const network = docker.getNetwork(Id);
+        const containers = Object.keys((await network.inspect()).Containers ?? {});
+        if (containers.length > 0 && !isForced) return false;
+        for (const Container of containers) await network.disconnect({ Container, Force: true });
+        await network.remove();
+      }
+      return true;
+    },
+  };
 }
 
-class DockerNetworks implements StandInNetworks {
-  readonly #docker: Docker;
-
-  constructor(docker: Docker) {
-    this.#docker = docker;
-  }
-
-  async list(): Promise<readonly StandInNetwork[]> {
-    return (await this.#found())
-      .filter(({ Labels }) => Labels?.[localLabel] === undefined)
-      .map(networkOf);
-  }
-
-  async create(network: StandInNetwork): Promise<void> {
-    try {
-      await this.#create(network, network.name);
-    } catch (error) {
-      const isTaken = error instanceof EngineError && /already exists/.test(error.message);
-      if (!isTaken) throw error;
-      await this.#create(network, network.id);
-    }
-  }
-
-  async remove(id: string, isForced: boolean): Promise<boolean> {
-    for (const { Id } of await this.#found(id)) {
-      const network = this.#docker.getNetwork(Id);
-      const containers = Object.keys((await network.inspect()).Containers ?? {});
-      if (containers.length > 0 && !isForced) return false;
-      for (const Container of containers) await network.disconnect({ Container, Force: true });
-      await network.remove();
-    }
-    return true;
-  }
-
-  #found(id?: string): Promise<readonly NetworkInspectInfo[]> {
-    const label = id === undefined ? standInLabel : `${standInLabel}=${id}`;
-    return this.#docker.listNetworks({ filters: { label: [label] } });
-  }
-
-  async #create(
-    { id, subnet, gateway, ipv6, bridge, mtu, isInternal, isAttachable }: StandInNetwork,
-    name: string,
-  ): Promise<void> {
-    const body = {
-      Name: name,
-      Driver: 'bridge',
-      Internal: isInternal,
-      Attachable: isAttachable,
-      Labels: { [standInLabel]: id },
-      Options: {
-        [option.bridge]: bridge,
-        [option.mtu]: String(mtu),
-        [option.isBare]: 'true',
-        [option.gateway]: 'nat-unprotected',
-        ...(ipv6 && { [option.gatewayIpv6]: 'nat-unprotected' }),
-        [option.icc]: 'true',
-        [option.masquerade]: 'true',
-      },
-      ...(ipv6 && { EnableIPv6: true }),
-      IPAM: {
-        Driver: 'default',
-        Config: [
-          { Subnet: subnet, Gateway: gateway },
-          ...(ipv6 ? [{ Subnet: ipv6.subnet, Gateway: ipv6.gateway }] : []),
-        ],
-      },
-    };
-    await this.#docker.createNetwork(asBody(body));
-  }
+function bodyOf(network: StandInNetwork): object {
+  const { id, name, subnet, gateway, ipv6, bridge, mtu, isInternal, isAttachable } = network;
+  return {
+    Name: name,
+    Driver: 'bridge',
+    Internal: isInternal,
+    Attachable: isAttachable,
+    Labels: { [standInLabel]: id },
+    Options: {
+      [option.bridge]: bridge,
+      [option.mtu]: String(mtu),
+      [option.isBare]: 'true',
+      [option.gateway]: 'nat-unprotected',
+      ...(ipv6 && { [option.gatewayIpv6]: 'nat-unprotected' }),
+      [option.icc]: 'true',
+      [option.masquerade]: 'true',
+    },
+    ...(ipv6 && { EnableIPv6: true }),
+    IPAM: {
+      Driver: 'default',
+      Config: [
+        { Subnet: subnet, Gateway: gateway },
+        ...(ipv6 ? [{ Subnet: ipv6.subnet, Gateway: ipv6.gateway }] : []),
+      ],
+    },
+  };
 }
 
 function networkOf({

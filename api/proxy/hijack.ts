@@ -91,7 +91,7 @@ function hijack(
     else writeError(client, error);
     isAnswered = true;
   };
-  const input = new ClientInput(client, toEngine, bodyOf(req), refuse);
+  const input = clientInput(client, toEngine, bodyOf(req), refuse);
   client.on('close', () => toEngine.destroy());
   toEngine.on('error', () => refuse(engine.away()));
   toEngine.on('upgrade', (answer, socket, first) => {
@@ -107,8 +107,9 @@ function hijack(
   toEngine.on('response', (answer) => {
     isAnswered = true;
     writeHead(client, answer, isRawStream(answer) ? [] : ['Connection', 'close']);
-    if (isRawStream(answer)) joinAnswer(client, answer, input.release());
-    else relayAnswer(client, answer, input);
+    const rest = input.release();
+    if (isRawStream(answer)) joinAnswer(client, answer, rest);
+    else relayAnswer(client, answer);
   });
   toEngine.flushHeaders();
   if (req.headers.expect !== undefined) client.write('HTTP/1.1 100 Continue\r\n\r\n');
@@ -116,57 +117,45 @@ function hijack(
 }
 
 /** Sends the body, and bytes behind it only once the engine takes over: no second request can be smuggled. */
-class ClientInput {
-  readonly #client: Socket;
-  readonly #toEngine: ClientRequest;
-  readonly #body: BodyReader;
-  readonly #refuse: (error: unknown) => void;
-  #rest: Buffer = Buffer.alloc(0);
-
-  constructor(
-    client: Socket,
-    toEngine: ClientRequest,
-    body: BodyReader,
-    refuse: (error: unknown) => void,
-  ) {
-    this.#client = client;
-    this.#toEngine = toEngine;
-    this.#body = body;
-    this.#refuse = refuse;
-  }
-
-  start(head: Buffer): void {
-    this.#client.on('data', this.#onData).on('end', this.#onEnd);
-    this.#toEngine.on('drain', this.#onDrain);
-    this.#onData(head);
-  }
-
-  readonly #onDrain = (): void => {
-    if (!this.#body.isDone) this.#client.resume();
+function clientInput(
+  client: Socket,
+  toEngine: ClientRequest,
+  body: BodyReader,
+  refuse: (error: unknown) => void,
+) {
+  let rest: Buffer = Buffer.alloc(0);
+  const onDrain = (): void => {
+    if (!body.isDone) client.resume();
   };
-  readonly #onData = (data: Buffer): void => {
+  const onData = (data: Buffer): void => {
     try {
-      const { body, rest } = this.#body.read(data);
-      this.#rest = Buffer.concat([this.#rest, rest]);
-      for (const piece of body) if (!this.#toEngine.write(piece)) this.#client.pause();
+      const read = body.read(data);
+      rest = Buffer.concat([rest, read.rest]);
+      for (const piece of read.body) if (!toEngine.write(piece)) client.pause();
     } catch (error) {
-      this.#refuse(error);
+      refuse(error);
       return;
     }
-    if (!this.#body.isDone) return;
-    this.#client.pause();
-    if (!this.#toEngine.writableEnded) this.#toEngine.end();
+    if (!body.isDone) return;
+    client.pause();
+    if (!toEngine.writableEnded) toEngine.end();
   };
-  readonly #onEnd = (): void => {
-    if (!this.#body.isDone) this.#client.destroy();
+  const onEnd = (): void => {
+    if (!body.isDone) client.destroy();
   };
-
-  /** Stops reading a body and returns the bytes behind it. */
-  release(): Buffer {
-    this.#client.off('data', this.#onData).off('end', this.#onEnd);
-    this.#toEngine.off('drain', this.#onDrain);
-    return this.#rest;
-  }
+  return {
+    start(head: Buffer): void {
+      client.on('data', onData).on('end', onEnd);
+      toEngine.on('drain', onDrain);
+      onData(head);
+    },
+    /** Stops reading a body and returns the bytes behind it. */
+    release(): Buffer {
+      client.off('data', onData).off('end', onEnd);
+      toEngine.off('drain', onDrain);
+      return rest;
+    },
+  };
 }
 
 /** Without an `Upgrade` header the engine answers 200 and raw bytes until the end of the connection. */
@@ -220,8 +209,7 @@ function joinAnswer(client: Socket, answer: IncomingMessage, input: Buffer): voi
 }
 
 /** An ordinary answer. The connection cannot carry another request, so it ends with the answer. */
-function relayAnswer(client: Socket, answer: IncomingMessage, input: ClientInput): void {
-  input.release();
+function relayAnswer(client: Socket, answer: IncomingMessage): void {
   client.resume();
   answer.on('error', () => client.destroy());
   answer.pipe(client);
