@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net';
 import type { ByteStream } from '../actors/byte-stream.ts';
 import type { TaskPort } from '../bus/tunnel-bodies.ts';
 import { taskPlace } from '../engine/engine-facts.ts';
+import { writeTo } from '../storage/volumes/programs.ts';
 
 /** Connects to a port of a task of this machine, or else to its engine. */
 export async function connectHere(
@@ -21,10 +22,7 @@ export async function connectHere(
 
 export const byteStreamOf = (socket: Socket): ByteStream => ({
   incoming: socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>,
-  write: (data) =>
-    new Promise((resolve, reject) => {
-      socket.write(data, (error) => (error == null ? resolve() : reject(error)));
-    }),
+  write: (data) => writeTo(socket, data),
   end: () =>
     new Promise((resolve) => {
       socket.end(resolve);

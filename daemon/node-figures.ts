@@ -1,5 +1,6 @@
 import type { NodeFigures } from '../api/metrics/ports.ts';
 import { renewBy } from '../domain/ca/renewal.ts';
+import { compact } from '../domain/spec/compact.ts';
 import type { CertificateTimes } from '../domain/troubles/trouble.ts';
 import { readCertificate } from '../pki/mod.ts';
 import { readings } from '../lib/readings.ts';
@@ -13,10 +14,7 @@ export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<N
   const leaderChanges = await readings.leaderChanges.now();
   const busConnections = await readings.busConnections.now();
   return {
-    ...(disk && { disk }),
-    ...(certificates && { certificates }),
-    ...(leaderChanges !== undefined && { leaderChanges }),
-    ...(busConnections !== undefined && { busConnections }),
+    ...compact({ disk, certificates, leaderChanges, busConnections }),
     queues: {
       commands: (await readings.commandsQueued.now()) ?? 0,
       statuses: (await readings.statusesQueued.now()) ?? 0,

@@ -10,6 +10,7 @@ import { parseTraceParent, setGlobalErrorHandler } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
 import { BasicTracerProvider, BatchSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { errorText } from '../domain/errors.ts';
 import type { SpanFields, SpanSource } from '../lib/tracer.ts';
 
 export interface ExporterOptions {
@@ -60,7 +61,10 @@ export function spanExporter(options: ExporterOptions): SpanSource & { stop(): P
         traceparent: traceparentOf(span.spanContext()),
         end(error) {
           if (error !== undefined)
-            span.setStatus({ code: SpanStatusCode.ERROR, message: textOf(error) });
+            span.setStatus({
+              code: SpanStatusCode.ERROR,
+              message: errorText(error).slice(0, textMax),
+            });
           span.end();
         },
       };
@@ -68,6 +72,3 @@ export function spanExporter(options: ExporterOptions): SpanSource & { stop(): P
     stop: () => Promise.race([provider.shutdown().catch(onError), sleep(stopMs)]),
   };
 }
-
-const textOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).slice(0, textMax);

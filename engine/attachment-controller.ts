@@ -16,6 +16,7 @@ import { attachmentLabel } from '../domain/network/stand-in.ts';
 import { localNetworks } from '../domain/spec/networks.ts';
 import { backoffMs } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
+import { createdOf } from './docker-facts.ts';
 
 interface Place {
   readonly id: string;
@@ -68,7 +69,7 @@ export class AttachmentController implements Controller {
     // short at first, or a container that comes and goes quickly would be missed
     for (let looks = 1; this.#engine.clock.now() < end; looks++) {
       const [place] = await this.#places(scope);
-      if (place !== undefined) return runOf(place).container;
+      if (place !== undefined) return createdOf(place.id);
       await this.#pause(scope, backoffMs({ firstMs: 100, maxMs: lookMs }, looks));
     }
     throw new EngineError('no container uses the address', false);
@@ -82,10 +83,10 @@ export class AttachmentController implements Controller {
   }
 
   async wait(scope: AbortSignal): Promise<ContainerExit> {
-    for (let last: Place = { id: '', network: '' }; ; await this.#pause(scope)) {
+    for (let lastId = ''; ; await this.#pause(scope)) {
       const [place] = await this.#places(scope);
-      if (place === undefined) return { container: runOf(last).container };
-      last = place;
+      if (place === undefined) return { container: createdOf(lastId) };
+      lastId = place.id;
     }
   }
 
@@ -97,7 +98,7 @@ export class AttachmentController implements Controller {
       await this.#engine.docker
         .getNetwork(encodeURIComponent(network))
         .disconnect({ Container, Force: true, abortSignal: scope });
-    return places[0] && { container: runOf(places[0]).container };
+    return places[0] && { container: createdOf(places[0].id) };
   }
 
   async remove(scope: AbortSignal): Promise<void> {
@@ -127,7 +128,4 @@ export class AttachmentController implements Controller {
   }
 }
 
-const runOf = ({ id }: Place): ContainerRun => ({
-  container: { id, pid: 0, exitCode: 0 },
-  ports: [],
-});
+const runOf = ({ id }: Place): ContainerRun => ({ container: createdOf(id), ports: [] });

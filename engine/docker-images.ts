@@ -1,6 +1,7 @@
 import type Docker from 'dockerode';
 import { abortedError, EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
+import { setNewest } from '../domain/maps.ts';
 import { registryOf } from '../domain/spec/image.ts';
 import { within } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -120,7 +121,7 @@ export class Images {
       if (this.#flights.get(key) === flight) this.#flights.delete(key);
       // `retryable`: the engine was away, or all callers left; neither concerns the registry
       if (failure?.retryable === true) return ended;
-      putBounded(this.#outcomes, key, ended, limits.pullsRememberedMax);
+      setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
       if (failure !== undefined)
         this.#options.report('image_not_pulled', { image, error: failure.message });
       this.#judge(registry, attempt.isSilent === true);
@@ -147,7 +148,7 @@ export class Images {
     const { clock, registryRetryMs, report } = this.#options;
     if (!this.#isSilent(registry))
       report('registry_silent', { registry, retryMs: registryRetryMs });
-    putBounded(this.#silentSince, registry, clock.now(), limits.registriesRememberedMax);
+    setNewest(this.#silentSince, registry, clock.now(), limits.registriesRememberedMax);
     for (const flight of this.#flights.values()) if (flight.registry === registry) flight.hurry();
   }
 
@@ -211,14 +212,6 @@ export class Images {
       return false;
     }
   }
-}
-
-/** The last one put is the last one forgotten. */
-function putBounded<V>(map: Map<string, V>, key: string, value: V, max: number): void {
-  map.delete(key);
-  map.set(key, value);
-  const oldest = map.keys().next().value;
-  if (map.size > max && oldest !== undefined) map.delete(oldest);
 }
 
 const keyOf = (image: string, auth: string | undefined): string => `${image} ${auth ?? ''}`;

@@ -13,6 +13,7 @@ import type { PluginSpec } from '../domain/model/plugin.ts';
 import { KeyedQueue } from '../lib/async.ts';
 import { type Clock, pause } from '../lib/clock.ts';
 import { ifAbsent, progressError } from './docker-errors.ts';
+import { createdOf } from './docker-facts.ts';
 import type { EngineClient } from './engine-client.ts';
 
 interface Plugin {
@@ -220,7 +221,4 @@ export class PluginController implements Controller {
   }
 }
 
-const runOf = ({ Id }: Plugin): ContainerRun => ({
-  container: { id: Id, pid: 0, exitCode: 0 },
-  ports: [],
-});
+const runOf = ({ Id }: Plugin): ContainerRun => ({ container: createdOf(Id), ports: [] });

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { opendir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDataId } from '../domain/spec/volume-labels.ts';
+import { ifMissing } from '../lib/missing.ts';
 
 /*
  * Notes in a volume's directory, beside `_data`: containers do not see them, and the engine deletes them with the volume. Each is the
@@ -16,10 +17,7 @@ export const besideData = ({ Mountpoint }: Mounted, name: string): string =>
 const codeOf = (error: unknown): unknown => (error as NodeJS.ErrnoException).code;
 
 export const readNote = (volume: Mounted, name: string): Promise<string | undefined> =>
-  readlink(besideData(volume, name)).catch((error: unknown) => {
-    if (codeOf(error) !== 'ENOENT') throw error;
-    return undefined;
-  });
+  readlink(besideData(volume, name)).catch(ifMissing(undefined));
 
 /** @param text undefined removes the note */
 export async function writeNote(

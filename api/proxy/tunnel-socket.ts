@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { ByteStream } from '../../actors/byte-stream.ts';
 import { limits } from '../../domain/limits.ts';
@@ -34,13 +35,13 @@ export async function tunnelSocket(dir: string, tunnel: ByteStream): Promise<str
 /** Forwards both ways until both have ended. A failure ends both. */
 export function joinTo(client: Socket, tunnel: ByteStream): void {
   client.on('error', () => client.destroy()).on('close', () => tunnel.close());
-  Promise.all([send(client, tunnel), pipeline(tunnel.incoming, client)]).catch(() =>
+  Promise.all([sendAll(client, tunnel), pipeline(tunnel.incoming, client)]).catch(() =>
     client.destroy(),
   );
 }
 
-async function send(client: Socket, tunnel: ByteStream): Promise<void> {
-  const incoming = client.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
+export async function sendAll(from: Readable, tunnel: ByteStream): Promise<void> {
+  const incoming = from.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   for await (const data of incoming) await tunnel.write(data);
   await tunnel.end();
 }

@@ -88,7 +88,11 @@ function matches(filters: Filters, { id, spec, description: stored }: Node): boo
 }
 
 /** The values of a filter with fixed choices; undefined if it is not used. */
-function chosen(filters: Filters, key: string, known: readonly string[]): string[] | undefined {
+export function chosen(
+  filters: Filters,
+  key: string,
+  known: readonly string[],
+): string[] | undefined {
   const values = filters.get(key).filter((value) => value !== '');
   const unknown = values.find((value) => !known.includes(value.toLowerCase()));
   if (unknown !== undefined) throw new HttpError(500, `Invalid ${key} filter: '${unknown}'`);

@@ -7,11 +7,11 @@ import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
 import type { Deps, ObjectActions, Routes } from '../call.ts';
 import { listRequest, ok, okObjects } from '../call.ts';
-import { HttpError } from '../http/errors.ts';
 import type { Filters } from '../http/filters.ts';
 import { fullTaskName, getNode, getService, getTask } from '../resolve.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 import { taskView } from '../view/task.ts';
+import { chosen } from './node.ts';
 
 export function taskRoutes(deps: Deps): Routes {
   return {
@@ -54,25 +54,17 @@ function* candidates(filters: Filters, view: View): Iterable<Task> {
 function matcher(filters: Filters, view: View): (task: Task) => boolean {
   const services = new Set(filters.get('service').map((word) => getService(view, word).id));
   const nodes = new Set(filters.get('node').map((word) => getNode(view, word).id));
-  const states = desiredStates(filters);
+  const states = chosen(filters, 'desired-state', taskStates);
   const isDirty = filters.get('_up-to-date').length > 0 ? dirtyCheck(view) : undefined;
   return (task) =>
     (services.size === 0 || services.has(task.serviceId)) &&
     (nodes.size === 0 || nodes.has(task.nodeId)) &&
-    (states.size === 0 || states.has(task.desired)) &&
+    (states === undefined || states.includes(task.desired)) &&
     filters.runtime(task.spec) &&
     filters.prefix('id', task.id) &&
     filters.prefix('name', fullTaskName(task)) &&
     filters.labels('label', fieldsOrNone(task.serviceLabels) as Labels) &&
     !(isDirty?.(task) ?? false);
-}
-
-function desiredStates(filters: Filters): ReadonlySet<string> {
-  const values = filters.get('desired-state').filter((value) => value !== '');
-  const known: readonly string[] = taskStates;
-  const unknown = values.find((value) => !known.includes(value.toLowerCase()));
-  if (unknown !== undefined) throw new HttpError(500, `Invalid desired-state filter: '${unknown}'`);
-  return new Set(values.map((value) => value.toLowerCase()));
 }
 
 /** Tasks of a removed service are not up to date either. */

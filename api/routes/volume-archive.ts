@@ -11,6 +11,7 @@ import { HttpError } from '../../lib/http-error.ts';
 import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';
 import { responseOf } from '../operations/handler.ts';
 import { nodeOfVolume } from '../operations/volume.ts';
+import { sendAll } from '../proxy/tunnel-socket.ts';
 
 /** A local volume as a tar stream. */
 export const volumeArchiveRoutes = (deps: Deps): Routes => ({
@@ -53,11 +54,6 @@ async function importArchive(
       (await swarm.tunnel(transfer.to, { volume: id, use: 'import' }).catch(() => undefined));
     if (!tunnel) continue;
     req.socket.once('close', () => tunnel.close());
-    const send = async (): Promise<void> => {
-      for await (const data of req.iterator({ destroyOnReturn: false }))
-        await tunnel.write(data as Buffer);
-      await tunnel.end();
-    };
     const sent = new AbortController();
     // a target that has lost power does not close the tunnel
     const watch = async (): Promise<void> => {
@@ -67,7 +63,10 @@ async function importArchive(
       )
         await pause(systemClock, 500, sent.signal);
     };
-    await Promise.race([Promise.allSettled([send()]), watch().catch(() => aborted(sent.signal))]);
+    await Promise.race([
+      Promise.allSettled([sendAll(req, tunnel)]),
+      watch().catch(() => aborted(sent.signal)),
+    ]);
     sent.abort();
     tunnel.close();
     break;

@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Blob } from './blob.ts';
+import { refuse } from './image-listener.ts';
 import type { Manifest } from './manifest.ts';
 
 /** What the engine reads. Rejections end the engine's pull. */
@@ -61,11 +62,11 @@ async function answer(
   }
   const [, of, kind, digest = ''] =
     /^\/v2\/([^/]+)\/(manifests|blobs)\/(sha256:[0-9a-f]{64})$/.exec(req.url ?? '') ?? [];
-  if (of !== name) return refuse(res);
+  if (of !== name) return refuse(res, 404);
   const manifest = await content.manifest(digest);
   if (manifest !== undefined) return sendManifest(manifest, req, res);
   const blob = kind === 'blobs' ? await content.layer(digest) : undefined;
-  if (blob === undefined) return refuse(res);
+  if (blob === undefined) return refuse(res, 404);
   await sendBlob(blob, content, req, res);
 }
 
@@ -106,9 +107,4 @@ async function sendBlob(
   const highWaterMark = limits.imageReadBytes;
   if (start < blob.size) await pipeline(createReadStream(blob.file, { start, highWaterMark }), res);
   else res.end();
-}
-
-function refuse(res: ServerResponse): void {
-  res.writeHead(404, { 'content-length': 0 });
-  res.end();
 }

@@ -208,7 +208,7 @@ async function soon<T>(work: Promise<T>): Promise<T | undefined> {
   return Promise.race([work, late]).finally(() => end.abort());
 }
 
-function refuse(res: ServerResponse, status: number): void {
+export function refuse(res: ServerResponse, status: number): void {
   res.writeHead(status, { 'content-length': 0 });
   res.end();
 }

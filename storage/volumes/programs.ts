@@ -60,11 +60,12 @@ export function launch(
   return { stdin: child.stdin, stdout, channel: child.stdio[3] as Socket, done };
 }
 
-export async function outputOf(
+export const outputOf = async (
   command: readonly string[],
   options: LaunchOptions,
-): Promise<string> {
-  const { stdin, stdout, done } = launch(command, options);
+): Promise<string> => readOutput(launch(command, options));
+
+export async function readOutput({ stdin, stdout, done }: Launched): Promise<string> {
   stdin.end();
   return (await Promise.all([text(stdout), done]))[0];
 }

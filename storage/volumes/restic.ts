@@ -1,7 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { text } from 'node:stream/consumers';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
@@ -16,7 +15,7 @@ import {
   type StoredSnapshot,
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
-import { launch, type Launched, type LaunchOptions, withPrograms } from './programs.ts';
+import { launch, type Launched, type LaunchOptions, readOutput, withPrograms } from './programs.ts';
 import {
   type Access,
   attributeRefused,
@@ -262,14 +261,9 @@ export class Repository {
     scope: AbortSignal,
     options: Partial<LaunchOptions> = {},
   ): Promise<string> {
-    return withPrograms(scope, async (own) => {
-      const { stdin, stdout, done } = this.#launch(['--quiet', ...args], {
-        ...options,
-        scope: own,
-      });
-      stdin.end();
-      return (await Promise.all([text(stdout), done]))[0];
-    });
+    return withPrograms(scope, (own) =>
+      readOutput(this.#launch(['--quiet', ...args], { ...options, scope: own })),
+    );
   }
 
   #launch(args: readonly string[], options: LaunchOptions): Launched {
