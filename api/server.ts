@@ -10,7 +10,6 @@ import { EngineIdentity } from './identity.ts';
 import { asLastKnown, LastState } from './last-state.ts';
 import { listenUnix, type SocketOptions, socketPathOf } from './listeners/listen.ts';
 import type { MetricsPorts } from './metrics/ports.ts';
-import type { TraceRequest, TrackImage, UserOf } from './ports.ts';
 import { Readers } from './http/readers.ts';
 import { createRelay } from './listeners/relay.ts';
 import { ApiRouter } from './router.ts';
@@ -37,16 +36,11 @@ import { Turns } from './turns.ts';
 import type { ReadTlsInfo } from './view/cluster.ts';
 
 export interface ApiOptions
-  extends Pick<Deps, 'swarm' | 'runDir' | 'signClient' | 'wallNow' | 'log'> {
+  extends Pick<Deps, 'swarm' | 'runDir' | 'signClient' | 'wallNow' | 'log'>,
+    Partial<Pick<Deps, 'userOf' | 'trackImage' | 'trace' | 'open'>> {
   readonly engineSocket: string;
   readonly tlsInfo: ReadTlsInfo;
-  readonly userOf?: UserOf;
-  readonly trackImage?: TrackImage;
   readonly metrics?: MetricsPorts;
-  /** Without it no request is traced. */
-  readonly trace?: TraceRequest;
-  /** Addresses where the API is served over TCP without certificates, for its warning. */
-  readonly open?: readonly string[];
   /** Limit of connections, for each socket. */
   readonly connectionsMax?: number;
 }
@@ -145,9 +139,7 @@ const readsOf = (deps: Deps): Routes => ({
 function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
   return {
     ...swarmRoutes(deps),
-    ...nodeRoutes(deps),
-    ...serviceRoutes(deps),
-    ...taskRoutes(deps),
+    ...readsOf(deps),
     ...logRoutes(deps),
     ...stateLogRoutes(deps),
     ...treeRoutes(deps),
@@ -157,8 +149,6 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...(metrics && metricsRoutes(deps, metrics)),
     ...networkRoutes(deps),
     ...containerRoutes(deps),
-    ...dependencyRoutes(deps, 'secret'),
-    ...dependencyRoutes(deps, 'config'),
     ...forwardRoutes(deps),
     ...volumeRoutes(deps),
     ...volumeArchiveRoutes(deps),

@@ -14,10 +14,12 @@ const patienceMs = { offer: 3_000, enroll: 20_000, checkpoint: 300_000 } as cons
  * @param own the node's certificate, key and roots
  */
 export function managerClient(own: () => BusTls): ManagerClient {
-  const ask = (addr: string, path: string, how: Pick<Exchange, 'signal' | 'limitMs' | 'body'>) => {
+  const asMember = (how: Exchange): Exchange => {
     const identity = own();
-    return exchange(addr, { ...how, path, root: identity.ca, identity });
+    return { ...how, root: identity.ca, identity };
   };
+  const ask = (addr: string, path: string, how: Omit<Exchange, 'path'>) =>
+    exchange(addr, asMember({ ...how, path }));
   return {
     offer: async (addr, signal) =>
       (await ask(addr, '/v1/manager', { signal, limitMs: patienceMs.offer })) as LogOffer,
@@ -33,17 +35,9 @@ export function managerClient(own: () => BusTls): ManagerClient {
       return answer;
     },
     checkpoint: async (addr, generation, signal) => {
-      const identity = own();
-      return unpackCheckpoint(
-        await exchangeBytes(addr, {
-          path: `/v1/manager/checkpoint/${generation}`,
-          root: identity.ca,
-          identity,
-          signal,
-          limitMs: patienceMs.checkpoint,
-          bytesMax: limits.checkpointBytesMax,
-        }),
-      );
+      const path = `/v1/manager/checkpoint/${generation}`;
+      const bounds = { limitMs: patienceMs.checkpoint, bytesMax: limits.checkpointBytesMax };
+      return unpackCheckpoint(await exchangeBytes(addr, asMember({ path, signal, ...bounds })));
     },
   };
 }

@@ -6,9 +6,7 @@ import type {
   ImageProgress,
   LocatedImage,
 } from '../../actors/agent/ports/images.ts';
-import type { EngineClient } from '../../engine/engine-client.ts';
 import type { CleanupAsk, ImageList, ImageNamesReply } from '../../bus/image-bodies.ts';
-import type { BusTls } from '../../bus/nats/dialer.ts';
 import {
   type ImageOffer,
   type ImageSource,
@@ -20,9 +18,7 @@ import { limits } from '../../domain/limits.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { within } from '../../lib/async.ts';
 import { systemClock } from '../../lib/clock.ts';
-import type { Report } from '../../lib/report.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
-import type { BlobStore } from './blob-store.ts';
 import type { ImageCleanup } from './cleanup.ts';
 import {
   createdAtOf,
@@ -34,22 +30,15 @@ import {
   variantsOf,
 } from '../../engine/engine-images.ts';
 import { ExportedImage } from './exported-image.ts';
-import { ImageFetch } from './fetch-image.ts';
+import { type FetchPorts, ImageFetch } from './fetch-image.ts';
 import type { SharedImage } from './image-listener.ts';
-import type { MemberOf } from './member.ts';
 import { type PackedImage, packImage } from './pack-image.ts';
-import { ImagePeers } from './peers.ts';
+import { ImagePeers, type ImagePeersOptions } from './peers.ts';
 
-export interface ImageExchangeOptions {
-  readonly engine: Pick<EngineClient, 'send' | 'open'>;
-  readonly store: BlobStore;
+export interface ImageExchangeOptions extends FetchPorts, Omit<ImagePeersOptions, 'sources'> {
   readonly cleanup: Pick<ImageCleanup, 'record' | 'removable' | 'remove'>;
   /** Where this node serves images; undefined while it does not. */
   readonly port: () => number | undefined;
-  readonly nodeId: string;
-  readonly tls: () => BusTls;
-  readonly memberOf: MemberOf;
-  readonly report: Report;
   readonly scope: AbortSignal;
 }
 
@@ -212,7 +201,6 @@ export class EngineImages implements ImageExchange {
     sources: () => Promise<readonly ImageSource[]>,
     isForced: boolean,
   ): Transfer {
-    const { nodeId, tls, memberOf, report } = this.#options;
     const end = new AbortController();
     const scope = firstToEnd([this.#options.scope, end.signal]);
     // each chunk waits for its end, too
@@ -223,11 +211,8 @@ export class EngineImages implements ImageExchange {
     };
     const isSame = ({ key }: ImageSource): boolean => key === offer.key;
     const peers = new ImagePeers({
+      ...this.#options,
       sources: async () => (await sources()).filter(isSame),
-      nodeId,
-      tls,
-      memberOf,
-      report,
     });
     const fetch = new ImageFetch(this.#options, peers, onProgress, scope);
     const done = this.#bring(image, fetch, peers, isForced).finally(() =>
