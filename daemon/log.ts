@@ -8,6 +8,16 @@ import { logOutput } from './log-output.ts';
 
 export type { Logger };
 
+const secretFields = [
+  'token',
+  'joinToken',
+  'unlockKey',
+  'key',
+  'password',
+  'registryAuth',
+  'serviceAuth',
+];
+
 /** Writes JSON lines, by default to stdout. Fields that could hold secrets are redacted. */
 export function createLogger(level: string, destination: DestinationStream = logOutput()): Logger {
   const options: LoggerOptions = {
@@ -17,25 +27,7 @@ export function createLogger(level: string, destination: DestinationStream = log
     // the log contains names and addresses of unauthenticated clients, and the output of nats-server
     hooks: { streamWrite: printableJson },
     formatters: { level: (label) => ({ level: label }) },
-    redact: {
-      paths: [
-        'token',
-        'joinToken',
-        'unlockKey',
-        'key',
-        'password',
-        'registryAuth',
-        'serviceAuth',
-        '*.token',
-        '*.joinToken',
-        '*.unlockKey',
-        '*.key',
-        '*.password',
-        '*.registryAuth',
-        '*.serviceAuth',
-      ],
-      censor: '[redacted]',
-    },
+    redact: { paths: secretFields.flatMap((name) => [name, `*.${name}`]), censor: '[redacted]' },
   };
   return pino(options, destination);
 }

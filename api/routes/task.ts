@@ -52,12 +52,10 @@ function* candidates(filters: Filters, view: View): Iterable<Task> {
 }
 
 function matcher(filters: Filters, view: View): (task: Task) => boolean {
-  const services = new Set(filters.get('service').map((word) => getService(view, word).id));
   const nodes = new Set(filters.get('node').map((word) => getNode(view, word).id));
   const states = chosen(filters, 'desired-state', taskStates);
   const isDirty = filters.get('_up-to-date').length > 0 ? dirtyCheck(view) : undefined;
   return (task) =>
-    (services.size === 0 || services.has(task.serviceId)) &&
     (nodes.size === 0 || nodes.has(task.nodeId)) &&
     (states === undefined || states.includes(task.desired)) &&
     filters.runtime(task.spec) &&

@@ -95,8 +95,15 @@ export async function movedAddresses(
   if (advertisesOwn !== true) return undefined;
   const back = earlier.findIndex((host) => isLocal(host, interfaces));
   if (back === -1 && isLocal(advertiseHost, interfaces)) return undefined;
-  const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined =>
-    localHost(specified, advertisePort, interfaces, subnets);
+  const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined => {
+    try {
+      const { host } = resolveAdvertise(specified, advertisePort, interfaces, subnets);
+      return isLocal(host, interfaces) ? host : undefined;
+    } catch {
+      // there is none, or more than one
+      return undefined;
+    }
+  };
   const names = [advertiseAddr, named].filter((name) => name !== '');
   // only the engine knows its ranges: the check is repeated
   const only = (): Promise<string | undefined> =>
@@ -120,21 +127,6 @@ export async function movedAddresses(
       back === -1 ? [...earlier, advertiseHost].slice(-beforeMax) : earlier.slice(0, back),
     ...(dataAddr !== undefined && { dataAddr }),
   };
-}
-
-function localHost(
-  specified: string,
-  port: string,
-  interfaces: Interfaces,
-  engineSubnets: readonly string[],
-): string | undefined {
-  try {
-    const { host } = resolveAdvertise(specified, port, interfaces, engineSubnets);
-    return isLocal(host, interfaces) ? host : undefined;
-  } catch {
-    // there is none, or more than one
-    return undefined;
-  }
 }
 
 /** A node that listens on one address only is reachable there only. One that is not this machine's is forwarded. */
