@@ -11,9 +11,11 @@ import {
   devicesOf,
   isPrivileged,
 } from '../domain/spec/access-labels.ts';
+import type { TypeOf } from '../domain/spec/decode.ts';
 import { usableDns } from '../domain/spec/dns.ts';
 import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
+import type { containerType } from '../domain/spec/task-types.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 
@@ -261,29 +263,20 @@ const extraHosts = (spec: ContainerSpec): readonly string[] | undefined =>
     name === undefined ? [] : [`${name}:${ip}`],
   );
 
-interface Privileges {
-  readonly SELinuxContext?: {
-    readonly Disable?: boolean;
-    readonly User?: string;
-    readonly Role?: string;
-    readonly Type?: string;
-    readonly Level?: string;
-  } | null;
-  /** `Profile` is base64. */
-  readonly Seccomp?: { readonly Mode?: string; readonly Profile?: string } | null;
-  readonly AppArmor?: { readonly Mode?: string } | null;
-  readonly NoNewPrivileges?: boolean;
-}
+type Privileges = Partial<NonNullable<TypeOf<typeof containerType>['Privileges']>>;
 
 /** Credential specs are Windows' own and not handed on. */
 function securityOptions(spec: ContainerSpec): readonly string[] {
-  const { SELinuxContext, Seccomp, AppArmor, NoNewPrivileges } = (spec.Privileges ??
-    {}) as Privileges;
-  const context = SELinuxContext ?? {};
+  const {
+    SELinuxContext: context,
+    Seccomp,
+    AppArmor,
+    NoNewPrivileges,
+  } = (spec.Privileges ?? {}) as Privileges;
   const options = (['User', 'Role', 'Type', 'Level'] as const).flatMap((part) =>
-    context[part] ? [`label=${part.toLowerCase()}:${context[part]}`] : [],
+    context?.[part] ? [`label=${part.toLowerCase()}:${context[part]}`] : [],
   );
-  if (context.Disable === true) options.unshift('label=disable');
+  if (context?.Disable === true) options.unshift('label=disable');
   if (Seccomp?.Mode === 'unconfined') options.push('seccomp=unconfined');
   if (Seccomp?.Mode === 'custom')
     options.push(`seccomp=${Buffer.from(Seccomp.Profile ?? '', 'base64').toString()}`);
