@@ -4,8 +4,9 @@ import type { NodeImages } from '../actors/agent/ports/images.ts';
 import { EngineClient } from '../engine/engine-client.ts';
 import type { NodeIdentity } from '../actors/node/identity.ts';
 import { errorText } from '../domain/errors.ts';
+import { Rounds } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
-import type { Report } from '../lib/report.ts';
+import { background, type Report } from '../lib/report.ts';
 import { ImageCleanup } from '../storage/images/cleanup.ts';
 import { storedList } from '../storage/stored-list.ts';
 import type { LocalVolumes } from '../storage/volumes/local-volumes.ts';
@@ -102,7 +103,13 @@ export function nodeImages(
     engine.close();
     return rm(dir, { recursive: true, force: true });
   };
-  const watch: NodeImages['watch'] = (onChange, until) =>
-    followEvents(engine, { type: ['image'] }, (announce = onChange), until);
+  const forgetting = new Rounds(() => cleanup.forgetRemovedTags());
+  const watch: NodeImages['watch'] = (onChange, until) => {
+    announce = () => {
+      onChange();
+      background(forgetting.next(), report, 'image_not_recorded');
+    };
+    return followEvents(engine, { type: ['image'] }, announce, until);
+  };
   return Object.assign(images, { serve, watch, close, cleanUp: cleanup.removeOne.bind(cleanup) });
 }

@@ -75,6 +75,21 @@ export class ImageCleanup {
       );
   }
 
+  /** Called when the engine's images change: a tag that was removed is the user's if it returns. Never rejects. */
+  async forgetRemovedTags(): Promise<void> {
+    try {
+      const before = this.#records.read();
+      if (before.length === 0) return;
+      const tags = new Set((await listImages(this.#engine)).flatMap(tagsOf));
+      this.#replace(
+        before,
+        before.map((one) => (tags.has(one.name) ? one : { ...one, name: '' })),
+      );
+    } catch {
+      // the next change or prune tries again
+    }
+  }
+
   /**
    * What may be removed, the oldest first, with the space that its removal frees: only an image's last tag frees any.
    * @param keep absent from managers of earlier versions, which filter by tag and so get only tags
@@ -142,10 +157,14 @@ export class ImageCleanup {
     const listed = await listImages(this.#engine, { 'shared-size': 'true' });
     const byId = new Map(listed.map((image) => [image.Id, image]));
     const current = before.flatMap((one) => currentRecord(one, byId.get(one.id)));
-    // the list may not have an image that was recorded meanwhile
+    this.#replace(before, current);
+    return listed.filter((image) => current.some(({ id }) => id === image.Id));
+  }
+
+  #replace(before: readonly ImageRecord[], current: readonly ImageRecord[]): void {
+    // the engine's list may not have an image that was recorded meanwhile
     if (!sameData(before, current) && sameData(before, this.#records.read()))
       this.#records.write(current);
-    return listed.filter((image) => current.some(({ id }) => id === image.Id));
   }
 
   #isNew(image: string): boolean {

@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -14,6 +14,7 @@ import {
   loadImages,
   SLEEP,
   startEngine,
+  until,
 } from '../support/engine.ts';
 import { hasCompose } from '../support/has-compose.ts';
 import { range } from '../support/tier.ts';
@@ -161,7 +162,7 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
 
   test('image prune removes a replaced build, but not that of the rollback or one with a user’s tag', async () => {
     const images: string[] = [];
-    for (const GREETING of ['zero', 'one', 'two', 'three']) {
+    for (const GREETING of ['zero', 'one', 'two', 'three', 'four']) {
       const web = { build: { context: '.', args: { GREETING } }, deploy: { replicas: 0 } };
       await writeFile(file(), JSON.stringify({ services: { web } }));
       expect(await deploy('builds')).toMatchObject({ code: 0 });
@@ -171,9 +172,15 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     // it ends in the image's ID, like the tags of a deploy
     const usersTag = String(images[0]).replace(/^[^:]+/, 'mine');
     await daemon.mustDocker('tag', String(images[0]), usersTag);
+    // and this one is the user's since it was removed
+    await daemon.mustDocker('tag', String(images[1]), 'held');
+    await daemon.mustDocker('rmi', String(images[1]));
+    const records = () => readFile(join(daemon.stateDir, 'fetched-images.json'), 'utf8');
+    await until(async () => !(await records()).includes(String(images[1])), 5_000, 'the removal');
+    await daemon.mustDocker('tag', 'held', String(images[1]));
     expect(await daemon.natswarm({}, 'image', 'prune', '--force')).toMatchObject({ code: 0 });
     const left = await engine.mustDocker('images', '--format={{.Repository}}:{{.Tag}}');
-    expect(images.map((image) => left.includes(image))).toEqual([false, false, true, true]);
+    expect(images.map((image) => left.includes(image))).toEqual([false, true, false, true, true]);
     expect(left).toContain(usersTag);
     await daemon.mustDocker('stack', 'rm', 'builds');
   });
