@@ -58,8 +58,6 @@ export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly trackPull?: ImageOptions['trackPull'];
   /** Devices and privileges that containers may have; none by default. */
   readonly allowed?: readonly string[];
-  /** Creates and starts at the same time; `limits.engineOperationsMax` when absent. */
-  readonly operationsMax?: number;
   /** Without it the plugins of services are forgotten with this executor. */
   readonly pluginUses?: PluginUses;
   /** Runs the tasks of backup jobs. `files` fetches their secret. */
@@ -104,7 +102,7 @@ class DockerExecutor implements Executor {
         report: options.report ?? (() => undefined),
         clock: systemClock,
       }),
-      operations: new Queue(options.operationsMax ?? limits.engineOperationsMax, abortedError),
+      operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       allowed: options.allowed ?? [],
       host: (scope) => this.#known(scope),
