@@ -7,6 +7,7 @@ import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
+import { callOf } from './requester.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
@@ -20,6 +21,9 @@ export interface Listed {
   readonly items: readonly Shown[];
   readonly index: number;
 }
+
+type KindOf<Name> = Name extends `${infer Kind}.list` ? Kind : never;
+type ListedKind = KindOf<BusOperation>;
 
 const patienceMs = 60_000;
 /** Objects of a list in one request: an answer has at most 4 MiB. */
@@ -42,7 +46,7 @@ export class AnySwarm {
    */
   async call<Name extends BusOperation>(
     operation: Name,
-    request: RequestOf<Name>,
+    request: RequestOf<Name> & { readonly idempotencyKey?: string },
   ): Promise<ResponseOf<Name>> {
     return (await this.request(operation, request)) as ResponseOf<Name>;
   }
@@ -66,7 +70,7 @@ export class AnySwarm {
    * @param fields the fields to return in addition to the ID, such as `['Status']`
    */
   async list(
-    kind: 'service' | 'task' | 'node' | 'secret' | 'config' | 'volume' | 'proxy' | 'registry',
+    kind: ListedKind,
     filters: Readonly<Record<string, readonly string[]>> = {},
     fields?: readonly string[],
   ): Promise<Listed> {
@@ -115,7 +119,7 @@ export class AnySwarm {
   async pushImage(image: string, options: PushOptions = {}): Promise<readonly NodePush[]> {
     const isOutage = (error: unknown): boolean =>
       error instanceof SwarmError && error.code === 'Unavailable';
-    const ended = await followPush(this.call.bind(this), image, options, isOutage);
+    const ended = await followPush(callOf(this), image, options, isOutage);
     const failed = ended.filter(({ State }) => State === 'failed');
     if (failed.length === 0) return ended;
     const reasons = failed.map(({ Hostname, Error }) => `${Hostname}: ${Error}`);

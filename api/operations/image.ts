@@ -1,7 +1,10 @@
 import type { ImagesOfNode } from '../../actors/manager/remote/images.ts';
+import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { quote } from '../../domain/spec/go-text.ts';
+import { isImageReference } from '../../domain/spec/image.ts';
 import type { View } from '../../domain/store/view.ts';
 import { tooOld } from '../older-node.ts';
 import { getNode } from '../resolve.ts';
@@ -17,6 +20,11 @@ export const imageHandlers: Handlers = {
     return listed(view, await swarm.pruneImages(nodesOf(view, nodes), dryRun));
   },
   async 'image.push'({ swarm }, { image, nodes, pins = [] }) {
+    if (!isImageReference(image) || image.startsWith('sha256:'))
+      throw daemonFault(
+        'InvalidArgument',
+        `${quote(image.slice(0, 300))} is not a valid repository/tag`,
+      );
     const view = await swarm.read();
     const pushes = await swarm.pushImage(
       image,

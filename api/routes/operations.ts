@@ -24,12 +24,9 @@ async function serve(
   const definition = definitionOf(name);
   if (definition.isList)
     return { status: 200, items: await runList(deps, name, listRequest(call.query)) };
-  const { request, warnings } = readRequest(
-    name,
-    definition,
-    'http',
-    await fieldsIn(definition, http, call),
-  );
+  const given = await fieldsIn(definition, http, call);
+  const inQuery = hasJsonFields(http) ? call.query.names() : [];
+  const { request, warnings } = readRequest(name, definition, 'http', given, inQuery);
   const response = await runOperation(deps, name, request, call.caller, 'http');
   // a header has only ASCII
   const Warning = warnings.map(
@@ -44,13 +41,17 @@ async function serve(
   };
 }
 
+const hasJsonFields = ({ route, body }: HttpBinding): boolean =>
+  route.startsWith('POST') && body === undefined;
+
 async function fieldsIn(
   { request }: Definition,
-  { route, body }: HttpBinding,
+  http: HttpBinding,
   { req, id, query }: RouteCall,
 ): Promise<Given> {
+  const { route, body } = http;
   const inPath = route.includes('{id}') ? { id } : {};
-  if (route.startsWith('POST') && body === undefined) {
+  if (hasJsonFields(http)) {
     const json = readJson(req);
     // a route without fields takes any body
     const hasFields = Object.keys(request).some((field) => !(field in inPath));

@@ -16,7 +16,7 @@ export interface Definition {
   readonly permission: 'read' | 'service' | 'logs' | 'admin' | 'any' | 'socket';
   /** It lets a client run its own programs, or promote a node. */
   readonly isRoot?: true;
-  /** `destroy` is a change that can delete or replace data. */
+  /** `destroy` is a change that can delete or replace data or tasks. */
   readonly effect: 'read' | 'change' | 'destroy';
   readonly request: FieldSchemas;
   /** At least one of these optional fields is required. */
@@ -73,7 +73,10 @@ const warnings = v.exactOptional(v.array(v.string()));
 /** The response to most changes. */
 export const changed = v.object({ ID: v.string(), Warnings: warnings });
 /** An object as Docker's API shows it. */
-export const dockerObject = v.looseObject({ ID: v.string() });
+export const dockerObject = v.looseObject({
+  ID: v.string(),
+  Version: v.object({ Index: v.number() }),
+});
 
 const listFields = {
   filters: takes(objectOf(), 'as Docker’s API has them: {"name": ["web"]}'),

@@ -42,7 +42,7 @@ const create = (noun: string) =>
     summary: `create a ${noun}`,
     effect: 'change',
     request: { spec },
-    response: dockerObject,
+    response: v.looseObject({ ID: v.string(), ...done.entries }),
   }) as const;
 const update = (noun: string) =>
   ({
@@ -142,7 +142,7 @@ export const objectOperations = {
   'service.rebalance': {
     summary: 'move tasks to better nodes; returns the `Moves`, and the services that `Refused`',
     permission: 'admin',
-    effect: 'change',
+    effect: 'destroy',
     released: 'http',
     http: { route: 'POST /natswarm/rebalance', isCapitalized: true },
     request: {

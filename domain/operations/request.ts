@@ -2,6 +2,7 @@ import * as v from 'valibot';
 import { daemonFault } from '../errors.ts';
 import { nearest } from '../nearest.ts';
 import { type FieldSchemas, readFields } from '../read-fields.ts';
+import { plainFields } from '../same-data.ts';
 import { quote } from '../spec/go-text.ts';
 import { type Definition, takes, text } from './definition.ts';
 
@@ -33,22 +34,27 @@ export const capitalized = (name: string): string => name.charAt(0).toUpperCase(
 export const unwrapped = (schema: v.GenericSchema): v.GenericSchema =>
   'wrapped' in schema ? (schema.wrapped as v.GenericSchema) : schema;
 
-/** Returns the operation's fields, and warnings about others. Throws `InvalidArgument`. */
+/**
+ * Returns the operation's fields, and warnings about others. Throws `InvalidArgument`.
+ * @param inQuery the query parameters of a route whose fields are in the body
+ */
 export function readRequest(
   name: string,
   definition: Definition,
   transport: Transport,
   given: Given,
+  inQuery: readonly string[] = [],
 ): { readonly request: Given; readonly warnings: readonly string[] } {
   const schemas = fieldsOn(transport, definition);
   const sentAs = (field: string): string => nameOn(transport, definition, field);
   const values: Record<string, unknown> = {};
   for (const [field, schema] of Object.entries(schemas)) {
     const value = given[sentAs(field)];
-    // clients in Go send null for a flag that is not set
-    if (value !== null || unwrapped(schema).type !== 'boolean') values[field] = value;
+    // clients in Go send null for what is not set, but it must not widen a deletion
+    const mayBeNull = definition.effect !== 'destroy' || unwrapped(schema).type === 'boolean';
+    if (value !== null || !mayBeNull) values[field] = value;
   }
-  const warnings = unknownFields(name, definition, transport, given);
+  const warnings = unknownFields(name, definition, transport, given, inQuery);
   const missing = (field: string, expected: string): Error => {
     const meaning = v.getDescription(unwrapped(schemas[field] ?? text) as typeof text);
     return daemonFault(
@@ -69,8 +75,9 @@ function unknownFields(
   definition: Definition,
   transport: Transport,
   given: Given,
+  inQuery: readonly string[],
 ): readonly string[] {
-  const { request, released, effect, needsOneOf = [] } = definition;
+  const { request, released, effect, needsOneOf = [], http } = definition;
   const fields = Object.keys(request).map((field) => nameOn(transport, definition, field));
   const warnings: string[] = [];
   const isLenient = released === 'everywhere' || released === transport;
@@ -78,22 +85,30 @@ function unknownFields(
   const absent = fields.filter(
     (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),
   );
-  for (const key in given) {
-    // the SDK sends a key with every request
-    if (fields.includes(key) || (transport === 'bus' && key === 'idempotencyKey')) continue;
+  // the SDK sends a key with every request
+  const known = transport === 'bus' ? [...fields, 'idempotencyKey'] : fields;
+  const inWhole = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
+  const others = [
+    ...Object.keys(given).flatMap((key) => (known.includes(key) ? [] : { key, place: '' })),
+    ...inQuery.map((key) => ({ key, place: ' in the query' })),
+    ...inWhole.flatMap((key) =>
+      nearest(key, absent, 0) ? { key, place: ` in the ${http?.body}` } : [],
+    ),
+  ];
+  for (const { key, place } of others) {
     const isWarned = isLenient && effect !== 'destroy';
     if (isWarned && warnings.length === warningsMax) break;
     const unknown = key.slice(0, nameLengthMax);
     const meant = fieldMeant(unknown, absent);
-    const hint = meant && `; did you mean "${meant}"?`;
+    const hint = meant && `; did you mean "${meant}"${place && ', outside it'}?`;
     // without the misspelt field, the operation could hit other data than the client means
     if (!isLenient || (meant !== undefined && effect === 'destroy'))
       throw daemonFault(
         'InvalidArgument',
-        `${name} has no field ${quote(unknown)}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
+        `${name} has no field ${quote(unknown)}${place}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
       );
     if (warnings.length < warningsMax)
-      warnings.push(`the unknown field ${quote(unknown)} was ignored${hint ?? ''}`);
+      warnings.push(`the unknown field ${quote(unknown)}${place} was ignored${hint ?? ''}`);
   }
   return warnings;
 }

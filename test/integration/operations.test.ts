@@ -91,6 +91,8 @@ test('rebalance and image push work on the bus and over HTTP, and older permissi
   }
   expect(await admin.pushImage(SLEEP)).toMatchObject([{ State: 'here', Percent: 100 }]);
   await expect(admin.pushImage('absent:1')).rejects.toMatchObject({ code: 'NotFound' });
+  for (const name of ['MyApp:1', `sha256:${'a'.repeat(64)}`])
+    await expect(admin.pushImage(name)).rejects.toMatchObject({ code: 'InvalidArgument' });
   const older = await programs.letIn('older', 'services', 'secret.update', 'secret.create');
   const denied = { code: 'PermissionDenied' };
   await expect(older.call('service.rebalance', {})).rejects.toMatchObject(denied);
@@ -123,6 +125,7 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(hostile.headers['warning']).toMatch(/^299 natswarm "the unknown field .*X-Injected/);
   expect(hostile.headers['x-injected']).toBeUndefined();
   expect(await post('images/prune', { dryrun: true })).toMatchObject({ status: 400 });
+  expect(await post('images/prune?DryRun=true', {})).toMatchObject({ status: 400 });
 });
 
 test.each(['1506cad', 'dd4c27b6', '60a07b41'])(
@@ -163,7 +166,7 @@ test('the other responses match their schemas', async () => {
   await bus('service.update', {
     id,
     spec: Spec as object,
-    version: (Version as { Index: number }).Index,
+    version: Version.Index,
   });
   expect(await http('volume.placement', { services: [Spec as object] })).toHaveLength(1);
   for (const name of [

@@ -27,6 +27,7 @@ test.each<[OperationName, Transport, Given, string]>([
   ['volume.prune', 'bus', { id: 'v', Node: 'n' }, 'node'],
   ['volume.restore', 'http', { id: 'v', snapshotId: 'a' }, 'snapshot'],
   ['volume.move', 'bus', { id: 'v', node: 'n', overwrit: true }, 'overwrite'],
+  ['service.rebalance', 'http', { dry_run: true }, 'DryRun'],
   ['image.prune', 'http', { dryRun: true }, 'DryRun'],
   ['image.prune', 'http', { dry_run: true }, 'DryRun'],
   ['image.prune', 'http', { Node: ['n'] }, 'Nodes'],
@@ -80,7 +81,8 @@ test('warnings are few and short, and a near miss is found behind any number of 
   expect(() => read('volume.prune', 'bus', { id: 'v', ...many, Node: 'n' })).toThrow('"Node"');
 });
 
-test('null is an unset flag, but never stands for all nodes', () => {
+test('null is an unset field, but never widens a deletion', () => {
+  expect(read('image.push', 'http', { Image: 'a', Pins: null }).request).toEqual({ image: 'a' });
   expect(read('image.prune', 'http', { DryRun: null })).toEqual({ request: {}, warnings: [] });
   expect(() => read('image.prune', 'http', { Nodes: null })).toThrow('needs "Nodes"');
   expect(() => read('image.prune', 'http', { DryRun: 'true' })).toThrow('needs "DryRun"');
@@ -99,4 +101,19 @@ test('no request has a field that names its sender', () => {
   expect(
     fields.filter((field) => ['by', 'via', 'traceparent', 'idempotencyKey'].includes(field)),
   ).toEqual([]);
+});
+
+test('a destructive operation refuses a field in the wrong place, and another one warns', () => {
+  const inQuery = (name: OperationName, given: Given, key: string) =>
+    readRequest(name, definitionOf(name), 'http', given, [key]);
+  const refusal = 'has no field "DryRun" in the query; did you mean "DryRun", outside it?';
+  expect(() => inQuery('image.prune', {}, 'DryRun')).toThrow(refusal);
+  expect(() => inQuery('service.rebalance', {}, 'DryRun')).toThrow(refusal);
+  expect(inQuery('proxy.enable', {}, 'email').warnings).toEqual([
+    expect.stringContaining('in the query was ignored'),
+  ]);
+  for (const transport of ['bus', 'http'] as const)
+    expect(() => read('secret.rotate', transport, { spec: { Name: 'k', noRoll: true } })).toThrow(
+      '"noRoll" in the spec',
+    );
 });
