@@ -70,7 +70,7 @@ async function describedBy(swarm: Swarm): Promise<AllWanted> {
   };
   return new Map(
     Object.entries(channels).flatMap(([name, { messages }]) =>
-      messages.request === undefined ? [] : [[name, messages.request] as const],
+      messages.request ? [[name, messages.request] as const] : [],
     ),
   );
 }

@@ -4,7 +4,7 @@ import {
   id,
   needs,
   objectOf,
-  released,
+  releasedFor,
   takes,
   text,
   whole,
@@ -25,8 +25,8 @@ const grant = v.object({
   Servers: strings,
 });
 const keyRequest = 'a certificate request (PKCS#10, PEM) for its key';
-const onSocket = { ...released, permission: 'socket' } as const;
-const own = { ...released, permission: 'any', effect: 'read' } as const;
+const onSocket = releasedFor('socket');
+const own = { ...releasedFor('any'), effect: 'read' } as const;
 
 /** The management of bus clients, and what each client may ask about itself. */
 export const clientOperations = {

@@ -42,7 +42,9 @@ export interface HttpBinding {
   readonly status?: 201 | 204;
 }
 
-export const released = { released: 'everywhere' } as const;
+/** For the operations of earlier releases. */
+export const releasedFor = <Permission extends Definition['permission']>(permission: Permission) =>
+  ({ released: 'everywhere', permission }) as const;
 
 /** A required field of a request. */
 export const needs = <Schema extends v.GenericSchema>(schema: Schema, description: string) =>

@@ -6,7 +6,7 @@ import {
   flag,
   list,
   needs,
-  released,
+  releasedFor,
   takes,
   text,
   texts,
@@ -47,18 +47,16 @@ const registry = needs(text, 'the registry’s host');
 /** Operations on the nodes' images, and on registry logins (docs/images.md). */
 export const imageOperations = {
   'image.list': {
-    ...released,
+    ...releasedFor('socket'),
     summary: 'the images of all nodes',
-    permission: 'socket',
     effect: 'read',
     http: { route: 'GET /natswarm/images' },
     request: {},
     response: imagesOfNodes,
   },
   'image.prune': {
-    ...released,
+    ...releasedFor('socket'),
     summary: 'remove the unused images that natswarm has added to nodes',
-    permission: 'socket',
     effect: 'destroy',
     http: { route: 'POST /natswarm/images/prune', isCapitalized: true },
     request: { nodes, dryRun: takes(flag, 'only list them') },
@@ -83,14 +81,12 @@ export const imageOperations = {
   },
   'registry.list': {
     ...list('registry logins', login),
-    ...released,
-    permission: 'admin',
+    ...releasedFor('admin'),
     http: { route: 'GET /natswarm/registries' },
   },
   'registry.login': {
-    ...released,
+    ...releasedFor('admin'),
     summary: 'verify and store the swarm’s credential for the registry `id`',
-    permission: 'admin',
     effect: 'change',
     feature: [proxyLevel, 'registry logins'],
     http: { route: 'POST /natswarm/registries/login' },
@@ -102,9 +98,8 @@ export const imageOperations = {
     response: changed,
   },
   'registry.logout': {
-    ...released,
+    ...releasedFor('admin'),
     summary: 'remove the credential for the registry `id`',
-    permission: 'admin',
     effect: 'destroy',
     http: { route: 'POST /natswarm/registries/logout' },
     request: { id: registry },

@@ -9,7 +9,7 @@ import {
   list,
   needs,
   objectOf,
-  released,
+  releasedFor,
   takes,
   text,
   texts,
@@ -25,9 +25,9 @@ const version = needs(whole, 'of the object, as it was when the client looked at
 /** Docker's response, which may be empty. */
 const done = v.looseObject({ Warnings: v.exactOptional(v.nullable(v.array(v.string()))) });
 const network = v.looseObject({ Id: v.string() });
-const forAdmin = { ...released, permission: 'admin' } as const;
-const forReaders = { ...released, permission: 'read' } as const;
-const forService = { ...released, permission: 'service' } as const;
+const forAdmin = releasedFor('admin');
+const forReaders = releasedFor('read');
+const forService = releasedFor('service');
 const serviceChange = { ...forService, effect: 'change', response: changed } as const;
 
 const get = (noun: string) =>
@@ -119,10 +119,9 @@ export const objectOperations = {
     request: { id },
   },
   'service.logs': {
-    ...released,
+    ...releasedFor('logs'),
     summary:
       'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` says where to continue',
-    permission: 'logs',
     effect: 'read',
     request: {
       id,

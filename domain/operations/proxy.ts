@@ -5,7 +5,7 @@ import {
   type Definitions,
   list,
   needs,
-  released,
+  releasedFor,
   takes,
   text,
   texts,
@@ -28,7 +28,6 @@ const domain = v.object({
 
 const change = (verb: string) =>
   ({
-    permission: 'admin',
     effect: 'change',
     feature: [proxyLevel, 'HTTPS routes'],
     http: { route: `POST /natswarm/proxy/${verb}` },
@@ -39,13 +38,12 @@ const change = (verb: string) =>
 export const proxyOperations = {
   'proxy.list': {
     ...list('domains of the HTTPS proxy', domain),
-    ...released,
-    permission: 'read',
+    ...releasedFor('read'),
     http: { route: 'GET /natswarm/proxy/domains' },
   },
   'proxy.enable': {
     ...change('enable'),
-    ...released,
+    ...releasedFor('admin'),
     summary: 'start the HTTPS proxy, or change its settings; `ID` is its service',
     isRoot: true,
     request: {
@@ -62,13 +60,13 @@ export const proxyOperations = {
   },
   'proxy.disable': {
     ...change('disable'),
-    ...released,
+    ...releasedFor('admin'),
     summary: 'stop the HTTPS proxy',
     request: {},
   },
   'proxy.retry': {
     ...change('retry'),
-    ...released,
+    ...releasedFor('admin'),
     summary: 'repeat the failed certificate order of the hostname `id` now',
     request: { id: needs(text, 'the hostname') },
   },

@@ -7,7 +7,7 @@ import {
   list,
   needs,
   objectOf,
-  released,
+  releasedFor,
   takes,
   text,
 } from './definition.ts';
@@ -88,8 +88,7 @@ const secret = takes(text, 'name of the secret with the settings of restic');
 
 const change = (verb: string) =>
   ({
-    ...released,
-    permission: 'admin',
+    ...releasedFor('admin'),
     effect: 'destroy',
     http: { route: `POST /natswarm/volumes/{id}/${verb}` },
     response: changed,
@@ -99,14 +98,12 @@ const change = (verb: string) =>
 export const volumeOperations = {
   'volume.list': {
     ...list('volumes', volume),
-    ...released,
-    permission: 'read',
+    ...releasedFor('read'),
     http: { route: 'GET /natswarm/volumes' },
   },
   'volume.get': {
-    ...released,
+    ...releasedFor('read'),
     summary: 'one volume with its copies, users and transfers',
-    permission: 'read',
     effect: 'read',
     http: { route: 'GET /natswarm/volumes/{id}' },
     request: { id },
@@ -178,30 +175,27 @@ export const volumeOperations = {
     },
   },
   'volume.snapshots': {
-    ...released,
+    ...releasedFor('admin'),
     summary: 'the newest 1,000 backups in the repository of a volume, the oldest first',
     // it hands a secret to a node, which the permission to view volumes does not cover
-    permission: 'admin',
     effect: 'read',
     http: { route: 'GET /natswarm/volumes/{id}/snapshots' },
     request: { id, secret, node },
     response: v.array(snapshot),
   },
   'volume.notices': {
-    ...released,
+    ...releasedFor('socket'),
     summary:
       'volumes and backup jobs that have lost their node or service and raise no alert, each with `Name`, `Message` and `Remedy`',
-    permission: 'socket',
     effect: 'read',
     http: { route: 'GET /natswarm/notices' },
     request: {},
     response: v.array(v.object({ Name: v.string(), Message: v.string(), Remedy: v.string() })),
   },
   'volume.placement': {
-    ...released,
+    ...releasedFor('socket'),
     summary:
       'where the stateful tasks of these service specs would run; a task without `node` would wait',
-    permission: 'socket',
     effect: 'read',
     http: { route: 'POST /natswarm/placement', isCapitalized: true },
     request: {
