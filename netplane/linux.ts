@@ -17,7 +17,11 @@ import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts
 import { run } from './run.ts';
 
 /** The used part of `ip -details -json address show`. */
+/** A line in a chain, other than its declaration. */
+const hasRule = /^\tchain .*\n(?:\t\ttype .*\n)?\t\t(?!type )/m;
+
 interface LinkInfo {
+  readonly flags?: readonly string[];
   readonly ifname: string;
   readonly ifindex: number;
   readonly mtu: number;
@@ -109,11 +113,11 @@ export const linuxMachine = (
     await run(['nft', '-f', '-'], text);
   },
   // listing only tables takes nft a second if they have many elements
-  tables: async () =>
-    Array.from(
-      (await run(['nft', 'list', 'chains'])).matchAll(/^table (\w+) natswarm /gm),
-      ([, family = '']) => family,
-    ),
+  tables: async (withRules = false) =>
+    (await run(withRules ? ['nft', '--terse', 'list', 'ruleset'] : ['nft', 'list', 'chains']))
+      .split(/^table /m)
+      .filter((table) => !withRules || hasRule.test(table))
+      .flatMap((table) => /^(\w+) natswarm /.exec(table)?.[1] ?? []),
   conntrack: (lines) => connections.change(lines),
   connections: async (mark, hasIpv6) => {
     const filter = mark === undefined ? [] : ['--mark', `${mark}/${mark}`];
@@ -232,6 +236,7 @@ function linkOf(info: LinkInfo): NetworkDevice {
     mac: address,
     mtu,
     ...(master !== undefined && { bridge: master }),
+    isDown: info.flags?.includes('UP') === false,
     isHairpin: port.hairpin === true,
     isFiltered: data.nf_call_iptables === 1,
     isFilteredInIpv6: data.nf_call_ip6tables === 1,

@@ -15,8 +15,8 @@ export type Monitor = (listener: MonitorListener, scope: AbortSignal) => () => b
 
 /** Output of `nft monitor` that needs no check. */
 const harmless = [
-  // a check finds only the deletion of natswarm's tables, which deletes their chains
-  /^(?!delete chain )\w+ \w+ \w+ natswarm /,
+  // a check finds only deleted and flushed tables; the chains of services have digits in their names, and change all the time
+  /^(?!delete chain |delete rule \w+ natswarm [a-z_]+ )\w+ \w+ \w+ natswarm /,
   // the engine has such a rule for each container
   /^\w+ rule ip6? raw PREROUTING /,
 ];

@@ -17,6 +17,7 @@ export interface NetworkDevice {
   readonly index: number;
   readonly mac: string;
   readonly mtu: number;
+  readonly isDown?: boolean;
   /** The bridge of which it is a port. */
   readonly bridge?: string;
   /** For a port: whether frames may return through it. */
@@ -77,8 +78,8 @@ export interface Machine {
   bridge(lines: readonly string[]): Promise<void>;
   /** One transaction for `nft -f`. */
   nft(text: string): Promise<void>;
-  /** The families of nftables with a table of natswarm. */
-  tables(): Promise<readonly string[]>;
+  /** The families of nftables with a table of natswarm, or with one that is not flushed. */
+  tables(withRules?: boolean): Promise<readonly string[]>;
   /** Arguments of `conntrack`, one line for each call. */
   conntrack(lines: readonly string[]): Promise<void>;
   /** Connections with this bit in their mark, or all. */

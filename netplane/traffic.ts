@@ -83,10 +83,10 @@ export class Traffic {
 
   /** Loads natswarm's rules again if they were removed. Resolves with whether they were. */
   async check(): Promise<boolean> {
-    const { machine, problems } = this.#options;
+    const { problems } = this.#options;
     let isRemoved = false;
     try {
-      isRemoved = this.#rules.isLoaded && !(await machine.tables()).includes('ip');
+      isRemoved = await this.#rules.isDamaged();
       if (isRemoved) this.#rules.invalidate();
       problems.resolve('rules');
     } catch (error) {

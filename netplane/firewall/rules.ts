@@ -23,8 +23,11 @@ export class Rules {
     this.#isEmpty = isEmpty;
   }
 
-  get isLoaded(): boolean {
-    return this.#there !== undefined;
+  /** Whether another program has deleted or flushed one of the loaded tables. */
+  async isDamaged(): Promise<boolean> {
+    const loaded = this.#there?.text.match(/(?<=^table )\w+/gm);
+    const found = loaded && (await this.#machine.tables(true));
+    return loaded?.some((family) => !found?.includes(family)) ?? false;
   }
 
   /** Notes that other programs may have changed them. */

@@ -114,7 +114,11 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
     steps.push({ do: 'adopt', subnet: wanted.subnet });
   const large = isThere ? largeDevices(wanted, links) : [];
   if (large.length > 0) steps.push({ do: 'shrink', subnet: wanted.subnet, mtu: wanted.mtu });
+  const down = isThere
+    ? [wanted.bridge, wanted.vxlan].filter((name) => links.get(name)?.isDown)
+    : [];
   const lines = [
+    ...down.map((name) => `link set dev ${name} up`),
     ...large.map((name) => `link set dev ${name} mtu ${wanted.mtu}`),
     ...bridgeLines(wanted, isThere ? bridge : undefined),
     ...routeLines(wanted, isThere ? bridge : undefined, routing),

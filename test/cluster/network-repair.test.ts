@@ -109,6 +109,13 @@ test('a flushed ruleset is repaired within 3 s', async () => {
 const bridge = '$(ls /sys/class/net | grep -m1 ^ns-)';
 test.each([
   ['a table', 'nft delete table ip natswarm', 'nft list tables | sort'],
+  ['another table', 'nft delete table bridge natswarm', 'nft list tables | sort'],
+  ['a table’s rules', 'nft flush table ip natswarm', 'nft list chain ip natswarm incoming'],
+  [
+    'the state “up” of devices',
+    `ip link set $(ls /sys/class/net | grep -m1 ^nsx) down; ip link set ${bridge} down`,
+    'cat /sys/class/net/ns*/flags; ip -4 route show table all | sort',
+  ],
   ['a firewall rule', 'iptables -F DOCKER-USER', allRules],
   ['the engine’s chains', 'iptables -F; iptables -t nat -F', allRules],
   ['a device', 'ip link del $(ls /sys/class/net | grep -m1 ^nsx)', 'ls /sys/class/net'],
