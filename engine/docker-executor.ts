@@ -64,7 +64,7 @@ export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly Backup?: new (
     engine: EngineClient,
     plan: BackupPlan,
-    terms: Task['backup'],
+    task: Task,
     files: (scope: AbortSignal) => Promise<ContainerParts>,
   ) => Controller;
   /** For the log. Never receives credentials. */
@@ -136,7 +136,7 @@ class DockerExecutor implements Executor {
     if (runsPlugin(task.spec)) return new PluginController(task, this.#plugins);
     const backup = backupPlanOf(task.spec);
     if (backup && this.#Backup)
-      return new this.#Backup(this.#client, backup, task.backup, async (scope) =>
+      return new this.#Backup(this.#client, backup, task, async (scope) =>
         hooks.prepare(task, await this.#known(scope), scope),
       );
     return isAttachment(task)

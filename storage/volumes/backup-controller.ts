@@ -9,7 +9,7 @@ import type {
 import type { ContainerParts } from '../../actors/agent/ports/hooks.ts';
 import { assert } from '../../domain/assert.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { BackupTerms, ContainerStatus } from '../../domain/model/objects.ts';
+import type { ContainerStatus, Task } from '../../domain/model/objects.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
 import {
   completeSnapshots,
@@ -64,7 +64,7 @@ interface Saved {
 export class BackupController implements Controller {
   readonly #engine: EngineClient;
   readonly #plan: BackupPlan;
-  readonly #terms: BackupTerms | undefined;
+  readonly #task: Task;
   readonly #files: (scope: AbortSignal) => Promise<ContainerParts>;
   #run: Run | undefined;
   #saved: Saved | undefined;
@@ -72,12 +72,12 @@ export class BackupController implements Controller {
   constructor(
     engine: EngineClient,
     plan: BackupPlan,
-    terms: BackupTerms | undefined,
+    task: Task,
     files: (scope: AbortSignal) => Promise<ContainerParts>,
   ) {
     this.#engine = engine;
     this.#plan = plan;
-    this.#terms = terms;
+    this.#task = task;
     this.#files = files;
   }
 
@@ -93,7 +93,7 @@ export class BackupController implements Controller {
     const [secret] = (await this.#files(scope)).files ?? [];
     const repository = new Repository(await readFile(secret?.source ?? '', 'utf8'), name);
     const snapshots = await this.#open(repository, scope);
-    const { tags, previous } = nextHistory(snapshots, name, dataId, this.#terms);
+    const { tags, previous } = nextHistory(snapshots, name, dataId, this.#task.backup);
     await repository.unlock(scope);
     const run = { repository, dir, tags: [`run=${randomUUID()}`, ...tags], previous };
     const needsPass = method === 'stop' && !(await isEmptyDir(dir));
@@ -139,7 +139,7 @@ export class BackupController implements Controller {
   async remove(): Promise<void> {}
 
   async #open(repository: Repository, scope: AbortSignal): Promise<readonly Snapshot[]> {
-    const isUsed = this.#terms?.isRepositoryUsed ?? false;
+    const isUsed = this.#task.backup?.isRepositoryUsed ?? false;
     const stored = await repository.open(scope, !isUsed).catch((error: unknown) => {
       if (!isUsed) throw error;
       const text = errorText(error);
@@ -169,7 +169,7 @@ export class BackupController implements Controller {
   }
 
   async #saveDump({ repository, dir, tags, previous }: Run, scope: AbortSignal): Promise<Saved> {
-    const dump = await launchDump(this.#engine, this.#plan, scope);
+    const dump = await launchDump(this.#engine, this.#plan, this.#task.serviceId, scope);
     const more: string[] = [];
     let { warning } = dump;
     const copyArchive = async ({ stdin }: Launched): Promise<void> => {

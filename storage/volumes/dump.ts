@@ -33,15 +33,19 @@ const endTimeoutMs = 10_000;
 export async function launchDump(
   engine: EngineClient,
   plan: BackupPlan,
+  jobId: string,
   scope: AbortSignal,
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
-  const mark = `NATSWARM_DUMP=${randomUUID()}`;
+  const ofJob = `NATSWARM_DUMP=${jobId}-`;
+  const mark = ofJob + randomUUID();
   // the engine cannot end an exec; a container without these programs keeps it
-  const end = (): unknown =>
-    execIn(engine, container, ['sh', '-c', endScript, mark], {
+  const end = (marked: string): Promise<unknown> =>
+    execIn(engine, container, ['sh', '-c', endScript, marked], {
       scope: timeoutSignal(endTimeoutMs),
     }).catch(() => undefined);
+  // a daemon that was killed has left its dump running
+  await end(ofJob);
   const start = (command: readonly string[], tolerated?: number): Dump => {
     const stdout = new PassThrough().on('error', () => undefined);
     const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
@@ -54,7 +58,7 @@ export async function launchDump(
           throw new Error(`the dump command failed: ${errorText(error)}`);
         },
       );
-    done.catch(end);
+    done.catch(() => end(mark));
     return { stdout, done };
   };
   const [program, flag, script = ''] = plan.command;

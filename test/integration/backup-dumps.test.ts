@@ -71,6 +71,18 @@ describe('dumps', () => {
     await until(async () => !(await runs()), 10_000, 'its end');
   });
 
+  test('a dump that a killed daemon has left is reported, and ended by the next run', async () => {
+    const runs = async (): Promise<boolean> =>
+      (await node.engine.mustDocker('top', await node.container('pg'))).includes('sleep 4321');
+    const result = backUp('pg', '--dump', 'echo a; sleep 4321').catch(String);
+    await until(runs, 20_000, 'the dump');
+    await node.daemon.kill();
+    await node.daemon.start();
+    expect(await result).toContain('the daemon restarted');
+    await backUp('pg', '--dump', 'echo b');
+    expect(await runs()).toBe(false);
+  });
+
   test('a dump is restored as a file of another volume', async () => {
     await backUp('pg', '--dump', 'yes row | head -n 2');
     await expect(node.volume('restore', 'pg', '--overwrite')).rejects.toThrow('--source pg');
