@@ -14,20 +14,21 @@ import { Readers } from './http/readers.ts';
 import { createRelay } from './listeners/relay.ts';
 import { ApiRouter } from './router.ts';
 import { containerRoutes } from './routes/container.ts';
-import { dependencyRoutes } from './routes/dependency.ts';
+import { configActions, secretActions } from './routes/dependency.ts';
 import { forwardRoutes } from './routes/forward.ts';
 import { imageTagRoutes } from './routes/image-tag.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
 import { nodeRoutes } from './routes/node.ts';
+import { objectRoutes } from './routes/objects.ts';
 import { operationRoutes } from './routes/operations.ts';
 import { registryRoutes } from './routes/registry.ts';
 import { serviceRoutes } from './routes/service.ts';
 import { stateLogRoutes } from './routes/state-log.ts';
 import { swarmRoutes } from './routes/swarm.ts';
 import { meetEngine, systemRoutes } from './routes/system.ts';
-import { taskRoutes } from './routes/task.ts';
+import { taskActions } from './routes/task.ts';
 import { treeRoutes } from './routes/tree.ts';
 import { volumeRoutes } from './routes/volume.ts';
 import { volumeArchiveRoutes } from './routes/volume-archive.ts';
@@ -131,9 +132,9 @@ export function createApi(options: ApiOptions): Api {
 const readsOf = (deps: Deps): Routes => ({
   ...nodeRoutes(deps),
   ...serviceRoutes(deps),
-  ...taskRoutes(deps),
-  ...dependencyRoutes(deps, 'secret'),
-  ...dependencyRoutes(deps, 'config'),
+  ...objectRoutes(deps, 'task', taskActions),
+  ...objectRoutes(deps, 'secret', secretActions),
+  ...objectRoutes(deps, 'config', configActions),
 });
 
 function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {

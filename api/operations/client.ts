@@ -6,7 +6,7 @@ import type { ResponseOf } from '../../domain/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, senderIn } from '../call.ts';
 import { subjectsHeardBy } from '../clients/subjects.ts';
-import { pick, unknownObject } from '../resolve.ts';
+import { pick, required } from '../resolve.ts';
 import { metaOf } from '../view/meta.ts';
 import { textOf } from '../view/readable.ts';
 import type { Handlers } from './handler.ts';
@@ -58,7 +58,9 @@ export async function grantClient(
 
 function get(view: View, word: string): Client {
   const named = ({ spec }: Client): boolean => spec.Name === word;
-  const found = view.get('client', word) ?? pick('client', word, view.list('client'), named);
-  if (found === undefined) throw unknownObject('client', word);
-  return found;
+  return required(
+    'client',
+    word,
+    view.get('client', word) ?? pick('client', word, view.list('client'), named),
+  );
 }

@@ -3,7 +3,7 @@ import { limits } from '../../domain/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { Balance, type Move } from '../../domain/schedule/balance.ts';
-import type { View } from '../../domain/store/view.ts';
+import { hostOfNode } from '../../domain/volumes/copies.ts';
 import { senderIn } from '../call.ts';
 import { getService } from '../resolve.ts';
 import type { Handler } from './handler.ts';
@@ -41,8 +41,8 @@ export const rebalance: Handler<'service.rebalance'> = async (
       for (const { task, to } of found)
         moves.push({
           Task: taskName(task),
-          From: hostnameOf(view, task.nodeId),
-          To: hostnameOf(view, to),
+          From: hostOfNode(view, task.nodeId),
+          To: hostOfNode(view, to),
         });
     } catch (error) {
       if (!(error instanceof Fault) || error.code !== 'FailedPrecondition') throw error;
@@ -51,6 +51,3 @@ export const rebalance: Handler<'service.rebalance'> = async (
   }
   return { Moves: moves, Refused: refused };
 };
-
-const hostnameOf = (view: View, nodeId: string): string =>
-  view.node(nodeId)?.description?.hostname ?? nodeId;

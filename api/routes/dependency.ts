@@ -1,34 +1,9 @@
 import type { Dependency, DependencyKind } from '../../domain/model/dependency.ts';
 import type { View } from '../../domain/store/view.ts';
-import { readJson } from '../http/body.ts';
-import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
-import { listRequest, ok, okObjects } from '../call.ts';
+import { type ObjectActions, ok, okObjects } from '../call.ts';
 import type { Filters } from '../http/filters.ts';
 import { pick, required } from '../resolve.ts';
 import { dependencyView } from '../view/dependency.ts';
-
-export function dependencyRoutes(deps: Deps, kind: DependencyKind): Routes {
-  const actions = kind === 'secret' ? secretActions : configActions;
-  return {
-    [`GET /${kind}s`]: async ({ query }: RouteCall) => actions.list(deps, listRequest(query)),
-    [`POST /${kind}s/create`]: async ({ req, caller, version: apiVersion }: RouteCall) => {
-      return actions.create(deps, caller, { spec: await readJson(req), apiVersion });
-    },
-    [`GET /${kind}s/{id}`]: ({ id }: RouteCall) => actions.show(deps, id),
-    [`POST /${kind}s/{id}/update`]: async ({
-      req,
-      id,
-      query,
-      caller,
-      version: apiVersion,
-    }: RouteCall) => {
-      const given = { id, spec: await readJson(req), version: query.version(kind), apiVersion };
-      return actions.update(deps, caller, given, deps.closing);
-    },
-    [`DELETE /${kind}s/{id}`]: ({ id, caller }: RouteCall) =>
-      actions.remove(deps, caller, id, deps.closing),
-  };
-}
 
 const dependencyActions = (kind: DependencyKind): ObjectActions => ({
   async list({ swarm }, asked) {

@@ -1,9 +1,7 @@
 import type { Node } from '../../domain/model/objects.ts';
 import { nodeReasons } from '../../domain/orchestrate/reasons.ts';
 import { nodeSpecFrom } from '../../domain/spec/node.ts';
-import { readJson } from '../http/body.ts';
-import type { Deps, ObjectActions, Routes } from '../call.ts';
-import { listRequest, ok, okObjects } from '../call.ts';
+import { type Deps, type ObjectActions, ok, okObjects, type Routes } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
 import type { Filters } from '../http/filters.ts';
 import { untilPromoted, untilReleased } from '../promotion.ts';
@@ -13,24 +11,15 @@ import { reasonsOr } from '../view/meta.ts';
 import { explainedNode, nodeView } from '../view/node.ts';
 import { readDescription, readNodeSpec } from '../view/readable.ts';
 import { okOrWarnings } from './notice.ts';
+import { objectRoutes } from './objects.ts';
 
-export function nodeRoutes(deps: Deps): Routes {
-  return {
-    'GET /nodes': async ({ query }) => nodeActions.list(deps, listRequest(query)),
-    'GET /nodes/{id}': ({ id }) => nodeActions.show(deps, id),
-    'DELETE /nodes/{id}': async (call) => {
-      const { res, query, id } = call;
-      query.check();
-      const signal = hangUp(res, deps.closing);
-      return nodeActions.remove(deps, call.caller, id, signal, query.flag('force'));
-    },
-    'POST /nodes/{id}/update': async (call) => {
-      const { req, res, query, id, version: apiVersion } = call;
-      const given = { id, spec: await readJson(req), version: query.version('node'), apiVersion };
-      return nodeActions.update(deps, call.caller, given, hangUp(res, deps.closing));
-    },
-  };
-}
+export const nodeRoutes = (deps: Deps): Routes => ({
+  ...objectRoutes(deps, 'node', nodeActions),
+  'DELETE /nodes/{id}': async ({ res, query, id, caller }) => {
+    query.check();
+    return nodeActions.remove(deps, caller, id, hangUp(res, deps.closing), query.flag('force'));
+  },
+});
 
 export const nodeActions: Omit<ObjectActions, 'create'> = {
   async list({ swarm }, asked) {

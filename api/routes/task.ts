@@ -5,20 +5,12 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
-import type { Deps, ObjectActions, Routes } from '../call.ts';
-import { listRequest, ok, okObjects } from '../call.ts';
+import { type ObjectActions, ok, okObjects } from '../call.ts';
 import type { Filters } from '../http/filters.ts';
 import { fullTaskName, getNode, getService, getTask } from '../resolve.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 import { taskView } from '../view/task.ts';
 import { chosen } from './node.ts';
-
-export function taskRoutes(deps: Deps): Routes {
-  return {
-    'GET /tasks': async ({ query }) => taskActions.list(deps, listRequest(query)),
-    'GET /tasks/{id}': ({ id }) => taskActions.show(deps, id),
-  };
-}
 
 export const taskActions: Pick<ObjectActions, 'list' | 'show'> = {
   async list({ swarm }, asked) {
