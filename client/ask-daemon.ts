@@ -177,17 +177,11 @@ export async function findHost(flag: string | undefined): Promise<DaemonHost> {
 }
 
 /** Resolves with the answer's body. Rejects with the daemon's error. */
-export async function askDaemon(
-  flag: string | undefined,
-  path: string,
-  method: 'GET' | 'POST' | 'DELETE',
-  given?: object,
-): Promise<Buffer> {
-  return askBytes(await findHost(flag), { method, path, body: given });
-}
+export const askDaemon = async (flag: string | undefined, asked: DaemonRequest): Promise<Buffer> =>
+  askBytes(await findHost(flag), asked);
 
-export const askDaemonJson = async <T>(...asked: Parameters<typeof askDaemon>): Promise<T> =>
-  JSON.parse(String(await askDaemon(...asked))) as T;
+export const getJson = async <T>(flag: string | undefined, path: string): Promise<T> =>
+  askJson(await findHost(flag), { method: 'GET', path });
 
 const notThere = ({ url, from }: DaemonHost): string =>
   `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +

@@ -31,7 +31,7 @@ export async function backup(
   if (!replace && hasEarlier && !isBackup(previous)) requireFree(previous);
   const isKnown = keyFile !== undefined && existsSync(keyFile);
   if (isKnown) requireOwn(keyFile);
-  const bytes = await askDaemon(host, '/natswarm/backup', 'GET');
+  const bytes = await askDaemon(host, { method: 'GET', path: '/natswarm/backup' });
   const key = isKnown ? keyIn(keyFile) : newKey();
   if (keyFile !== undefined && !isKnown) writeOwnFile(keyFile, `${formatUnlockKey(key)}\n`);
   if (hasEarlier && mayKeep) writeOwnFile(previous, readFileSync(file), true);

@@ -9,7 +9,7 @@ import {
   privateKeyToPem,
   readCertificate,
 } from '../../pki/mod.ts';
-import { askDaemonJson, operationsAt } from '../../client/ask-daemon.ts';
+import { getJson, operationsAt } from '../../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/new-file.ts';
@@ -72,7 +72,7 @@ async function isOfRemovedClient(
     // not natswarm's files
     return false;
   }
-  const swarm = await askDaemonJson<Pick<Grant, 'ID'>>(host, '/swarm', 'GET');
+  const swarm = await getJson<Pick<Grant, 'ID'>>(host, '/swarm');
   const clients = await operationsAt(host)('client.list', {});
   return owner.clusterId === swarm.ID && !clients.some(({ ID }) => ID === owner.id);
 }

@@ -3,7 +3,7 @@ import type { PastPage } from '../../api/watch/past.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
-import { askDaemonJson } from '../../client/ask-daemon.ts';
+import { getJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../columns.ts';
@@ -94,14 +94,14 @@ const gapText = (missingBefore: string): string =>
 
 /** The changes of that time in pages, the oldest first. */
 async function* pages(host: string | undefined, since: Date, until: Date): AsyncGenerator<Page> {
-  const { CreatedAt } = await askDaemonJson<{ readonly CreatedAt: string }>(host, '/swarm', 'GET');
+  const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + beginMs;
   const from = String(Math.max(0, since.getTime()));
   let hasGap = false;
   for (let after = '', isMore = true; isMore; ) {
     const query = new URLSearchParams({ since: from, after, only });
-    const page = await askDaemonJson<PastPage>(host, `/natswarm/events?${query.toString()}`, 'GET');
+    const page = await getJson<PastPage>(host, `/natswarm/events?${query.toString()}`);
     const events = page.events.filter(({ time }) => Date.parse(time) <= until.getTime());
     hasGap ||= !page.isWhole;
     const [first] = page.events;
@@ -117,7 +117,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
 const beginMs = 60_000;
 
 async function hostnamesOf(host: string | undefined): Promise<ReadonlyMap<string, string>> {
-  const nodes = await askDaemonJson<readonly ApiNode[]>(host, '/nodes', 'GET');
+  const nodes = await getJson<readonly ApiNode[]>(host, '/nodes');
   return new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname ?? '']));
 }
 

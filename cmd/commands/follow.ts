@@ -13,7 +13,7 @@ export function addFollowCommand(program: Command): void {
     reporting(async () => {
       // an explicit host prevents failover, which would discard the state of another manager
       const { url } = hostFrom(host);
-      await askDaemon(isSsh(url) ? url : host, '/natswarm/log/follow', 'POST');
+      await askDaemon(isSsh(url) ? url : host, { method: 'POST', path: '/natswarm/log/follow' });
       return 'This manager’s state was set aside. It will resynchronize from the other managers.';
     }),
   );

@@ -3,7 +3,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
-import { askDaemon, askDaemonJson } from '../../client/ask-daemon.ts';
+import { askDaemon, getJson } from '../../client/ask-daemon.ts';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
@@ -36,13 +36,13 @@ async function label(
 ): Promise<string> {
   const render: (labels: Labels) => string = format === 'json' ? JSON.stringify : listed;
   for (let tries = 1; ; tries++) {
-    const swarm = await askDaemonJson<ApiCluster>(host, '/swarm', 'GET');
+    const swarm = await getJson<ApiCluster>(host, '/swarm');
     const before = swarm.Spec.Labels ?? {};
     if (set.length === 0 && rm.length === 0) return render(before);
     const Labels = changedLabels(before, set, rm);
     const path = `/swarm/update?version=${swarm.Version.Index}`;
     try {
-      await askDaemon(host, path, 'POST', { ...swarm.Spec, Labels });
+      await askDaemon(host, { method: 'POST', path, body: { ...swarm.Spec, Labels } });
       return render(Labels);
     } catch (error) {
       if (!errorText(error).includes('update out of sequence') || tries === triesMax) throw error;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import { askDaemon } from '../../client/ask-daemon.ts';
+import { getJson } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
@@ -33,10 +33,8 @@ started, and MAILBOX is the number of queued messages. Other nodes report up to
 async function tree({ host, cluster, node, json }: TreeOptions): Promise<string> {
   const which = node === undefined ? '' : `/${encodeURIComponent(node)}`;
   const all = cluster === true && node === undefined ? '?cluster=1' : '';
-  const answer = String(await askDaemon(host, `/natswarm/tree${which}${all}`, 'GET')).trim();
-  if (json === true) return answer;
-  const nodes: readonly TreeOfNode[] = JSON.parse(answer);
-  return nodes.map(renderTree).join('\n\n');
+  const nodes = await getJson<readonly TreeOfNode[]>(host, `/natswarm/tree${which}${all}`);
+  return json === true ? JSON.stringify(nodes) : nodes.map(renderTree).join('\n\n');
 }
 
 /** One node's actors as a table, with the addresses as a tree. */

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { errorText } from '../../domain/errors.ts';
-import { askDaemonJson, findHost } from '../../client/ask-daemon.ts';
+import { getJson, findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { skewFindings } from './clocks.ts';
 import { exitedFindings } from './exited.ts';
@@ -26,12 +26,12 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   // the PATH of other users than root lacks the network tools
   process.env['PATH'] += ':/usr/local/sbin:/usr/sbin:/sbin';
   const findings: Finding[] = [];
-  const info = await askDaemonJson<ApiInfo>(host, '/info', 'GET').catch((error: unknown) => {
+  const info = await getJson<ApiInfo>(host, '/info').catch((error: unknown) => {
     findings.push(away(errorText(error)));
   });
   if (info !== undefined) findings.push(...daemonFindings(info));
   if (info?.Swarm.ControlAvailable === true) {
-    const trees = askDaemonJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1', 'GET');
+    const trees = getJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
     const checks = [
       findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm')),
       findHost(host).then(exitedFindings).catch(unchecked('service-exited', 'services')),
