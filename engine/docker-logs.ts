@@ -8,6 +8,7 @@ import {
   toFrames,
   type LogChunk,
 } from '../domain/logs/frames.ts';
+import { pieceBytes, timeOf } from '../domain/logs/place.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 
@@ -31,7 +32,7 @@ export async function* containerLog(
     const stream = (await client.send(call)) as IncomingMessage;
     // with a terminal the engine sends the bare output
     const isFramed = stream.headers['content-type'] === multiplexed;
-    yield* isFramed ? wholeFrames(stream) : framedLines(stream);
+    yield* isFramed ? wholeFrames(stream) : framedLines(stream, details);
   } catch (error) {
     if (scope.aborted) return;
     throw hasStatus(error, 404) ? new NoContainer(id) : engineError(error);
@@ -75,15 +76,29 @@ function batchEnd(bytes: Buffer): number {
   return at;
 }
 
-/** A terminal's output with one frame for each line; longer pieces than `logFrameBytesMax` are passed on unchanged. */
-export async function* framedLines(stream: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
+/** Length of the first line of a terminal's output, or of its first piece; 0 if that is incomplete. All pieces of a line have the same timestamp. */
+function pieceEnd(bytes: Buffer, hasDetails: boolean): number {
+  const line = bytes.indexOf(newline) + 1;
+  if ((line || bytes.length) < pieceBytes) return line;
+  const time = bytes.subarray(0, bytes.indexOf(' ') + 1);
+  const size = pieceBytes + (hasDetails ? bytes.indexOf(' ', time.length) + 1 : time.length);
+  const next = timeOf(time) ? bytes.subarray(0, line || undefined).indexOf(time, size) : -1;
+  const isWhole = bytes.length === size || bytes.length >= limits.logFrameBytesMax;
+  return next > 0 ? next : line || (isWhole ? bytes.length : 0);
+}
+
+/** A terminal's output with one frame for each line or piece. */
+export async function* framedLines(
+  stream: AsyncIterable<Buffer>,
+  hasDetails = false,
+): AsyncGenerator<Uint8Array> {
   let rest: Buffer = Buffer.alloc(0);
   for await (const bytes of stream) {
     rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
     let batch: LogChunk[] = [];
     let size = 0;
-    for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-      const data = rest.subarray(0, end + 1);
+    for (let end = pieceEnd(rest, hasDetails); end > 0; end = pieceEnd(rest, hasDetails)) {
+      const data = rest.subarray(0, end);
       rest = rest.subarray(data.length);
       if (size > 0 && size + frameHeaderBytes + data.length > batchBytesMax) {
         yield toFrames(batch);
@@ -94,9 +109,6 @@ export async function* framedLines(stream: AsyncIterable<Buffer>): AsyncGenerato
       size += frameHeaderBytes + data.length;
     }
     if (size > 0) yield toFrames(batch);
-    if (rest.length < limits.logFrameBytesMax) continue;
-    yield frame(1, rest);
-    rest = Buffer.alloc(0);
   }
   if (rest.length > 0) yield frame(1, rest);
 }

@@ -91,7 +91,7 @@ export class LogPosition {
     return true;
   }
 
-  /** The engine splits long lines of terminals into pieces of 16 KiB, each with a timestamp. */
+  /** Nodes of earlier versions send all pieces of a terminal's line together. */
   #bare(data: Uint8Array, prefix: number): Uint8Array {
     const bare = data.subarray(prefix);
     if (!this.#isTty || bare.length <= pieceBytes) return bare;
@@ -106,7 +106,8 @@ export class LogPosition {
   }
 }
 
-const pieceBytes = 16_384;
+/** The engine splits long lines into pieces of this size, each with a timestamp. */
+export const pieceBytes = 16_384;
 
 function concat(parts: readonly Uint8Array[]): Uint8Array {
   const out = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
@@ -119,7 +120,7 @@ function concat(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /** The timestamp of a line; undefined if there is none. */
-function timeOf(data: Uint8Array): string | undefined {
+export function timeOf(data: Uint8Array): string | undefined {
   // runs for every line: views and iterators of bytes would take most of a manager's time
   const codes: number[] = [];
   for (let at = 0; data[at] !== space; at++) {

@@ -298,3 +298,15 @@ test('64 MB come through a reader that stops in between, in constant memory', as
   expect(most).toBeLessThan(64);
   req.destroy();
 });
+
+test('a terminal’s line of 2.5 MB has no timestamps, and --follow shows it before it ends', async () => {
+  const size = 153 * 16_384;
+  const script = `head -c ${size} /dev/zero | tr '\\0' x`;
+  await service('bar', 'replicated', script, '--tty', '--constraint=node.role==worker');
+  const path = '/v1.51/services/bar/logs?stdout=1&follow=1';
+  const req = request({ socketPath: follower.daemon.socket, path });
+  const [res] = (await once(req.end(), 'response')) as [IncomingMessage];
+  let text = '';
+  for await (const chunk of res) if ((text += String(chunk)).length >= size) break;
+  expect([text.length, text.replaceAll('x', '')]).toEqual([size, '']);
+});

@@ -80,6 +80,21 @@ test("a terminal's output is cut into lines; the last may have no newline", asyn
   ]);
 });
 
+test.each([
+  ['', 'x'.repeat(16_384)],
+  ['a=b ', 'x'.repeat(16_384)],
+  // the engine replaces the halves of a character that it has split
+  ['', `\ufffd${'x'.repeat(16_383)}`],
+])("each piece of a terminal's long line is a frame (%#)", async (details, text) => {
+  const prefix = `2026-11-30T14:25:04.123456789Z ${details}`;
+  const pieces = [prefix + text, prefix + text, `${prefix}end\r\n`];
+  const output = Buffer.from(pieces.join(''));
+  const reads = bytes(output.subarray(0, 16_430), output.subarray(16_430));
+  expect(await collect(framedLines(reads, details !== ''))).toEqual(
+    pieces.map((piece) => `stdout:${piece}`),
+  );
+});
+
 test('options go to the engine as they are; the answer tells what it is', async () => {
   const options: LogOptions = {
     stdout: true,
