@@ -1,8 +1,10 @@
 import type { Definition, HttpBinding } from '../../domain/operations/definition.ts';
 import { definitionOf, type OperationName, operationNames } from '../../domain/operations/mod.ts';
 import { type Given, readRequest, unwrapped } from '../../domain/operations/request.ts';
+import { plainFields } from '../../domain/same-data.ts';
 import { type Deps, listRequest, type RouteCall, type RouteReply, type Routes } from '../call.ts';
 import { readJson } from '../http/body.ts';
+import { HttpError } from '../http/errors.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import { fieldsOrNone } from '../view/readable.ts';
 
@@ -45,24 +47,24 @@ const hasJsonFields = ({ route, body }: HttpBinding): boolean =>
   route.startsWith('POST') && body === undefined;
 
 async function fieldsIn(
-  { request }: Definition,
+  { request, effect }: Definition,
   http: HttpBinding,
   { req, id, query }: RouteCall,
 ): Promise<Given> {
   const { route, body } = http;
   const inPath = route.includes('{id}') ? { id } : {};
   if (hasJsonFields(http)) {
-    const json = readJson(req);
     // a route without fields takes any body
     const hasFields = Object.keys(request).some((field) => !(field in inPath));
-    return { ...fieldsOrNone(await (hasFields ? json : json.catch(() => undefined))), ...inPath };
+    const json = await (hasFields ? readJson(req) : readJson(req).catch(() => undefined));
+    if (hasFields && effect === 'destroy' && json && !plainFields(json))
+      throw new HttpError(400, 'the body must be a JSON object');
+    return { ...fieldsOrNone(json), ...inPath };
   }
   const inQuery = query.names().map((field): [string, unknown] => {
     const schema = Object.hasOwn(request, field) ? request[field] : undefined;
-    const { type } = schema ? unwrapped(schema) : { type: '' };
-    if (type === 'boolean') return [field, query.strictFlag(field, false)];
-    const value = query.get(field) || undefined;
-    return [field, value && type === 'number' ? Number(value) : value];
+    const isFlag = schema !== undefined && unwrapped(schema).type === 'boolean';
+    return [field, isFlag ? query.strictFlag(field, false) : query.get(field) || undefined];
   });
   return {
     ...Object.fromEntries(inQuery),

@@ -125,6 +125,7 @@ test('unknown fields are warned about or refused, on the bus and over HTTP', asy
   expect(hostile.headers['warning']).toMatch(/^299 natswarm "the unknown field .*X-Injected/);
   expect(hostile.headers['x-injected']).toBeUndefined();
   expect(await post('images/prune', { dryrun: true })).toMatchObject({ status: 400 });
+  expect(await post('images/prune', ['h2'])).toMatchObject({ status: 400 });
   expect(await post('images/prune?DryRun=true', {})).toMatchObject({ status: 400 });
 });
 
