@@ -16,10 +16,10 @@ import type { Machine, NetworkDevice, Opening, Routing, Way } from './ports.ts';
 import { routingMarks, type RoutingRule, routingTable } from './links/routing.ts';
 import { run } from './run.ts';
 
-/** The used part of `ip -details -json address show`. */
 /** A line in a chain, other than its declaration. */
 const hasRule = /^\tchain .*\n(?:\t\ttype .*\n)?\t\t(?!type )/m;
 
+/** The used part of `ip -details -json address show`. */
 interface LinkInfo {
   readonly flags?: readonly string[];
   readonly ifname: string;

@@ -25,7 +25,7 @@ function httpRequestOf(name: HttpOperation, request: object): HttpRequest {
     if (route.includes(`{${field}}`)) path = route.replace(`{${field}}`, encodeURIComponent(value));
     else if (field === wholeBody) body = Object(value) as typeof body;
     else if (body && !wholeBody) body[nameOn('http', definition, field)] = value;
-    else query.set(field, typeof value === 'object' ? JSON.stringify(value) : value);
+    else query.set(field, value);
   }
   return { method, path: query.size === 0 ? path : `${path}?${query.toString()}`, body };
 }

@@ -95,9 +95,7 @@ function unknownFields(
       nearest(key, absent, 0) ? { key, place: ` in the ${http?.body}` } : [],
     ),
   ];
-  for (const { key, place } of others) {
-    const isWarned = isLenient && effect !== 'destroy';
-    if (isWarned && warnings.length === warningsMax) break;
+  for (const { key, place } of others.slice(0, effect === 'destroy' ? undefined : warningsMax)) {
     const unknown = key.slice(0, nameLengthMax);
     const meant = fieldMeant(unknown, absent);
     const hint = meant && `; did you mean "${meant}"${place && ', outside it'}?`;
@@ -107,10 +105,9 @@ function unknownFields(
         'InvalidArgument',
         `${name} has no field ${quote(unknown)}${place}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
       );
-    if (warnings.length < warningsMax)
-      warnings.push(`the unknown field ${quote(unknown)}${place} was ignored${hint ?? ''}`);
+    warnings.push(`the unknown field ${quote(unknown)}${place} was ignored${hint ?? ''}`);
   }
-  return warnings;
+  return warnings.slice(0, warningsMax);
 }
 
 /** A field with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
