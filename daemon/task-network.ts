@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { connect } from 'node:net';
-import { Duplex } from 'node:stream';
-import { failureOf, startProcess } from '../lib/process.ts';
-import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
+import { connect, type Socket } from 'node:net';
 import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
+import { failureOf, startProcess } from '../lib/process.ts';
+import { firstToEnd } from '../lib/scopes.ts';
+import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
 
 export interface HostPort {
   readonly host: string;
@@ -17,7 +17,7 @@ export async function connectToTask(
   taskId: string,
   port: number,
   signal: AbortSignal,
-): Promise<Duplex> {
+): Promise<Socket> {
   const place = await taskPlace(engineSocket, taskId).catch(() => undefined);
   // a task on the network of its node has no address
   if (place === undefined)
@@ -27,29 +27,59 @@ export async function connectToTask(
   return socket;
 }
 
+/** Rejects with `ETIMEDOUT` after `timeoutMs`; 0 for no limit. */
+export type Dial = (to: HostPort, timeoutMs: number) => Promise<Socket>;
+
 /**
- * The program that runs in the task's network: Node.js cannot enter one. It connects its input and output with an address, and looks names up
- * where the task does.
+ * The program that runs in the task's network: Node.js cannot enter one. It opens connections and passes them to its parent, and
+ * looks names up where the task does.
  */
-const relay = `
-const [host, port, ...servers] = process.argv.slice(1);
-const { Resolver } = require('node:dns');
-const resolver = new Resolver({ timeout: 2000, tries: 2 });
-if (servers.length > 0) resolver.setServers(servers);
+const dialer = `
+const resolver = new (require('node:dns').Resolver)({ timeout: 2000, tries: 2 });
+if (process.argv.length > 1) resolver.setServers(process.argv.slice(1));
 const lookup = (name, { all }, done) =>
   resolver.resolve4(name, (error, found = []) => {
     if (error) done(new Error('no address of ' + name + ' is known'));
     else if (all) done(null, found.map((address) => ({ address, family: 4 })));
     else done(null, found[0], 4);
   });
-const socket = require('node:net').connect({ host, port: Number(port), lookup });
-socket.on('error', ({ message }) => {
-  process.stderr.write(message);
-  process.exit(1);
+process.on('disconnect', () => process.exit());
+process.on('message', ({ id, ...to }) => {
+  const socket = require('node:net').connect({ ...to, lookup }).pause();
+  socket.on('timeout', () => socket.destroy(new Error('connect ETIMEDOUT')));
+  socket.on('error', ({ message }) => process.send({ id, error: message }));
+  socket.on('connect', () => process.send({ id }, socket.setTimeout(0)));
 });
-socket.on('connect', () => process.stderr.write('connected'));
-process.stdin.pipe(socket).pipe(process.stdout);
 `;
+
+/** Its failure says nothing about the address. */
+export class DialerError extends Error {}
+
+/** Opens connections from a network namespace until the scope ends, which also closes them. */
+export function dialerIn(
+  namespace: string,
+  scope: AbortSignal,
+  nameservers: readonly string[] = [],
+): Dial {
+  const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
+  const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
+  const child = startProcess([...node, ...nameservers], { scope, stdio: [...stdio] });
+  const ended = child.ended.then((exit) => Promise.reject(new DialerError(failureOf(exit))));
+  const answers: ((socket: Socket | undefined, error?: string) => void)[] = [];
+  const sockets: Socket[] = [];
+  child.on('message', ({ id, error }: { id: number; error?: string }, socket?: Socket) => {
+    // readers and writers receive the error
+    if (socket) sockets.push(socket.on('error', () => undefined));
+    answers[id]?.(socket, error);
+  });
+  ended.catch(() => sockets.forEach((socket) => socket.destroy()));
+  return (to, timeout) =>
+    new Promise((resolve, reject) => {
+      child.send({ ...to, timeout, id: answers.length });
+      answers.push((socket, error) => (socket ? resolve(socket) : reject(new Error(error))));
+      ended.catch(reject);
+    });
+}
 
 /** Connects to an address from the network of a task of this machine. */
 export async function connectFrom(
@@ -57,18 +87,17 @@ export async function connectFrom(
   taskId: string,
   { host, port }: HostPort,
   signal: AbortSignal,
-): Promise<Duplex> {
-  const { namespace, resolvConf } = await taskSandbox(engineSocket, taskId);
-  const nameservers = nameserversIn(await readFile(resolvConf, 'utf8').catch(() => ''));
-  const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', relay, '--'];
-  const address = [host === 'localhost' ? '127.0.0.1' : host, String(port)];
-  const child = startProcess([...node, ...address, ...nameservers], { scope: signal });
-  const said = await Promise.race([
-    once(child.stderr, 'data').then(String),
-    child.ended.then(failureOf),
-  ]);
-  if (said !== 'connected') throw new Error(said.trim());
-  const socket = Duplex.from({ readable: child.stdout, writable: child.stdin });
-  // readers and writers receive the error
-  return socket.on('error', () => undefined).on('close', () => child.kill('SIGKILL'));
+): Promise<Socket> {
+  const sandbox = await taskSandbox(engineSocket, taskId);
+  if (sandbox === undefined) throw new Error(`task ${taskId} has no container here`);
+  const nameservers = nameserversIn(await readFile(sandbox.resolvConf, 'utf8').catch(() => ''));
+  const end = new AbortController();
+  const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), nameservers);
+  try {
+    const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);
+    return socket.on('close', () => end.abort());
+  } catch (error) {
+    end.abort();
+    throw error;
+  }
 }

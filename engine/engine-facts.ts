@@ -67,23 +67,31 @@ async function containerOf(
   return (await get<readonly ApiContainer[]>(socketPath, path, signal))[0];
 }
 
-/**
- * Finds the network namespace of one of this machine's tasks, and its `resolv.conf`, as files of this machine. Rejects if its container does
- * not run.
- */
+export interface Sandbox {
+  /** The network namespace and `resolv.conf`, as files of this machine. */
+  readonly namespace: string;
+  readonly resolvConf: string;
+  /** The TCP ports that its image or its spec names. */
+  readonly exposed: readonly number[];
+}
+
+/** Of one of this machine's tasks. Undefined if its container does not run. */
 export async function taskSandbox(
   socketPath: string,
   taskId: string,
-): Promise<{ readonly namespace: string; readonly resolvConf: string }> {
+): Promise<Sandbox | undefined> {
   const signal = timeoutSignal(addressLimitMs);
   const container = await containerOf(socketPath, taskId, signal);
-  if (container === undefined) throw new Error(`task ${taskId} has no container here`);
+  if (container === undefined) return undefined;
   const path = `/containers/${container.Id}/json`;
   const found = await get<InspectedContainer>(socketPath, path, signal);
   const mount = found.Mounts.find(({ Destination }) => Destination === '/etc/resolv.conf');
   const { SandboxKey: namespace } = found.NetworkSettings;
-  if (namespace === '') throw new Error(`the container of task ${taskId} has no network`);
-  return { namespace, resolvConf: mount?.Source ?? found.ResolvConfPath };
+  const exposed = Object.keys(found.Config.ExposedPorts ?? {}).flatMap(
+    (port) => Number(/^(\d+)(\/tcp)?$/.exec(port)?.[1]) || [],
+  );
+  const resolvConf = mount?.Source ?? found.ResolvConfPath;
+  return namespace === '' ? undefined : { namespace, resolvConf, exposed };
 }
 
 function get<T>(socketPath: string, path: string, signal: AbortSignal): Promise<T> {

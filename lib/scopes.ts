@@ -56,3 +56,16 @@ export async function inScope<T>(
     unlink();
   }
 }
+
+/** Runs the work in a separate scope, which ends with this one or with the work. */
+export async function untilDone<T>(
+  scope: AbortSignal,
+  work: (scope: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const done = new AbortController();
+  try {
+    return await work(firstToEnd([scope, done.signal]));
+  } finally {
+    done.abort();
+  }
+}
