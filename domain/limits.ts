@@ -194,6 +194,11 @@ export const limits = {
   /** Certificates that are kept without a route. */
   unusedDomainsMax: 1_000,
   certificateOrdersMax: 8,
+  /** Listening ports that a node reports for a routed task. */
+  taskSocketsMax: 32,
+  /** Sites that a proxy's node checks in one round, and reports in one message. */
+  siteChecksMax: 120,
+  siteChecksPerMessage: 40,
   /** Sites in one message to a node; one more may follow. */
   sitePageBytes: 512 * KiB,
   registryLoginsMax: 100,

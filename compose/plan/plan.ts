@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { proxyNetworkNames } from '../../domain/proxy/service.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { envSecretsOf } from '../../domain/spec/env-secrets.ts';
-import { checkHttpLabels, httpSettingsOf } from '../../domain/spec/http-labels.ts';
+import { checkHttpLabels, httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { RehearsedCall } from './rehearsal.ts';
@@ -73,7 +73,7 @@ function withProxyNetwork(
   before: ServiceSpec,
   networks: ReadonlyMap<string, string>,
 ): ServiceSpec {
-  if (httpSettingsOf(spec.Labels) === undefined) return spec;
+  if (httpRoutesOf(spec.Labels) === undefined) return spec;
   const ids = Object.values(proxyNetworkNames).map((name) => networks.get(name));
   const attached = before.TaskTemplate.Networks?.find(({ Target }) => ids.includes(Target));
   const Networks = [

@@ -3,7 +3,7 @@ import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../model/spec.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
-import { httpSettingsOf } from '../spec/http-labels.ts';
+import { httpRoutesOf } from '../spec/http-labels.ts';
 import { kindRow, listIn } from './kind.ts';
 
 export const serviceKind = kindRow<Service>()({
@@ -24,7 +24,7 @@ export const serviceKind = kindRow<Service>()({
     owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
     /** Backup jobs, by their volume. */
     backup: ({ spec }) => backupPlanOf(spec.TaskTemplate)?.volume,
-    routed: ({ spec }) => httpSettingsOf(spec.Labels) && 'routed',
+    routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },
 });

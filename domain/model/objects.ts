@@ -1,3 +1,4 @@
+import type { FoundPort, TaskSockets } from './proxy.ts';
 import type { DesiredState, TaskState } from '../task-state.ts';
 import type {
   NetworkAddress,
@@ -254,6 +255,9 @@ export interface UpdateCheckState {
 }
 
 export interface Service extends Stored {
+  readonly foundPort?: FoundPort;
+  /** Routes that it claimed while another service of its stack had them, as hostname and path, and when, ms. The earlier claim wins. */
+  readonly lateClaims?: readonly { readonly route: string; readonly at: number }[];
   readonly spec: ServiceSpec;
   /** Counts the specs of this service: 1 at creation, +1 with every update or rollback. */
   readonly specVersion: number;
@@ -378,6 +382,8 @@ export interface Task extends Stored {
   readonly pluginAddresses?: readonly DualAddress[];
   /** Its container is healthy, so names, virtual IPs and published ports lead to it while it is wanted. */
   readonly isServing?: boolean;
+  /** Of a task with routes. Nodes of earlier versions do not report them. */
+  readonly sockets?: TaskSockets;
 }
 
 /** Docker's name of a task: `service.slot` or `service.nodeId`; containers add `.taskId`. */

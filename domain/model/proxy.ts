@@ -7,6 +7,10 @@ export interface ProxySettings extends Stored {
   readonly serviceId: string;
   readonly spec: AcmeSettings;
   readonly account?: AcmeAccount;
+  /** Without it, proxies have no path for the health checks of load balancers. */
+  readonly healthPath?: string;
+  /** `proxy.enable` requests a registration of the account, to find wrong settings before the first order. */
+  readonly registration?: Registration;
 }
 export const proxyId = 'proxy';
 
@@ -15,6 +19,11 @@ export interface AcmeSettings {
   readonly Directory: string;
   /** PEM roots for the connection to a private CA; '' for the public roots. */
   readonly Roots: string;
+}
+
+export interface Registration {
+  readonly state: 'pending' | 'valid' | 'rejected' | 'unknown';
+  readonly error?: string;
 }
 
 export interface AcmeAccount {
@@ -42,20 +51,81 @@ export interface Domain extends Stored {
     readonly error?: string;
     readonly isRateLimited?: boolean;
   };
+  /** The last check of each running proxy, by the ID of its task. */
+  readonly checks?: Readonly<Record<string, SiteCheck>>;
+}
+
+/** What a proxy's node has observed. */
+export interface SiteCheck {
+  /** Of the site that was checked. */
+  readonly digest: number;
+  readonly error?: string;
+  /** The route that the error is about; absent if it concerns the whole site. */
+  readonly path?: string;
+}
+
+/** The TCP ports of a routed task's container, as its node has observed them. */
+export interface TaskSockets {
+  /** They accept the proxy's connections. */
+  readonly open: readonly number[];
+  /** Other listeners, such as `127.0.0.1:3000`. */
+  readonly unreachable: readonly string[];
+  /** The ports that its image names. */
+  readonly exposed: readonly number[];
+  /** They have not changed for so long that the application has probably finished starting. */
+  readonly isSettled?: boolean;
+}
+
+/** The port on which a service without a port label last answered. It outlives the tasks, for requests that wait for the next one. */
+export interface FoundPort extends Pick<TaskSockets, 'exposed'> {
+  readonly port: number;
+  /** The one port that its spec or image named then. */
+  readonly named?: number;
+}
+
+export interface RouteOptions {
+  /** CIDRs of the clients that may use the route. */
+  readonly allow?: readonly string[];
+  /** `NAME:HASH`, for basic authentication. */
+  readonly users?: readonly string[];
+  /** A hostname. Such a route has no backends. */
+  readonly redirectTo?: string;
+  readonly hstsS?: number;
+  readonly compresses?: true;
+  readonly stripsPrefix?: true;
+  readonly isSticky?: true;
+  readonly scheme?: 'https' | 'h2c';
+}
+
+export interface SiteRoute extends RouteOptions {
+  /** A prefix without a trailing slash; '' for all paths. */
+  readonly path: string;
+  /** `ADDRESS:PORT`. */
+  readonly backends: readonly string[];
+  /** Replaces `backends` if the route must not be served without its options. Nodes of earlier versions respond with 503. */
+  readonly guardedBackends?: readonly string[];
+  /** The ready tasks, if the backends are not the tasks themselves. */
+  readonly tasks?: readonly string[];
+  /** Requests wait for a task, because the service scales to zero or because they are held. */
+  readonly maySleep: boolean;
+  /** No task is ready yet. */
+  readonly isHeld?: true;
 }
 
 /** What a proxy needs to serve one hostname. */
 export interface Site {
   readonly host: string;
   readonly tls?: Pick<SiteCertificate, 'chainPem' | 'keyPem'>;
-  readonly routes: readonly {
-    /** A prefix without a trailing slash; '' for all paths. */
-    readonly path: string;
-    /** `ADDRESS:PORT`. */
-    readonly backends: readonly string[];
-    /** The service scales to zero, so requests wait for a task. */
-    readonly maySleep: boolean;
-  }[];
+  readonly routes: readonly SiteRoute[];
+  /** Changes with the site. Leaders of earlier versions do not send it, and take no checks. */
+  readonly digest?: number;
+}
+
+/** The settings that apply to all sites. */
+export interface FrontSettings {
+  /** CIDRs of the load balancers whose X-Forwarded headers count. */
+  readonly trusted: readonly string[];
+  readonly healthPath?: string;
 }
 
 /** Agents respond to HTTP-01 challenges on this port of the proxy network's gateway, which only local containers reach. */

@@ -6,7 +6,7 @@ import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { certificateSecretOf, type Route, routesOf } from './routes.ts';
+import { routeSecretOf, type Route, routesOf } from './routes.ts';
 
 /** Where a hostname's certificate should come from. */
 export interface Order {
@@ -35,7 +35,7 @@ export function orderFor(view: View, host: string, routes: readonly Route[]): Or
   const own = routes.find(({ secret }) => secret !== undefined);
   if (own?.secret === undefined)
     return { host, source: view.get('proxy', proxyId)?.spec.Directory ?? '' };
-  const secret = certificateSecretOf(view, own.service.spec, own.secret);
+  const secret = routeSecretOf(view, own.service.spec, own.secret);
   return secret && { host, source: secret.id, secret };
 }
 

@@ -1,69 +1,187 @@
 /** The routes of the HTTPS proxy. These values end up in Traefik's rules, so their character sets are narrow. */
+import { durationWithin } from '../duration.ts';
 import { entryIn } from '../maps.ts';
+import type { RouteOptions } from '../model/proxy.ts';
 import type { Labels } from '../model/spec.ts';
+import { blockText, ipBlock } from '../network/ip.ts';
+import { compact } from './compact.ts';
 import { invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-import { labelOf } from './labels.ts';
+import { itemsOf, labelOf } from './labels.ts';
 
 export const httpLabels = {
   host: 'natswarm.http.host',
   port: 'natswarm.http.port',
   path: 'natswarm.http.path',
   certificate: 'natswarm.http.certificate',
+  expose: 'natswarm.http.expose',
+  auth: 'natswarm.http.auth',
+  allow: 'natswarm.http.allow',
+  redirectFrom: 'natswarm.http.redirect-from',
+  hsts: 'natswarm.http.hsts',
+  compress: 'natswarm.http.compress',
+  stripPrefix: 'natswarm.http.strip-prefix',
+  scheme: 'natswarm.http.scheme',
+  sticky: 'natswarm.http.sticky',
 } as const;
+type Option = keyof typeof httpLabels;
 
-export interface HttpSettings {
+export interface HttpRoute {
+  /** NAME in `natswarm.http.NAME.host`; '' for the main route. */
+  readonly name: string;
   readonly hosts: readonly string[];
-  readonly port: number;
   /** Without a trailing slash; '' for all paths. */
   readonly path: string;
+  /** Undefined if it is detected. */
+  readonly port: number | undefined;
+  /** The names of the secrets with its certificate and with its users. */
   readonly secret: string | undefined;
+  readonly auth: string | undefined;
+  readonly options: RouteOptions;
 }
 
-const hostsMax = 100;
+const prefix = 'natswarm.http.';
+const most = { hosts: 100, routes: 20, networks: 100 } as const;
 const hostForm = /^(?=.{1,253}$)(?:(?!-)[a-z\d-]{1,63}(?<!-)\.)*[a-z][a-z\d-]{0,62}(?<!-)$/;
 const pathForm = /^(?=.{0,200}$)(?:\/(?!\.\.?(?:\/|$))[\w.~-]+)*$/;
+const namedForm = /^natswarm\.http\.([a-z\d][a-z\d_-]{0,31})\.(?!expose$)([a-z-]+)$/;
+/** A named route takes all other options from the main route. */
+const notInherited: readonly Option[] = ['path', 'stripPrefix', 'redirectFrom', 'certificate'];
+const yearS = 31_536_000;
 
-/** Returns the error's text for invalid labels. */
-function parse(labels: Labels): HttpSettings | string | undefined {
-  const [host, port = '80', prefix = '', secret] = Object.values(httpLabels).map((name) =>
-    labelOf(labels, name),
+/** `natswarm.http.auth` for `natswarm.http.admin.auth`. */
+export const withoutRouteName = (label: string): string => label.replace(namedForm, `${prefix}$2`);
+
+export const httpLabelsIn = (labels: Labels): readonly string[] =>
+  Object.keys(labels).filter((label) => label.startsWith(prefix));
+
+/** Whether the labels use more than a host, port, path and certificate. */
+export const hasRouteOptions = (labels: Labels): boolean =>
+  httpLabelsIn(labels).some(
+    (label) => !/^natswarm\.http\.(host|port|path|certificate)$/.test(label),
   );
-  if (host === undefined) return undefined;
-  const hosts = [
-    ...new Set(
-      host
-        .toLowerCase()
-        .split(/[\s,]+/)
-        .map((name) => name.replace(/\.$/, '')),
-    ),
-  ];
-  const path = prefix.replace(/\/$/, '');
+
+const portIn = (text: string): number | undefined =>
+  /^[1-9]\d*$/.test(text) && Number(text) <= 65_535 ? Number(text) : undefined;
+
+export const exposedIn = (labels: Labels): readonly number[] =>
+  itemsOf(labels, httpLabels.expose).flatMap((text) => portIn(text) ?? []);
+
+export const pathIn = (text: string): string | undefined =>
+  [text.replace(/\/$/, '')].find((path) => pathForm.test(path));
+
+/** Addresses and CIDRs in one spelling; undefined if one is invalid, or if there are too many. */
+export function networksIn(words: readonly string[]): readonly string[] | undefined {
+  const blocks = words.flatMap(
+    (word) => ipBlock(word) ?? ipBlock(`${word}/${word.includes(':') ? 128 : 32}`) ?? [],
+  );
+  const isValid = blocks.length === words.length && blocks.length <= most.networks;
+  return isValid ? blocks.map(blockText) : undefined;
+}
+export const networksForm = `up to ${most.networks} IP addresses or CIDRs, such as 192.0.2.0/24`;
+
+function hostsIn(text: string, label: string): readonly string[] {
+  const words = text.toLowerCase().split(/[\s,]+/);
+  const hosts = [...new Set(words.map((name) => name.replace(/\.$/, '')))];
   const wrong = hosts.find((name) => !hostForm.test(name));
   if (wrong !== undefined)
-    return `${httpLabels.host}: ${quote(wrong.slice(0, 100))} is not a hostname such as shop.example.org; use no scheme, port or wildcard, and Punycode for international names`;
-  if (hosts.length > hostsMax) return `${httpLabels.host} has more than ${hostsMax} hostnames`;
-  if (!/^[1-9]\d*$/.test(port) || Number(port) > 65_535)
-    return `${httpLabels.port} must be a container port from 1 to 65535`;
-  if (!pathForm.test(path))
-    return `${httpLabels.path} must be a path prefix such as /api, of up to 200 letters, digits and "/._~-"`;
-  if (secret !== undefined && !/^[\w.-]{1,64}$/.test(secret))
-    return `${httpLabels.certificate} must be the name of a secret`;
-  return { hosts, port: Number(port), path, secret };
+    throw invalid(
+      `label ${label}: ${quote(wrong.slice(0, 100))} is not a hostname such as shop.example.org; use no scheme, port or wildcard, and Punycode for international names`,
+    );
+  if (hosts.length > most.hosts)
+    throw invalid(`label ${label} has more than ${most.hosts} hostnames`);
+  return hosts;
+}
+
+/** How to read a value, and what a valid one is. */
+type Form<T> = readonly [read: (text: string, label: string) => T | undefined, expected: string];
+const oneOf = <Word extends string>(...words: readonly Word[]): Form<Word> => [
+  (text) => words.find((word) => word === text),
+  words.join(' or '),
+];
+const forms = {
+  hosts: [hostsIn, ''],
+  port: [portIn, 'a container port from 1 to 65535'],
+  path: [pathIn, 'a path prefix such as /api, of up to 200 letters, digits and "/._~-"'],
+  secret: [(text: string) => /^[\w.-]{1,64}$/.exec(text)?.[0], 'the name of a secret'],
+  networks: [(text: string) => networksIn(text.split(/[\s,]+/)), networksForm],
+  hsts: [
+    (text: string) => (text === 'true' ? yearS * 1_000 : durationWithin(text, 0, 2_000 * yearS)),
+    'true, false or a duration of up to two years, such as 180d',
+  ],
+  flag: oneOf('true', 'false'),
+} as const;
+
+/** A route, and the redirect to it. */
+function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
+  const read = <T>(option: Option, [parse, expected]: Form<T>, unset?: string): T | undefined => {
+    const own = httpLabels[option].replace(prefix, name ? `${prefix}${name}.` : prefix);
+    const isOwn = Object.hasOwn(labels, own) || notInherited.includes(option);
+    const label = isOwn ? own : httpLabels[option];
+    const text = labelOf(labels, label);
+    if (text === undefined || text === unset) return undefined;
+    const value = parse(text, label);
+    if (value === undefined) throw invalid(`label ${label} must be ${expected}`);
+    return value;
+  };
+  const isSet = (option: Option): true | undefined =>
+    read(option, forms.flag) === 'true' || undefined;
+  const hosts = read('host', forms.hosts);
+  if (hosts === undefined) return [];
+  const path = read('path', forms.path) ?? '';
+  const scheme = read('scheme', oneOf('http', 'https', 'h2c'));
+  const hstsMs = read('hsts', forms.hsts, 'false');
+  const hsts = compact({ hstsS: hstsMs && Math.ceil(hstsMs / 1_000) });
+  const route: HttpRoute = {
+    name,
+    hosts,
+    path,
+    port: read('port', forms.port) ?? (scheme === 'https' ? 443 : undefined),
+    secret: read('certificate', forms.secret),
+    auth: read('auth', forms.secret, 'none'),
+    options: compact({
+      ...hsts,
+      allow: read('allow', forms.networks, 'all'),
+      compresses: isSet('compress'),
+      stripsPrefix: isSet('stripPrefix'),
+      isSticky: isSet('sticky'),
+      scheme: scheme === 'http' ? undefined : scheme,
+    }),
+  };
+  const others = read('redirectFrom', forms.hosts);
+  if (others === undefined) return [route];
+  const options = { ...hsts, redirectTo: hosts[0] as string };
+  return [route, { ...route, hosts: others, auth: undefined, options }];
+}
+
+/** Throws for invalid labels. Undefined for a service without routes. */
+export function checkHttpLabels(labels: Labels): readonly HttpRoute[] | undefined {
+  const names = new Set(httpLabelsIn(labels).map((label) => namedForm.exec(label)?.[1] ?? ''));
+  if (names.size > most.routes) throw invalid(`a service can have at most ${most.routes} routes`);
+  const routes = [...names].sort().flatMap((name) => routesNamed(labels, name));
+  const claims = new Set<string>();
+  for (const claim of routes.flatMap(({ hosts, path }) => hosts.map((host) => host + path))) {
+    if (claims.has(claim))
+      throw invalid(`the labels have two routes for ${claim}; give each its own host or path`);
+    claims.add(claim);
+  }
+  if (exposedIn(labels).length < itemsOf(labels, httpLabels.expose).length)
+    throw invalid(`label ${httpLabels.expose} must be container ports, separated by commas`);
+  return routes.length > 0 ? routes : undefined;
 }
 
 /** Each change of a route reads the labels of all services with routes. */
-const known = new WeakMap<Labels, ReturnType<typeof parse>>();
+const known = new WeakMap<Labels, readonly HttpRoute[]>();
 
 /** Undefined for a service without routes. Ignores invalid labels, which earlier versions may have stored. */
-export function httpSettingsOf(labels: Labels | undefined): HttpSettings | undefined {
-  if (typeof labels?.[httpLabels.host] !== 'string') return undefined;
-  const parsed = entryIn(known, labels, () => parse(labels));
-  return typeof parsed === 'string' ? undefined : parsed;
-}
-
-export function checkHttpLabels(labels: Labels): HttpSettings | undefined {
-  const parsed = parse(labels);
-  if (typeof parsed === 'string') throw invalid(`label ${parsed}`);
-  return parsed;
+export function httpRoutesOf(labels: Labels | null | undefined): readonly HttpRoute[] | undefined {
+  if (!labels || httpLabelsIn(labels).length === 0) return undefined;
+  const routes = entryIn(known, labels, () => {
+    try {
+      return checkHttpLabels(labels) ?? [];
+    } catch {
+      return [];
+    }
+  });
+  return routes.length > 0 ? routes : undefined;
 }

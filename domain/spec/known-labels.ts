@@ -9,7 +9,7 @@ import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from '.
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
-import { httpLabels } from './http-labels.ts';
+import { httpLabels, withoutRouteName } from './http-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { publishLabels } from './publish-labels.ts';
@@ -71,11 +71,12 @@ const isOurs = (name: string): boolean =>
 export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
   const own: readonly string[] = knownLabels[holder];
   for (const name of Object.keys(labels)) {
-    if (own.includes(name) || Object.hasOwn(before, name) || !isOurs(name)) continue;
-    const right = holders.find((one) => (knownLabels[one] as readonly string[]).includes(name));
+    const plain = withoutRouteName(name);
+    if (own.includes(plain) || Object.hasOwn(before, name) || !isOurs(name)) continue;
+    const right = holders.find((one) => (knownLabels[one] as readonly string[]).includes(plain));
     if (right !== undefined) throw invalid(`label ${name} is the ${right}'s${hints[right]}`);
     const hint =
-      own.length > 0 ? meant(name, own) : `: a ${holder} has none that begin with natswarm`;
+      own.length > 0 ? meant(plain, own) : `: a ${holder} has none that begin with natswarm`;
     throw invalid(`unknown label ${name}${hint}`);
   }
 }

@@ -204,8 +204,8 @@ export const labelDescriptions = {
     description: 'Routes [HTTPS](https.md) requests for these hostnames to the service.',
   },
   'natswarm.http.port': {
-    value: 'default 80',
-    description: 'Container port that serves plain HTTP.',
+    value: 'default: [detected](https.md#ports)',
+    description: 'Container port that gets the requests.',
   },
   'natswarm.http.path': {
     value: 'default `/`',
@@ -214,6 +214,42 @@ export const labelDescriptions = {
   'natswarm.http.certificate': {
     value: 'secret name',
     description: 'Uses the certificate chain and key in this secret instead of ACME.',
+  },
+  'natswarm.http.expose': {
+    value: 'ports, separated by commas',
+    description: 'The TCP ports of the Compose field `expose`. `natswarm deploy` sets it.',
+  },
+  'natswarm.http.auth': {
+    value: 'secret name, or `none`',
+    description: 'Requires basic authentication with the users in this htpasswd file.',
+  },
+  'natswarm.http.allow': {
+    value: 'addresses and CIDRs, or `all`',
+    description: 'Responds with 403 to all other clients.',
+  },
+  'natswarm.http.redirect-from': {
+    value: 'hostnames, separated by commas',
+    description: 'Redirects these hostnames permanently to the first one of the route.',
+  },
+  'natswarm.http.hsts': {
+    value: '`true` for a year, or a duration',
+    description: 'Sends the header Strict-Transport-Security.',
+  },
+  'natswarm.http.compress': {
+    value: '`true`',
+    description: 'Compresses responses, except server-sent events.',
+  },
+  'natswarm.http.strip-prefix': {
+    value: '`true`',
+    description: 'Removes the path prefix from requests, and sends it in X-Forwarded-Prefix.',
+  },
+  'natswarm.http.scheme': {
+    value: '`http` (default), `https` or `h2c`',
+    description: 'Protocol of the container port. Its certificate is not verified.',
+  },
+  'natswarm.http.sticky': {
+    value: '`true`',
+    description: 'Keeps a browser on one task, with a cookie.',
   },
   'natswarm.secrets.env': {
     value: '`VARIABLE=SECRET`, separated by commas',

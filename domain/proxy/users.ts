@@ -1,0 +1,36 @@
+/** The users of a route with basic authentication, from a secret in the format of htpasswd. */
+import { entryIn } from '../maps.ts';
+import type { Dependency } from '../model/dependency.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import type { View } from '../store/view.ts';
+import { routeSecretOf } from './routes.ts';
+
+const usersMax = 100;
+/** bcrypt, Apache's MD5 and SHA-1. Each request costs a hash, so bcrypt's cost is at most 14. */
+const userForm =
+  /^[\w.@+-]{1,64}:(\$2[aby]\$(0[4-9]|1[0-4])\$[\w./]{53}|\$apr1\$[\w./]{1,8}\$[\w./]{22}|\{SHA\}[\w+/]{27}=)$/;
+
+/** The lines, or what is wrong with them. The text never quotes a line, which may hold a password. */
+type Users = readonly string[] | string;
+
+function usersIn({ spec: { Name, Data } }: Dependency): Users {
+  const lines = atob(Data ?? '')
+    .replace(/^\xef\xbb\xbf/, '')
+    .split('\n')
+    .map((line) => line.trim());
+  const isUser = (line: string): boolean => line !== '' && !line.startsWith('#');
+  const wrong = lines.findIndex((line) => isUser(line) && !userForm.test(line));
+  if (wrong >= 0)
+    return `line ${wrong + 1} of secret ${Name} is not NAME:HASH; create it with "htpasswd -nB NAME"`;
+  const users = lines.filter(isUser);
+  return users.length > 0 && users.length <= usersMax
+    ? users
+    : `secret ${Name} must have 1 to ${usersMax} users`;
+}
+
+const known = new WeakMap<Dependency, Users>();
+
+export function usersOf(view: View, spec: ServiceSpec, name: string): Users {
+  const secret = routeSecretOf(view, spec, name);
+  return secret ? entryIn(known, secret, () => usersIn(secret)) : `secret ${name} not found`;
+}
