@@ -1,7 +1,8 @@
 import * as v from 'valibot';
-import type { Site } from '../domain/model/proxy.ts';
+import { limits } from '../domain/limits.ts';
+import type { FrontSettings, Site } from '../domain/model/proxy.ts';
 import { refusalBody } from './wire-fault.ts';
-import { count, listOf, reader, shortText } from './wire.ts';
+import { count, countWithin, cutLine, listOf, listWithin, reader, shortText } from './wire.ts';
 
 /** The sites that a node has. Versions are valid within one `feed`, which changes with the leader. */
 const sitesAsk = v.object({ feed: shortText(100), version: count });
@@ -16,6 +17,47 @@ const sitesReply = v.object({
   hosts: v.exactOptional(listOf<string>()),
   gateway: v.string(),
   thumbprint: v.string(),
+  /** Leaders of earlier versions do not send it. */
+  front: v.exactOptional(v.custom<FrontSettings>(() => true)),
 });
 export type SitesReply = Readonly<v.InferOutput<typeof sitesReply>>;
 export const sitesReplyFrom = reader(v.union([sitesReply, refusalBody]));
+
+/** What a proxy's node has observed. It shares the subject of `SitesAsk`; leaders of earlier versions ignore it. */
+const checksReport = v.object({
+  taskId: shortText(100),
+  checked: listWithin(
+    v.object({
+      host: shortText(253),
+      digest: count,
+      error: v.exactOptional(cutLine(250)),
+      path: v.exactOptional(shortText(200)),
+    }),
+    limits.siteChecksPerMessage,
+  ),
+});
+export type ChecksReport = Readonly<v.InferOutput<typeof checksReport>>;
+export const checksReportFrom = reader(checksReport);
+
+const ports = listWithin(countWithin(1, 65_535), limits.taskSocketsMax);
+
+/** The sockets of a routed task. It shares the subject of `ServeAsk`; leaders of earlier versions refuse it. */
+const socketsReport = v.object({
+  taskId: shortText(100),
+  sockets: v.object({
+    open: ports,
+    unreachable: listWithin(cutLine(60), limits.taskSocketsMax),
+    exposed: ports,
+    isSettled: v.exactOptional(v.boolean()),
+  }),
+});
+export type SocketsReport = Readonly<v.InferOutput<typeof socketsReport>>;
+export const socketsReportFrom = reader(socketsReport);
+
+/** A `SocketsVerdict`. */
+export const socketsReplyFrom = reader(
+  v.union([
+    v.object({ ok: v.literal(true), isReady: v.boolean(), mustWait: v.boolean() }),
+    refusalBody,
+  ]),
+);

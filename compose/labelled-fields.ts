@@ -6,6 +6,7 @@ import {
   restartLabel,
   sidecarLabel,
 } from '../domain/spec/compose-labels.ts';
+import { httpLabels, httpRoutesOf } from '../domain/spec/http-labels.ts';
 import { withEngineLabels } from './engine-fields.ts';
 import { mapped } from './kept-fields.ts';
 import type { ComposePort } from './ports.ts';
@@ -25,7 +26,7 @@ export interface LabelTarget {
 export function withFieldsLabelled(project: ComposeProject, target: LabelTarget): ComposeProject {
   const services = withSidecarPortsMoved(project.services ?? {});
   const labelled = mapped(services, (given, name) => {
-    const confined = withPrivileges(withRoutes(given));
+    const confined = withPrivileges(withExposed(withRoutes(given), target));
     const bound = withPortBindings(target.hasEngineLabels ? withEngineLabels(confined) : confined);
     const service = asSidecar(withHostAlias(bound, services), services, target.stack);
     const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
@@ -69,6 +70,17 @@ function withRoutes(service: ComposeService): ComposeService {
   if (routes.length === 0) return service;
   const others = Object.fromEntries(labels.filter((one) => !routes.includes(one)));
   return withDeployLabels({ ...service, labels: others }, Object.fromEntries(routes));
+}
+
+/** A route without a port uses the one that `expose` names. Of a range, its ends show that it has several. */
+function withExposed(service: ComposeService, { hasEngineLabels }: LabelTarget): ComposeService {
+  const { expose = [], deploy } = service;
+  const isDetected = httpRoutesOf(deploy?.labels)?.some(({ port }) => port === undefined);
+  const ports = expose.flatMap(
+    (one) => /^[\d-]+(?=(\/tcp)?$)/.exec(String(one))?.[0].split('-') ?? [],
+  );
+  if (!hasEngineLabels || !isDetected || ports.length === 0) return service;
+  return withDeployLabels(service, { [httpLabels.expose]: ports.join() });
 }
 
 function withPrivileges({

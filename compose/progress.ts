@@ -2,6 +2,7 @@ import { compareText } from '../domain/ids.ts';
 import { groupBy } from '../domain/maps.ts';
 import { convergenceOf, isUpdatePaused, taskCounts } from '../domain/model/convergence.ts';
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
+import { isDeadRoute } from '../domain/proxy/ports.ts';
 import { mayFinish } from '../domain/spec/compose-labels.ts';
 
 export interface ServiceProgress {
@@ -32,6 +33,10 @@ export function progressOf(
   }
   if (isUpdatePaused(update?.State) || (update?.State === 'rollback_completed' && !isRollback))
     return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
+  const dead = latest.find(
+    ({ Status }) => Status.State === 'starting' && isDeadRoute(Status.Err ?? ''),
+  );
+  if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Status.Err ?? '' };
   const ended = latest.filter(({ Status: { State } }) => State === 'complete').length;
   const text = `${running}/${desired} running${ended > 0 ? `, ${ended} complete` : ''}`;
   const phase = convergenceOf(update?.State, running + (canEnd(spec) ? ended : 0) >= desired);

@@ -53,6 +53,7 @@ export interface ComposeService extends ServiceMounts {
     readonly permissions?: string;
   }[];
   readonly environment?: Readonly<Record<string, string | null>>;
+  readonly expose?: readonly (string | number)[];
   readonly extra_hosts?: readonly string[];
   readonly healthcheck?: { readonly disable?: boolean };
   readonly labels?: Texts;

@@ -142,7 +142,12 @@ export class DockerController implements Controller {
         await this.#exclusive(() => this.#container().start(), scope).catch(describeStart);
       }
       const run = await this.#watch(scope, (facts) => this.#started(facts));
-      await this.#hooks.started(this.#task, scope);
+      await this.#hooks.started(this.#task, scope).catch(async (error: unknown) => {
+        // an exit code explains more than the hook can
+        const facts = scope.aborted ? undefined : await this.#look(scope);
+        const failure = facts && hasEnded(facts) ? exitError(exitOf(facts)) : undefined;
+        throw failure === undefined ? error : new EngineError(failure, false);
+      });
       return this.#warnings.length === 0 ? run : { ...run, warning: this.#warnings.join('; ') };
     });
   }

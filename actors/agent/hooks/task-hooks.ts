@@ -22,6 +22,7 @@ export interface HookPorts extends WaitingPorts {
   /** Without it tasks are on overlay networks only. */
   readonly localNetworks?: TaskHook | undefined;
   readonly proxy?: TaskHook | undefined;
+  readonly sockets?: TaskHook | undefined;
   /** Without it tasks are on the engine's own networks only. */
   readonly netplane?: Netplane;
   /** Without it tasks get no secrets and configs. */
@@ -39,13 +40,14 @@ export const taskHooks = ({
   volumes,
   localNetworks,
   proxy,
+  sockets,
   ...ports
 }: HookPorts): TaskHook[] => [
   ...(fileStore === undefined ? [] : [filesHook(ports, fileStore)]),
   ...(netplane === undefined ? [] : [new NetworksHook(ports, netplane)]),
   ...(images === undefined ? [] : [new ImagesHook(ports, images)]),
   ...(volumes === undefined ? [] : [volumesHook(ports, volumes)]),
-  ...[localNetworks, proxy].filter((hook) => hook !== undefined),
+  ...[localNetworks, proxy, sockets].filter((hook) => hook !== undefined),
 ];
 
 /** Runs each step of a task for all hooks at the same time. */

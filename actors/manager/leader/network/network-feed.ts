@@ -6,6 +6,7 @@ import {
   tablesAskFrom,
 } from '../../../../bus/network-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
+import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
 import { type AttachAsk, attachmentFor } from '../../../../domain/assign/attachment.ts';
@@ -16,6 +17,7 @@ import { heldNames } from '../../../../domain/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/network/serving.ts';
 import { isHere, isInUse, networksOfNode } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
+import { socketsChanged } from '../../../../domain/proxy/ports.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
@@ -131,11 +133,15 @@ class NetworkFeed {
   }
 
   /** Acknowledged when all nodes concerned have applied the change: until then the agent neither reports nor stops the task. */
-  async #onServe({ subject, body }: BusMessage): Promise<void> {
-    const { taskId, serving } = this.#checked(serveAskFrom(body));
-    const nodeId = subjects.agentOf(subject);
-    const { result: networks } = await this.#ports.committer.propose((view) =>
-      servingChanged(view, nodeId, taskId, serving),
+  async #onServe({ subject, body }: BusMessage): Promise<object | void> {
+    const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
+    const [nodeId, { committer }] = [subjects.agentOf(subject), this.#ports];
+    if ('sockets' in ask)
+      return (
+        await committer.propose((view) => socketsChanged(view, nodeId, ask.taskId, ask.sockets))
+      ).result;
+    const { result: networks } = await committer.propose((view) =>
+      servingChanged(view, nodeId, ask.taskId, ask.serving),
     );
     await Promise.all(networks.map((id) => this.#feedOf(id).settled()));
   }

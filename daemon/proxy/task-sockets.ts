@@ -1,0 +1,86 @@
+import type { Task } from '../../domain/model/objects.ts';
+import type { TaskSockets } from '../../domain/model/proxy.ts';
+import { limits } from '../../domain/limits.ts';
+import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
+import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';
+import { type Sandbox, taskSandbox } from '../../engine/engine-facts.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { listenersIn } from '../../netplane/host-ports.ts';
+import { run } from '../../netplane/run.ts';
+import { connectToTask } from '../task-network.ts';
+
+/** The kernel lists no listener for a port that the container redirects, or that a sandboxed runtime serves. Such ports are tried. */
+const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
+
+export const runIn = (namespace: string, command: readonly string[], input?: string) =>
+  run(['nsenter', `--net=${namespace}`, '--', ...command], input);
+
+const rulesText = (forwards: readonly string[]): string => `
+table ip natswarm
+flush table ip natswarm
+table ip natswarm {
+  chain listeners {
+    type nat hook prerouting priority dstnat; policy accept;
+    ${forwards.join('\n    ')}
+  }
+}`;
+
+/** Reads the sockets of one routed task, and forwards connections to those that listen on a single address. */
+export class SocketReader {
+  readonly #engineSocket: string;
+  readonly #task: Task;
+  #sandbox: Sandbox | undefined;
+  #rules = rulesText([]);
+  #looks = 0;
+  #unlisted: readonly TcpListener[] = [];
+
+  constructor(engineSocket: string, task: Task) {
+    this.#engineSocket = engineSocket;
+    this.#task = task;
+  }
+
+  /** Resolves with undefined if the container has ended. */
+  async read(): Promise<TaskSockets | undefined> {
+    const find = () => taskSandbox(this.#engineSocket, this.#task.id);
+    try {
+      const sandbox = (this.#sandbox ??= await find());
+      return sandbox && (await this.#readIn(sandbox));
+    } catch (error) {
+      if ((await find()) === undefined) return undefined;
+      throw error;
+    }
+  }
+
+  async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
+    const { serviceLabels: labels } = this.#task;
+    // with two protocols, each line names its own
+    const listed = listenersIn(await runIn(namespace, ['ss', '-Hlntu'])).flatMap(
+      ({ key, address }) => (key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : []),
+    );
+    const routed = (httpRoutesOf(labels) ?? []).map(({ port = 80 }) => port);
+    const wanted = [...new Set([...routed, ...exposedIn(labels), ...exposed])];
+    const address = proxyAddressOf(this.#task) ?? '';
+    const { open, forwards } = reachOf(listed, address, wanted);
+    if (rulesText(forwards) !== this.#rules) {
+      await runIn(namespace, ['nft', '-f', '-'], rulesText(forwards));
+      this.#rules = rulesText(forwards);
+    }
+    const isTrial = this.#task.sockets !== undefined || this.#looks >= trial.afterLooks;
+    if (this.#looks++ % trial.everyLooks === 0 && isTrial)
+      this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));
+    const reach = reachOf([...listed, ...this.#unlisted], address, wanted);
+    const named = exposed.slice(0, limits.taskSocketsMax);
+    return { open: reach.open, unreachable: reach.unreachable, exposed: named };
+  }
+
+  async #accepting(ports: readonly number[]): Promise<readonly TcpListener[]> {
+    const tries = ports.slice(0, trial.portsMax).map(async (port) => {
+      const signal = timeoutSignal(trial.limitMs);
+      const socket = await connectToTask(this.#engineSocket, this.#task.id, port, signal).catch(
+        () => undefined,
+      );
+      return socket?.destroy() ? [{ address: '*', port }] : [];
+    });
+    return (await Promise.all(tries)).flat();
+  }
+}

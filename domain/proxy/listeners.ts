@@ -1,0 +1,62 @@
+/** Interprets the listeners in the network namespace of a routed task. */
+import { limits } from '../limits.ts';
+import { groupBy } from '../maps.ts';
+import type { Task } from '../model/objects.ts';
+import type { TaskSockets } from '../model/proxy.ts';
+import { ipv4Number } from '../network/ipv4.ts';
+
+export interface TcpListener {
+  /** `*` for all addresses of both families. */
+  readonly address: string;
+  readonly port: number;
+}
+
+export interface Reach extends Pick<TaskSockets, 'open' | 'unreachable'> {
+  /** Rules of nftables that lead connections to listeners on a single address. */
+  readonly forwards: readonly string[];
+}
+
+const engineResolver = '127.0.0.11';
+
+/** An application that listens nowhere yet may be migrating a database, ms. */
+const settleMs = { listening: 60_000, silent: 300_000 } as const;
+
+export const hasSettled = ({ open, unreachable }: TaskSockets, unchangedMs: number): boolean =>
+  unchangedMs >= settleMs[open.length + unreachable.length > 0 ? 'listening' : 'silent'];
+
+/** A routed service's last network is the proxy's. */
+export const proxyAddressOf = ({ spec, addresses }: Task): string | undefined =>
+  addresses?.find(({ networkId }) => networkId === spec.Networks?.at(-1)?.Target)?.address;
+
+/**
+ * An application that listens on its hostname gets the address of an arbitrary one of its networks. The proxy's connections are
+ * forwarded to that address; if it is the one on the proxy's network, those of the other networks are.
+ * @param wanted ports to keep if there are too many
+ */
+export function reachOf(
+  listeners: readonly TcpListener[],
+  proxyAddress: string,
+  wanted: readonly number[],
+): Reach {
+  const [open, unreachable, forwards]: [number[], string[], string[]] = [[], [], []];
+  const own = listeners.filter(({ address }) => address !== engineResolver);
+  const ports = [...groupBy(own, ({ port }) => port)]
+    .sort(([a], [b]) => Number(wanted.includes(b)) - Number(wanted.includes(a)) || a - b)
+    .slice(0, limits.taskSocketsMax);
+  for (const [port, all] of ports) {
+    const addresses = all.map(({ address }) => address).sort();
+    const [first = ''] = addresses;
+    const single = addresses.filter(
+      (one) => ipv4Number(one) !== undefined && !one.startsWith('127.'),
+    );
+    const isEverywhere = addresses.includes('*') || addresses.includes('0.0.0.0');
+    if (isEverywhere || single.length > 0) open.push(port);
+    else unreachable.push(`${first.includes(':') ? `[${first}]` : first}:${port}`);
+    if (isEverywhere || single.length === 0) continue;
+    if (!single.includes(proxyAddress))
+      forwards.push(`ip daddr ${proxyAddress} tcp dport ${port} dnat to ${single[0]}`);
+    else if (single.length === 1)
+      forwards.push(`fib daddr type local tcp dport ${port} dnat to ${proxyAddress}`);
+  }
+  return { open, unreachable, forwards };
+}

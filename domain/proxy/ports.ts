@@ -1,0 +1,139 @@
+/** Which port of a task a route uses, and whether the task listens there. */
+import { Fault } from '../errors.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { FoundPort, TaskSockets } from '../model/proxy.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { isHere } from '../network/table.ts';
+import { specDifference } from '../orchestrate/dirty.ts';
+import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
+import { exposedIn, httpLabels, httpRoutesOf } from '../spec/http-labels.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { routesOfService, type ServiceRoute } from './routes.ts';
+
+type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
+
+const httpPort = 80;
+const sshPort = 22;
+
+/** While an update changes the port with the image, old tasks keep the old port. */
+function releaseOf(service: Service, task: Task): Release {
+  if (task.specVersion === service.specVersion || !specDifference(service, task).rest)
+    return service.spec;
+  const { previousSpec: spec } = service;
+  const isPrevious = spec !== undefined && !specDifference({ spec }, task).rest;
+  return isPrevious ? spec : { Labels: task.serviceLabels, EndpointSpec: task.endpoint };
+}
+
+/** The port that `expose`, else `ports`, else the image names. Undefined if the first of them that names any has several. */
+function namedPort(release: Release, exposed: readonly number[] = []): number | undefined {
+  const published = (release.EndpointSpec?.Ports ?? []).flatMap(({ Protocol, TargetPort }) =>
+    Protocol === 'tcp' ? TargetPort : [],
+  );
+  const [port, other] =
+    [exposedIn(release.Labels ?? {}), published, exposed]
+      .map((ports) => [...new Set(ports)].filter((one) => one !== sshPort))
+      .find((ports) => ports.length > 0) ?? [];
+  return other === undefined ? port : undefined;
+}
+
+/** Port 80 wins whenever it is open, and also while it is not open yet if the service has answered there before. */
+function detected(service: Service, task: Task): FoundPort {
+  const { sockets } = task;
+  const named = namedPort(releaseOf(service, task), sockets?.exposed);
+  const { foundPort: last } = service;
+  const isUsual =
+    sockets === undefined ||
+    sockets.open.includes(httpPort) ||
+    (last?.port === httpPort && last.named === named);
+  const port = isUsual ? httpPort : (named ?? httpPort);
+  return compact({ port, named, exposed: sockets?.exposed ?? [] });
+}
+
+function labelledPort(route: ServiceRoute, task: Task): number | undefined {
+  const routes = httpRoutesOf(releaseOf(route.service, task).Labels);
+  return (routes?.find(({ name }) => name === route.name) ?? route).port;
+}
+
+export const portOf = (route: ServiceRoute, task: Task): number =>
+  labelledPort(route, task) ?? detected(route.service, task).port;
+
+/** The ports on which the next task may listen, the likeliest first. */
+export function expectedPorts(
+  { port, service: { spec, foundPort } }: ServiceRoute,
+  next: readonly Task[] = [],
+): readonly [number, ...number[]] {
+  if (port !== undefined) return [port];
+  const { exposed } = next.find(({ sockets }) => sockets)?.sockets ?? foundPort ?? {};
+  const named = namedPort(spec, exposed) ?? httpPort;
+  if (foundPort && (foundPort.named ?? httpPort) === named) return [foundPort.port];
+  return named === httpPort ? [named] : [named, httpPort];
+}
+
+/** A task on a node of an earlier version is taken to listen once it runs. */
+export const isListening = (route: ServiceRoute, task: Task): boolean =>
+  task.sockets?.open.includes(portOf(route, task)) ?? task.status.state === 'running';
+
+/** Where a task listens instead of the route's port, and what to change. */
+export function listeningText(route: ServiceRoute, task: Task): string {
+  const { open = [], unreachable = [] } = task.sockets ?? {};
+  const port = portOf(route, task);
+  const places = [...open.map((one) => `0.0.0.0:${one}`), ...unreachable];
+  const label = httpLabels.port.replace('port', route.name ? `${route.name}.port` : 'port');
+  const remedies = [
+    ...(unreachable.length > 0 ? ['make it listen on 0.0.0.0'] : []),
+    ...(places.length > 0 && !places.some((one) => one.endsWith(`:${port}`))
+      ? [`set the label ${label}`]
+      : []),
+  ];
+  const found = places.slice(0, 5).join(', ') || 'no TCP port';
+  const remedy = remedies.slice(open.length > 0 ? -1 : 0).join(', and ');
+  return `${task.serviceName} listens on ${found}, but the route needs 0.0.0.0:${port}${remedy && `; ${remedy}`}`;
+}
+
+const stillStarting = 'waiting for its port: ';
+
+/** Whether the error of a starting task says that it has settled on other ports than its routes need. */
+export const isDeadRoute = (error: string): boolean =>
+  error.includes(', but the route needs ') && !error.startsWith(stillStarting);
+
+export interface SocketsVerdict {
+  /** The task listens on the ports of all its routes. */
+  readonly isReady: boolean;
+  /** It is not ready, and a rollout would continue if it were reported as running. */
+  readonly mustWait: boolean;
+}
+
+/** Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there. */
+export function socketsChanged(
+  view: View,
+  nodeId: string,
+  taskId: string,
+  sockets: TaskSockets,
+): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
+  const before = view.task(taskId);
+  const service = before && view.service(before.serviceId);
+  if (!isHere(before) || before.nodeId !== nodeId || service === undefined)
+    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const task = { ...before, sockets };
+  const routes = routesOfService(service);
+  const dead = routes.find((route) => !isListening(route, task));
+  const mustWait =
+    dead !== undefined && (task.byUpdate === true || isActive(service) || isPaused(service));
+  const err = mustWait && (sockets.isSettled ? '' : stillStarting) + listeningText(dead, task);
+  const status = err && task.status.state === 'starting' ? { ...task.status, err } : task.status;
+  const changes: Change[] = [];
+  if (!sameData([sockets, status], [before.sockets, before.status]))
+    changes.push(patchOf('task', taskId, { sockets, status }));
+  const foundPort = detected(service, task);
+  const isDetected = routes.some((route) => labelledPort(route, task) === undefined);
+  if (
+    isDetected &&
+    sockets.open.includes(foundPort.port) &&
+    !sameData(foundPort, service.foundPort)
+  )
+    changes.push(patchOf('service', service.id, { foundPort }));
+  return { changes, result: { isReady: dead === undefined, mustWait } };
+}
