@@ -1,5 +1,5 @@
 import { limits } from '../limits.ts';
-import type { Site } from '../model/proxy.ts';
+import type { FrontSettings, Site } from '../model/proxy.ts';
 import { sameData } from '../same-data.ts';
 
 export interface SitePage {
@@ -15,8 +15,13 @@ export class SiteLog {
   /** In the order of their versions. */
   readonly #entries = new Map<string, { readonly site: Site; readonly version: number }>();
   #version = 1;
+  #front: FrontSettings = { trusted: [] };
 
-  update(sites: readonly Site[]): void {
+  get front(): FrontSettings {
+    return this.#front;
+  }
+
+  update(sites: readonly Site[], front = this.#front): void {
     const removed = new Set(this.#entries.keys());
     for (const site of sites) {
       removed.delete(site.host);
@@ -25,7 +30,8 @@ export class SiteLog {
       this.#entries.set(site.host, { site, version: ++this.#version });
     }
     for (const host of removed) this.#entries.delete(host);
-    this.#version += removed.size;
+    this.#version += removed.size + Number(!sameData(front, this.#front));
+    this.#front = front;
   }
 
   /** Undefined if nothing has changed since that version. */

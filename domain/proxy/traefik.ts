@@ -1,61 +1,176 @@
-import type { Site } from '../model/proxy.ts';
+/** Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
+import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
+import { textDigest } from '../network/table-digest.ts';
 
 export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$';
+
+/** Responds to requests from inside the proxy's container with the version of the configuration that it has loaded. */
+export const versionRoute = { host: 'version.natswarm.invalid', header: 'x-version' } as const;
+
+/** Of one route in one proxy. */
+export const heldRequestsMax = 1_000;
 
 /**
  * Traefik retries only requests that it has not sent. With the short timeouts it avoids a lost node before any leader has noticed.
  * Idle connections also close before the keep-alive timeouts of common servers.
  */
-const transport = {
+const kept = {
   maxIdleConnsPerHost: 200,
   forwardingTimeouts: { dialTimeout: '500ms', idleConnTimeout: '1s' },
 };
-const middlewares = {
-  redirect: { redirectScheme: { scheme: 'https', permanent: true } },
-  retry: { retry: { attempts: 10, initialInterval: '20ms' } },
-  wake: { retry: { attempts: 120, initialInterval: '50ms' } },
+/** A virtual IP may still lead to the task that stops, so held requests reuse no connection. */
+const held = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
+/** No CA issues certificates for the addresses of tasks. */
+const unverified = { insecureSkipVerify: true };
+const serversTransports = {
+  kept,
+  held,
+  'kept-https': { ...kept, ...unverified },
+  'held-https': { ...held, ...unverified },
 };
 
-const serviceAt = (backends: readonly string[]): object => ({
-  loadBalancer: {
-    serversTransport: 'tasks',
-    servers: backends.map((backend) => ({ url: `http://${backend}` })),
+const sharedMiddlewares = {
+  redirect: { redirectScheme: { scheme: 'https', permanent: true } },
+  retry: { retry: { attempts: 10, initialInterval: '20ms' } },
+  // the pauses grow to twice the first one, and add up to a minute
+  wait: { retry: { attempts: 167, initialInterval: '250ms' } },
+  bound: { inFlightReq: { amount: heldRequestsMax } },
+  compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
+};
+
+const priorities = { fallback: 1, health: 2, routes: 10, own: 10_000 } as const;
+
+type Named = Record<string, object>;
+interface Http {
+  readonly routers: Named;
+  readonly services: Named;
+  readonly middlewares: Named;
+}
+
+/** Applications may ignore the case of a path, decode its slashes or drop its parameters, so a restricted route covers those spellings. */
+function pathRule({ path, allow, users }: SiteRoute): string {
+  if (path === '') return '';
+  return (allow ?? users)
+    ? ` && PathRegexp(\`(?i)^${path.replaceAll('.', '\\.').replaceAll('/', '(/|%2f)+')}([/;]|%2f|$)\`)`
+    : ` && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`;
+}
+
+function serviceOf(host: string, route: SiteRoute): object {
+  const { scheme = 'http', backends, guardedBackends = backends, isHeld, isSticky } = route;
+  const name = `natswarm_${textDigest(host + route.path).toString(36)}`;
+  return {
+    loadBalancer: {
+      serversTransport: (isHeld ? 'held' : 'kept') + (scheme === 'https' ? '-https' : ''),
+      servers: guardedBackends.map((backend) => ({ url: `${scheme}://${backend}` })),
+      ...(isSticky && {
+        sticky: { cookie: { name, secure: true, httpOnly: true, sameSite: 'lax' } },
+      }),
+    },
+  };
+}
+
+/** Those that come after the allowlist, in order. */
+function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: SiteRoute): Named {
+  const redirect = { regex: '^https?://[^/]+(.*)', replacement: `https://${redirectTo}\${1}` };
+  return {
+    ...(hstsS !== undefined && { hsts: { headers: { stsSeconds: hstsS, forceSTSHeader: true } } }),
+    ...(redirectTo && { to: { redirectRegex: { ...redirect, permanent: true } } }),
+    ...(users.length > 0 && { auth: { basicAuth: { users, removeHeader: true } } }),
+    ...(stripsPrefix && path && { strip: { stripPrefix: { prefixes: [path] } } }),
+  };
+}
+
+function addRoute(http: Http, name: string, host: string, route: SiteRoute, front: FrontSettings) {
+  const { allow, compresses, isHeld, maySleep } = route;
+  const define = ([kind, middleware]: readonly [string, object]): string => {
+    http.middlewares[`${name}-${kind}`] = middleware;
+    return `${name}-${kind}`;
+  };
+  const chain = [
+    ...Object.entries(ownMiddlewares(route)).map(define),
+    ...(compresses ? ['compress'] : []),
+    ...(isHeld ? ['bound'] : []),
+    maySleep ? 'wait' : 'retry',
+  ];
+  const allowing = (kind: string, more?: object): readonly string[] =>
+    allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
+  const rule = `Host(\`${host}\`)${pathRule(route)}`;
+  const priority = priorities.routes + 2 * route.path.length;
+  const direct = { entryPoints: ['https'], rule, priority, service: name };
+  http.services[name] = serviceOf(host, route);
+  http.routers[name] = { ...direct, middlewares: allowing('allow'), tls: {} };
+  if (front.trusted.length === 0) return;
+  // behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted
+  const middlewares = allowing('allow-forwarded', { ipStrategy: { excludedIPs: front.trusted } });
+  const forwarded = { ...direct, priority: priority + 1, middlewares };
+  // Traefik replaces these headers in the requests of other clients
+  const has = (header: string, value: string): string =>
+    `${rule} && HeaderRegexp(\`X-Forwarded-${header}\`, \`${value}\`)`;
+  const plain = { entryPoints: ['http'], rule: has('Proto', '(?i)^(https|wss)$') };
+  http.routers[`${name}-plain`] = { ...forwarded, ...plain };
+  if (allow) http.routers[`${name}-forwarded`] = { ...forwarded, rule: has('For', '.'), tls: {} };
+}
+
+/** The same router with and without TLS. */
+const onBoth = (name: string, router: object): Named => ({
+  [name]: { ...router, entryPoints: ['http'] },
+  [`${name}-tls`]: { ...router, entryPoints: ['https'], tls: {} },
+});
+
+const ownRouters = ({ healthPath }: FrontSettings): Named => ({
+  ping: { entryPoints: ['traefik'], rule: 'Path(`/ping`)', service: 'ping@internal' },
+  version: {
+    entryPoints: ['https'],
+    rule: `Host(\`${versionRoute.host}\`) && ClientIP(\`127.0.0.1\`)`,
+    priority: priorities.own,
+    middlewares: ['version'],
+    service: 'noop@internal',
+    tls: {},
+  },
+  // a CDN may redirect the CA to HTTPS
+  ...onBoth('acme', {
+    rule: `PathRegexp(\`${challengePath}\`)`,
+    priority: priorities.own,
+    service: 'acme',
+  }),
+  ...(healthPath &&
+    onBoth('health', {
+      rule: `Path(\`${healthPath}\`)`,
+      priority: priorities.health,
+      service: 'ping@internal',
+    })),
+  redirect: {
+    entryPoints: ['http'],
+    rule: 'PathPrefix(`/`)',
+    priority: priorities.fallback,
+    middlewares: ['redirect'],
+    service: 'noop@internal',
   },
 });
 
 /**
- * Traefik's dynamic configuration, as JSON, which is valid YAML. Of two matching rules the longer one wins.
+ * Returns JSON, which is valid YAML.
  * @param responder `ADDRESS:PORT` of the server for ACME challenges
  */
-export function traefikConfig(sites: readonly Site[], responder: string): string {
-  const routers: Record<string, object> = {
-    ping: { entryPoints: ['traefik'], rule: 'Path(`/ping`)', service: 'ping@internal' },
-    acme: { entryPoints: ['http'], rule: `PathRegexp(\`${challengePath}\`)`, service: 'acme' },
-    redirect: {
-      entryPoints: ['http'],
-      rule: 'PathPrefix(`/`)',
-      middlewares: ['redirect'],
-      service: 'noop@internal',
-    },
+export function traefikConfig(
+  sites: readonly Site[],
+  front: FrontSettings,
+  responder: string,
+  version: number,
+): string {
+  const customResponseHeaders = { [versionRoute.header]: String(version) };
+  const http: Http = {
+    routers: ownRouters(front),
+    services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }) },
+    middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
   };
-  const services: Record<string, object> = { acme: serviceAt([responder]) };
   for (const { host, routes } of sites)
-    for (const [i, { path, backends, maySleep }] of routes.entries()) {
-      const name = `${host.replaceAll('.', '_')}-${i}`;
-      const rule = `Host(\`${host}\`)${path && ` && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`}`;
-      routers[name] = {
-        entryPoints: ['https'],
-        rule,
-        middlewares: [maySleep ? 'wake' : 'retry'],
-        service: name,
-        tls: {},
-      };
-      services[name] = serviceAt(backends);
-    }
+    for (const [i, route] of routes.entries())
+      addRoute(http, `${host.replaceAll('.', '_')}-${i}`, host, route, front);
   const keys = new Map(sites.flatMap(({ tls }) => (tls ? [[tls.chainPem, tls.keyPem]] : [])));
   const certificates = Array.from(keys, ([certFile, keyFile]) => ({ certFile, keyFile }));
   return JSON.stringify({
-    http: { routers, services, middlewares, serversTransports: { tasks: transport } },
+    http: { ...http, serversTransports },
     ...(certificates.length > 0 && { tls: { certificates } }),
   });
 }

@@ -3,7 +3,7 @@ import type { Service, Task } from '../../../domain/model/objects.ts';
 import type { Site } from '../../../domain/model/proxy.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
-import { affectsSites, sitesOf } from '../../../domain/proxy/routes.ts';
+import { affectsSites, sitesOf } from '../../../domain/proxy/sites.ts';
 import { envSecretsOf } from '../../../domain/spec/env-secrets.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';

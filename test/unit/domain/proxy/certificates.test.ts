@@ -6,7 +6,7 @@ import {
   type OrderResult,
   planCertificates,
 } from '../../../../domain/proxy/certificates.ts';
-import { sitesOf } from '../../../../domain/proxy/routes.ts';
+import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { troubles } from '../../../../domain/troubles/troubles.ts';
 import { range } from '../../../support/tier.ts';
 import type { World } from '../orchestrate/world.ts';

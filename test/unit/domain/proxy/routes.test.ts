@@ -4,11 +4,11 @@ import { nodeAnswered, taskProbes } from '../../../../domain/assign/stopped-node
 import { homesLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
-import { affectsSites, sitesOf } from '../../../../domain/proxy/routes.ts';
+import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';
 import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import { SiteLog } from '../../../../domain/proxy/site-log.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { checkHttpLabels, httpSettingsOf } from '../../../../domain/spec/http-labels.ts';
+import { checkHttpLabels, httpRoutesOf } from '../../../../domain/spec/http-labels.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type World } from '../orchestrate/world.ts';
 import { describeNode, http, publish, serve, withProxy } from './world.ts';
@@ -46,7 +46,7 @@ test.each<Record<string, string>>([
 ])('labels cannot inject rules or templates: %j', (wrong) => {
   const labels = http({ host, ...wrong });
   expect(() => checkHttpLabels(labels)).toThrow(`natswarm.http.${Object.keys(wrong).join()}`);
-  expect(httpSettingsOf(labels)).toBeUndefined();
+  expect(httpRoutesOf(labels)).toBeUndefined();
 });
 
 test('a route has one owner, however it is spelled, also in a rollback', () => {

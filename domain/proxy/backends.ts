@@ -1,0 +1,75 @@
+/** Where a route's requests go. */
+import { takesClients } from '../assign/node-state.ts';
+import type { NetworkAddress } from '../model/network.ts';
+import type { Task } from '../model/objects.ts';
+import type { SiteRoute } from '../model/proxy.ts';
+import { isHere } from '../network/table.ts';
+import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { expectedPorts, isListening, portOf } from './ports.ts';
+import type { ServiceRoute } from './routes.ts';
+import { isProxyNetwork } from './service.ts';
+
+/** Requests do not wait for a task that keeps failing. */
+const restartsMax = 2;
+
+export interface RouteTasks {
+  /** They are healthy, and listen on the route's port. */
+  readonly ready: readonly Task[];
+  /** They were ready, and are about to stop. */
+  readonly leaving: readonly Task[];
+  /** They are wanted, but not ready. */
+  readonly unready: readonly Task[];
+  /** Those of them that should be ready soon. */
+  readonly coming: readonly Task[];
+}
+
+export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
+  const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
+  const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
+  for (const task of view.tasksOfService(route.service.id)) {
+    if (isTerminal(task.status.state)) continue;
+    if (isHere(task) && task.isServing && isUp(task) && isListening(route, task))
+      (isWanted(task.desired) ? ready : leaving).push(task);
+    else if (isWanted(task.desired)) unready.push(task);
+  }
+  const coming = unready.filter(
+    (task) =>
+      (task.nodeId === '' || isUp(task)) &&
+      !task.sockets?.isSettled &&
+      (task.restarts ?? 0) <= restartsMax,
+  );
+  return { ready, leaving, unready, coming };
+}
+
+/**
+ * The proxy connects to tasks, because its idle connections to a virtual IP would stay with tasks that stop. Services that scale
+ * on connections need the virtual IP, where those are counted. So do held requests: they keep the backends that they arrived with.
+ */
+export function backendsOf(
+  view: View,
+  route: ServiceRoute,
+): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld'> {
+  const { spec, endpoint } = route.service;
+  const at = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
+    addresses
+      .filter(({ networkId }) => isProxyNetwork(view, networkId))
+      .map(({ address }) => `${address}:${port}`);
+  const { ready, leaving, coming } = tasksOf(view, route);
+  if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
+    const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
+    const targets = isByTasks
+      ? coming.flatMap(({ addresses = [] }) => addresses)
+      : endpoint?.virtualIps;
+    const backends = expectedPorts(route, coming).flatMap((port) => at(port, targets));
+    if (backends.length > 0) return { backends, tasks: [], maySleep: true, isHeld: true };
+  }
+  // a task that is about to stop is better than none
+  const serving = ready.length > 0 ? ready : leaving;
+  const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
+  if (!isCounted(spec)) return { backends: tasks, maySleep: false };
+  const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
+  const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
+  return { backends, tasks, maySleep: idleMsOf(spec) !== undefined };
+}

@@ -1,0 +1,53 @@
+/** What the leader tells the proxies. */
+import { takesClients } from '../assign/node-state.ts';
+import type { Site, SiteRoute } from '../model/proxy.ts';
+import { textDigest } from '../network/table-digest.ts';
+import { httpRoutesOf } from '../spec/http-labels.ts';
+import type { Applied } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { backendsOf } from './backends.ts';
+import { type Route, routesOf } from './routes.ts';
+import { defaultProxySpec } from './service.ts';
+import { usersOf } from './users.ts';
+
+/** Whether a proxy that ignored the route's options would expose it, or send its requests wrongly. */
+export const isGuarded = ({ auth, options }: Route): boolean =>
+  Boolean(auth ?? options.allow ?? options.stripsPrefix ?? options.scheme ?? options.redirectTo);
+
+function siteRouteOf(view: View, route: Route): SiteRoute {
+  const { path, auth, options, service } = route;
+  const closed = { path, backends: [], maySleep: false };
+  if (options.redirectTo !== undefined) return { ...closed, ...options };
+  const users = auth === undefined ? undefined : usersOf(view, service.spec, auth);
+  if (typeof users === 'string') return { ...closed, ...options, users: [] };
+  const open = { path, ...options, ...(users && { users }), ...backendsOf(view, route) };
+  return isGuarded(route) ? { ...open, backends: [], guardedBackends: open.backends } : open;
+}
+
+export function siteOf(view: View, host: string, claims: readonly Route[]): Site {
+  const { certificate } = view.get('domain', host) ?? {};
+  const routes = claims
+    .filter(({ takenBy }) => takenBy === undefined)
+    .map((route) => siteRouteOf(view, route));
+  return {
+    host,
+    ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),
+    routes,
+    digest: textDigest(JSON.stringify([certificate?.source, certificate?.notAfter, routes])),
+  };
+}
+
+export const sitesOf = (view: View): readonly Site[] =>
+  Array.from(routesOf(view), ([host, routes]) => siteOf(view, host, routes));
+
+/** Whether a change can affect `sitesOf`, or the settings of all sites. */
+export function affectsSites({ kind, before, after }: Applied): boolean {
+  if (kind === 'task') return httpRoutesOf((after ?? before)?.serviceLabels) !== undefined;
+  if (kind === 'service')
+    return [before, after].some(
+      (one) => httpRoutesOf(one?.spec.Labels) ?? one?.spec.Name === defaultProxySpec.Name,
+    );
+  if (kind === 'node') return takesClients(before) !== takesClients(after);
+  if (kind === 'domain') return before?.checks === after?.checks;
+  return kind === 'proxy' || kind === 'secret';
+}
