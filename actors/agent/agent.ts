@@ -20,6 +20,7 @@ import { engineLogic } from './engine.machine.ts';
 import { feedHandlerLogic } from './feed-handler.ts';
 import { LocalNetworksHook } from './hooks/local-networks.ts';
 import { ProxyHook } from './hooks/proxy.ts';
+import { SocketsHook } from './hooks/sockets.ts';
 import { type HookPorts, TaskHooks, taskHooks } from './hooks/task-hooks.ts';
 import { logHandler } from './log-handler.ts';
 import { NetworkTables } from './network-tables.ts';
@@ -69,7 +70,7 @@ export interface AgentOptions
   readonly clients?: ServiceClients;
   /** Without them other nodes get no images from this one. */
   readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
-  /** Loaded when the node gets a task of the HTTPS proxy. */
+  /** Loaded when the node gets a task of the HTTPS proxy, or one with routes. */
   readonly proxyHost?: (() => Promise<ProxyHost>) | undefined;
   /** The tree gave up: its actors have ended, the containers run on. */
   readonly onEscalate?: (reason: unknown) => void;
@@ -128,6 +129,7 @@ export class Agent {
   #tables: NetworkTables | undefined;
   readonly #localNetworks: LocalNetworksHook | undefined;
   readonly #proxy: ProxyHook | undefined;
+  readonly #sockets: SocketsHook | undefined;
   readonly #tablesGiven: Set<string>;
 
   constructor(options: AgentOptions) {
@@ -136,6 +138,7 @@ export class Agent {
     this.#options = options;
     this.#localNetworks = localNetworks && new LocalNetworksHook(options, localNetworks);
     this.#proxy = options.proxyHost && new ProxyHook(options, options.proxyHost);
+    this.#sockets = this.#proxy && new SocketsHook(options, this.#proxy.host.bind(this.#proxy));
     this.#tablesGiven = new Set(options.netplane?.networks());
     this.#gate = new TermGate(epochStore, log, (epoch) => options.onLeaderTerm?.(epoch));
     this.#reporter = new Reporter(options);
@@ -200,7 +203,7 @@ export class Agent {
 
   async #end(): Promise<void> {
     for (const close of this.#mailboxes.splice(0)) close();
-    this.#reporter.close();
+    for (const part of [this.#reporter, this.#proxy, this.#sockets]) part?.close();
     await this.#supervisor.stopAll();
   }
 
@@ -333,6 +336,7 @@ export class Agent {
       ...this.#options,
       localNetworks: this.#localNetworks,
       proxy: this.#proxy,
+      sockets: this.#sockets,
       hasSession,
       note,
     };

@@ -149,8 +149,8 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       featureLevel: config.featureLevel,
       isShuttingDown,
       proxyHost: async () => {
-        const { TraefikHost } = await import('../proxy-host.ts');
-        return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId));
+        const { TraefikHost } = await import('../proxy/proxy-host.ts');
+        return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId), config.engineSocket);
       },
       // nodes in containers share the kernel's ID
       boot: `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/net')}`,

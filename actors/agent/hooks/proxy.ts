@@ -5,38 +5,49 @@ import { proxyFiles, type Site } from '../../../domain/model/proxy.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { ChangeSignal, Rounds, within } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
+import { background } from '../../../lib/report.ts';
+import { sharedScope } from '../../../lib/scopes.ts';
 import type { UplinkPorts } from '../ports/agent.ts';
 import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
 import type { ProxyConfig, ProxyHost } from '../ports/proxy.ts';
+import { checkProxy } from '../proxy-checks.ts';
 import { shortErrorText } from '../task-status.ts';
 
 /** How long a request waits for a change, and the pauses before the next one, ms. Traefik parses all sites after each write. */
 const pollMs = { wait: 2_000, pause: 100, pausePerSite: 0.5 } as const;
 const nothing: SitesAsk = { feed: '', version: 0 };
 
-/** Keeps the configuration of this node's proxy up to date. Without a leader, the proxy keeps the last one. */
+/** Keeps the configuration of this node's proxy up to date, and checks it. Without a leader, the proxy keeps the last one. */
 export class ProxyHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #load: () => Promise<ProxyHost>;
   #host: Promise<ProxyHost> | undefined;
   readonly #tasks = new Set<string>();
+  /** Of the proxies that run. */
+  readonly #checks = new Map<string, AbortController>();
   readonly #changes = new ChangeSignal();
   readonly #writes = new Rounds(async () => {
-    const host = await this.#loaded();
-    if (this.#config) await host.write([...this.#tasks], this.#config);
+    const [host, config] = [await this.host(), this.#config];
+    if (config === undefined) return;
+    await host.write([...this.#tasks], config);
+    this.#written = config.sites;
+    this.#changes.notify();
   });
   #position = nothing;
   #sites = new Map<string, Site>();
   #config: ProxyConfig | undefined;
+  #written: readonly Site[] = [];
 
   constructor(ports: UplinkPorts, load: () => Promise<ProxyHost>) {
     this.#ports = ports;
     this.#load = load;
   }
 
-  async assigned({ id, proxyRole, desired }: Task): Promise<void> {
-    if (proxyRole === 'proxy' && isWanted(desired)) this.#add(id);
+  async assigned(task: Task): Promise<void> {
+    if (task.proxyRole !== 'proxy' || !isWanted(task.desired)) return;
+    this.#add(task.id);
+    if (task.status.state === 'running') await this.started(task);
   }
 
   async prepare(
@@ -45,7 +56,7 @@ export class ProxyHook implements TaskHook {
     scope: AbortSignal,
   ): Promise<ContainerParts> {
     if (proxyRole !== 'proxy') return {};
-    const source = await (await this.#loaded()).prepare(id, root);
+    const source = await (await this.host()).prepare(id, root);
     this.#add(id);
     while (this.#config === undefined) {
       await this.#changes.next(scope);
@@ -59,12 +70,29 @@ export class ProxyHook implements TaskHook {
     if (this.#tasks.has(id)) await this.#listen();
   }
 
-  async stopping({ id }: Task): Promise<void> {
-    this.#tasks.delete(id);
+  /** Starts the checks again, because the leader may have lost their results. */
+  async started({ id }: Task): Promise<void> {
+    if (!this.#tasks.has(id)) return;
+    const scope = sharedScope();
+    this.#checks.get(id)?.abort();
+    this.#checks.set(id, scope);
+    const sites = (): readonly Site[] => this.#written;
+    const ports = { ...this.#ports, host: await this.host(), sites, changes: this.#changes };
+    background(checkProxy(ports, id, scope.signal), ports.log, 'proxy_not_checked');
+  }
+
+  stopping({ id }: Task): Promise<void> {
+    return this.removed(id);
   }
 
   async removed(taskId: string): Promise<void> {
     this.#tasks.delete(taskId);
+    this.#checks.get(taskId)?.abort();
+    this.#checks.delete(taskId);
+  }
+
+  close(): void {
+    for (const scope of this.#checks.values()) scope.abort();
   }
 
   /** The agent's part `proxy`. */
@@ -79,6 +107,7 @@ export class ProxyHook implements TaskHook {
           await pause(clock, pollMs.wait, scope);
         });
       [this.#position, this.#sites, this.#config] = [nothing, new Map(), undefined];
+      this.#written = [];
       await this.#host?.then(
         (host) => host.close(),
         () => (this.#host = undefined),
@@ -92,13 +121,13 @@ export class ProxyHook implements TaskHook {
     // no response: no change, or no leader
     const reply = await within(scope, request).then(sitesReplyFrom, () => undefined);
     if (reply?.ok !== true) return pause(clock, reply ? pollMs.wait : pollMs.pause, scope);
-    const { feed, version, changed, hosts, gateway, thumbprint } = reply;
+    const { feed, version, changed, hosts, gateway, thumbprint, front = { trusted: [] } } = reply;
     this.#position = { feed, version };
     for (const site of changed) this.#sites.set(site.host, site);
     if (hosts === undefined) return;
     const sites = hosts.toSorted().flatMap((host) => this.#sites.get(host) ?? []);
     this.#sites = new Map(sites.map((site) => [site.host, site]));
-    this.#config = { sites, gateway, thumbprint };
+    this.#config = { sites, front, gateway, thumbprint };
     this.#changes.notify();
     await this.#writes.next();
     await this.#listen();
@@ -111,11 +140,11 @@ export class ProxyHook implements TaskHook {
   }
 
   async #listen(): Promise<void> {
-    const host = await this.#loaded();
+    const host = await this.host();
     if (this.#config) await host.listen(this.#config);
   }
 
-  #loaded(): Promise<ProxyHost> {
+  host(): Promise<ProxyHost> {
     return (this.#host ??= this.#load());
   }
 }

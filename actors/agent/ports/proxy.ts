@@ -1,15 +1,18 @@
-import type { Site } from '../../../domain/model/proxy.ts';
+import type { Task } from '../../../domain/model/objects.ts';
+import type { FrontSettings, Site, TaskSockets } from '../../../domain/model/proxy.ts';
+import type { CheckedSite } from '../../../domain/proxy/checks.ts';
 import type { FileOwner } from './hooks.ts';
 
 export interface ProxyConfig {
   readonly sites: readonly Site[];
+  readonly front: FrontSettings;
   /** This node's address on the proxy network. */
   readonly gateway: string;
   /** Of the swarm's ACME account. */
   readonly thumbprint: string;
 }
 
-/** This node's side of its proxy containers. */
+/** This node's side of its proxy containers and routed tasks. */
 export interface ProxyHost {
   /** Creates the directory for a task's configuration in memory, and resolves with its path. */
   prepare(taskId: string, root: FileOwner): Promise<string>;
@@ -17,5 +20,15 @@ export interface ProxyHost {
   write(taskIds: readonly string[], config: ProxyConfig): Promise<void>;
   /** Responds to ACME challenges from now on. Does nothing while the proxy network does not exist here. */
   listen(config: ProxyConfig): Promise<void>;
+  /** Observes a running proxy: the certificates that it serves, and the backends that it reaches. */
+  check(
+    taskId: string,
+    sites: readonly Site[],
+    scope: AbortSignal,
+  ): Promise<readonly CheckedSite[]>;
+  /** Ends a proxy's connections to tasks whose hosts no longer answer. Resolves with their addresses. */
+  cutLost(taskId: string, scope: AbortSignal): Promise<readonly string[]>;
+  /** Returns a function that lists the sockets of a routed task; it resolves with undefined once the container has ended. */
+  socketsOf(task: Task): () => Promise<TaskSockets | undefined>;
   close(): void;
 }

@@ -1,22 +1,32 @@
 import type { BusMessage } from '../../../../bus/ports.ts';
-import { type SitesAsk, sitesAskFrom, type SitesReply } from '../../../../bus/proxy-bodies.ts';
+import {
+  type ChecksReport,
+  checksReportFrom,
+  type SitesAsk,
+  sitesAskFrom,
+  type SitesReply,
+} from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { wireFault } from '../../../../bus/wire-fault.ts';
+import { respond, wireFault } from '../../../../bus/wire-fault.ts';
+import { reportsWait } from '../../../../domain/disk-room.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { proxyId } from '../../../../domain/model/proxy.ts';
 import { isHere } from '../../../../domain/network/table.ts';
-import { affectsSites, sitesOf } from '../../../../domain/proxy/routes.ts';
+import { frontSettingsOf } from '../../../../domain/proxy/arguments.ts';
+import { sitesChecked } from '../../../../domain/proxy/checks.ts';
 import { proxyNetworkNamed, proxyNetworkNames } from '../../../../domain/proxy/service.ts';
 import { SiteLog } from '../../../../domain/proxy/site-log.ts';
+import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { ChangeSignal } from '../../../../lib/async.ts';
 import { pause } from '../../../../lib/clock.ts';
+import { background } from '../../../../lib/report.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import { asyncChild } from '../../../../supervisors/run.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import type { TermPorts } from '../ports.ts';
 
-type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term'>;
+type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term' | 'room'>;
 
 /** Changes and requests within this time are handled together, ms. */
 const settleMs = 20;
@@ -26,7 +36,7 @@ export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
   ...asyncChild((scope) => new ProxyFeed(ports).run(scope)),
 });
 
-/** Serves routes and certificates to the nodes that run a proxy, by long polling. */
+/** Serves routes and certificates to the nodes that run a proxy, by long polling, and records their checks. */
 export class ProxyFeed {
   readonly #ports: ProxyFeedPorts;
   readonly #id: string;
@@ -42,12 +52,15 @@ export class ProxyFeed {
   }
 
   async run(scope: AbortSignal): Promise<void> {
-    const { clock, replica, mayServe } = this.#ports;
+    const { clock, replica, mayServe, report } = this.#ports;
     const subscriptions = [
       new Admission(this.#ports).listen('sites', ({ subject, body, reply }) => {
+        const [nodeId, checks] = [subjects.agentOf(subject), checksReportFrom(body)];
+        const recorded = checks && respond(reply, () => this.#record(nodeId, checks));
+        if (recorded) return background(recorded, report, 'site_checks_not_recorded');
         const ask = sitesAskFrom(body);
         if (ask === undefined || reply === undefined) return;
-        this.#waiting.set(subjects.agentOf(subject), { ...ask, reply });
+        this.#waiting.set(nodeId, { ...ask, reply });
         this.#changes.notify();
       }),
       replica.watch((applied) => {
@@ -65,6 +78,14 @@ export class ProxyFeed {
     } finally {
       for (const unsubscribe of subscriptions) unsubscribe();
     }
+  }
+
+  async #record(nodeId: string, { taskId, checked }: ChecksReport): Promise<void> {
+    if (this.#ports.room() !== 'enough') throw reportsWait();
+    await this.#ports.committer.propose((view) => ({
+      changes: sitesChecked(view, nodeId, taskId, checked),
+      result: undefined,
+    }));
   }
 
   #respond(): void {
@@ -91,9 +112,10 @@ export class ProxyFeed {
     const thumbprint = store.get('proxy', proxyId)?.account?.thumbprint;
     const gateway = proxyNetworkNamed(store, proxyNetworkNames.plain)?.overlay?.gateway;
     if (thumbprint === undefined || gateway === undefined) return undefined;
-    if (this.#isStale) this.#sites.update(sitesOf(store));
+    if (this.#isStale) this.#sites.update(sitesOf(store), frontSettingsOf(store));
     this.#isStale = false;
     const page = this.#sites.pageAfter(feed === this.#id ? version : 0);
-    return page && { ok: true, feed: this.#id, ...page, gateway, thumbprint };
+    const { front } = this.#sites;
+    return page && { ok: true, feed: this.#id, ...page, gateway, thumbprint, front };
   }
 }

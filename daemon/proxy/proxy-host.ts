@@ -1,0 +1,129 @@
+import { once } from 'node:events';
+import { chown, mkdir, stat } from 'node:fs/promises';
+import { createServer, type Server } from 'node:http';
+import { join } from 'node:path';
+import writeFileAtomic from 'write-file-atomic';
+import type { FileOwner } from '../../actors/agent/ports/hooks.ts';
+import type { ProxyConfig, ProxyHost } from '../../actors/agent/ports/proxy.ts';
+import type { Task } from '../../domain/model/objects.ts';
+import { challengePort, proxyFiles, type Site } from '../../domain/model/proxy.ts';
+import type { CheckedSite } from '../../domain/proxy/checks.ts';
+import { challengePath, traefikConfig } from '../../domain/proxy/traefik.ts';
+import { taskSandbox } from '../../engine/engine-facts.ts';
+import { ifMissing } from '../../lib/missing.ts';
+import { untilDone } from '../../lib/scopes.ts';
+import { dialerIn } from '../task-network.ts';
+import { cutSilent, peersIn } from './lost-backends.ts';
+import { SiteProbe, tasksIn } from './site-probe.ts';
+import { SocketReader } from './task-sockets.ts';
+
+const connectionsMax = 256;
+const idleMs = 5_000;
+
+/** Writes Traefik's configuration, responds to the ACME challenges that it forwards, and observes it. */
+export class TraefikHost implements ProxyHost {
+  readonly #dirOf: (taskId: string) => string;
+  readonly #engineSocket: string;
+  /** It keeps rising across restarts of the daemon. */
+  #version = Date.now();
+  /** The tasks that are backends, and former ones that may still have connections. Probing a virtual IP would count as traffic. */
+  #backends: ReadonlySet<string> = new Set();
+  #former = new Set<string>();
+  readonly #speaking = new Set<string>();
+  #responder:
+    | { readonly key: string; readonly server: Server; readonly ready: Promise<unknown> }
+    | undefined;
+
+  /** @param taskDir a task's directory in memory, which is removed with the task */
+  constructor(taskDir: (taskId: string) => string, engineSocket: string) {
+    this.#engineSocket = engineSocket;
+    this.#dirOf = (taskId) => join(taskDir(taskId), 'proxy');
+  }
+
+  async prepare(taskId: string, root: FileOwner): Promise<string> {
+    const dir = this.#dirOf(taskId);
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await chown(dir, root.uid + proxyFiles.user, root.gid + proxyFiles.user);
+    return dir;
+  }
+
+  async write(taskIds: readonly string[], { sites, front, gateway }: ProxyConfig): Promise<void> {
+    const backends = new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn)));
+    for (const one of this.#backends) if (!backends.has(one)) this.#former.add(one);
+    this.#backends = backends;
+    for (const url of this.#speaking)
+      if (!backends.has(url.replace(/.*\//, ''))) this.#speaking.delete(url);
+    const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
+    for (const id of taskIds) await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
+  }
+
+  async listen({ gateway, thumbprint }: ProxyConfig): Promise<void> {
+    const key = `${gateway} ${thumbprint}`;
+    if (this.#responder?.key !== key) {
+      this.close();
+      const server = challengeServer(thumbprint).listen(challengePort, gateway);
+      this.#responder = { key, server, ready: once(server, 'listening') };
+    }
+    await this.#responder.ready.catch((error: NodeJS.ErrnoException) => {
+      this.close();
+      if (error.code !== 'EADDRNOTAVAIL') throw error;
+    });
+  }
+
+  async check(
+    taskId: string,
+    sites: readonly Site[],
+    scope: AbortSignal,
+  ): Promise<readonly CheckedSite[]> {
+    const version = this.#version;
+    const namespace = await this.#namespaceOf(taskId);
+    if (namespace === undefined) return [];
+    return untilDone(scope, (own) =>
+      new SiteProbe(dialerIn(namespace, own), this.#speaking).check(sites, version),
+    );
+  }
+
+  async cutLost(taskId: string, scope: AbortSignal): Promise<readonly string[]> {
+    const namespace = await this.#namespaceOf(taskId);
+    if (namespace === undefined) return [];
+    const peers = await peersIn(namespace);
+    this.#former = new Set([...this.#former].filter((one) => peers.has(one)));
+    const tasks = [...peers].filter((one) => this.#backends.has(one) || this.#former.has(one));
+    return untilDone(scope, (own) => cutSilent(namespace, tasks, own));
+  }
+
+  socketsOf(task: Task): ReturnType<ProxyHost['socketsOf']> {
+    const reader = new SocketReader(this.#engineSocket, task);
+    return () => reader.read();
+  }
+
+  async #namespaceOf(taskId: string): Promise<string | undefined> {
+    return (await taskSandbox(this.#engineSocket, taskId))?.namespace;
+  }
+
+  close(): void {
+    this.#responder?.server.close().closeAllConnections();
+    this.#responder = undefined;
+  }
+}
+
+async function replaceIn(dir: string, text: string): Promise<void> {
+  const { uid, gid } = await stat(dir);
+  await writeFileAtomic(join(dir, proxyFiles.name), text, {
+    mode: 0o600,
+    chown: { uid, gid },
+    fsync: false,
+  });
+}
+
+/** The response is valid only for orders of the swarm's own account, so every token gets one. */
+function challengeServer(thumbprint: string): Server {
+  const server = createServer({ requestTimeout: idleMs }, ({ url = '' }, res) => {
+    const token = new RegExp(challengePath).exec(url)?.[1];
+    res
+      .writeHead(token ? 200 : 404, { 'content-type': 'text/plain' })
+      .end(token && `${token}.${thumbprint}`);
+  });
+  server.maxConnections = connectionsMax;
+  return server.setTimeout(idleMs);
+}

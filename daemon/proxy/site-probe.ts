@@ -1,0 +1,163 @@
+/** Observes a proxy from inside its network namespace. It sends no request through the proxy to an application. */
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import type { Duplex } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { errorText } from '../../domain/errors.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { Site, SiteRoute } from '../../domain/model/proxy.ts';
+import type { CheckedSite } from '../../domain/proxy/checks.ts';
+import { versionRoute } from '../../domain/proxy/traefik.ts';
+import { Queue } from '../../lib/async.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { type Dial, DialerError, type HostPort } from '../task-network.ts';
+
+const limitMs = { step: 3_000, load: 10_000, loadPause: 200 } as const;
+const concurrency = 16;
+/** Of a route. One that answers is enough. */
+const backendsMax = 3;
+const https: HostPort = { host: '127.0.0.1', port: 443 };
+
+/** Servers refuse a request without a Host header before the application sees it. */
+const malformed = 'OPTIONS * HTTP/1.1\r\n\r\n';
+const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
+
+export const tasksIn = (route: SiteRoute): readonly string[] =>
+  route.tasks ?? route.guardedBackends ?? route.backends;
+
+export function placeOf(backend: string): HostPort {
+  const [host = '', port] = backend.split(':');
+  return { host, port: Number(port) };
+}
+
+/** Keeps the code of a network error. A failed dialer fails the whole round. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof DialerError) throw error;
+  return /\bE[A-Z]{4,}\b/.exec(errorText(error))?.[0] ?? errorText(error).slice(0, 80);
+}
+
+/** The first bytes of the response: '' if the peer closes the connection, undefined if it stays silent. */
+function responseTo(socket: Duplex, request: string): Promise<string | undefined> {
+  return new Promise<string | undefined>((resolve) => {
+    timeoutSignal(limitMs.step).addEventListener('abort', () => resolve(undefined));
+    socket.on('data', (data: Buffer) => resolve(data.toString('latin1')));
+    socket.on('close', () => resolve('')).write(request, 'latin1');
+  }).finally(() => socket.destroy());
+}
+
+/** One round of checks. */
+export class SiteProbe {
+  readonly #dial: Dial;
+  readonly #speaking: Set<string>;
+  readonly #reasons = new Map<string, Promise<string | undefined>>();
+
+  /** @param speaking URLs of the backends whose protocol was verified. Others are added; these only have to accept a connection. */
+  constructor(dial: Dial, speaking: Set<string>) {
+    this.#dial = dial;
+    this.#speaking = speaking;
+  }
+
+  /** @param version of the configuration that has these sites */
+  async check(sites: readonly Site[], version: number): Promise<readonly CheckedSite[]> {
+    const error = await this.#notLoaded(version);
+    const [queue, { signal }] = [new Queue(concurrency), new AbortController()];
+    const checked = async (site: Site): Promise<CheckedSite> => ({
+      host: site.host,
+      digest: site.digest ?? 0,
+      ...(error === undefined ? await this.#faultOf(site) : { error }),
+    });
+    return Promise.all(sites.map((site) => queue.run(() => checked(site), signal)));
+  }
+
+  async #notLoaded(version: number): Promise<string | undefined> {
+    const request = `GET / HTTP/1.1\r\nHost: ${versionRoute.host}\r\n\r\n`;
+    const header = new RegExp(`^${versionRoute.header}: (\\d+)`, 'im');
+    for (const end = performance.now() + limitMs.load; ; await sleep(limitMs.loadPause)) {
+      const problem = await this.#secured(https, versionRoute.host).then(
+        async (socket) =>
+          Number(header.exec((await responseTo(socket, request)) ?? '')?.[1]) >= version
+            ? undefined
+            : 'has not loaded its routes',
+        (error: unknown) => `does not answer on port 443 (${reasonOf(error)})`,
+      );
+      if (problem === undefined) return undefined;
+      if (performance.now() > end) return `${problem}; see "docker service logs natswarm-proxy"`;
+    }
+  }
+
+  async #faultOf({ host, tls, routes }: Site): Promise<Pick<CheckedSite, 'error' | 'path'>> {
+    for (const route of routes) {
+      const error = await this.#unreached(host, route);
+      if (error !== undefined) return { error, path: route.path };
+    }
+    try {
+      const socket = await this.#secured(https, host);
+      const { raw, valid_to: end, subjectaltname: names = '' } = socket.getPeerCertificate();
+      socket.end();
+      if (new X509Certificate(tls?.chainPem ?? '').raw.equals(raw)) return {};
+      const other = names
+        .replaceAll('DNS:', '')
+        .replaceAll(/[^\w.*, -]/g, '')
+        .slice(0, 80);
+      return {
+        error: `serves another certificate, for ${other}, which expires on ${new Date(end).toISOString().slice(0, 10)}; use the same secret for these domains, or certificates that do not overlap`,
+      };
+    } catch (error) {
+      return { error: `fails the TLS handshake (${reasonOf(error)})` };
+    }
+  }
+
+  async #unreached(host: string, route: SiteRoute): Promise<string | undefined> {
+    const { scheme = 'http' } = route;
+    let reason: string | undefined;
+    for (const backend of tasksIn(route).slice(0, backendsMax)) {
+      const url = `${scheme}://${backend}`;
+      reason = await entryIn(this.#reasons, url, async () => {
+        try {
+          if (this.#speaking.has(url)) (await this.#dial(placeOf(backend), limitMs.step)).destroy();
+          else if (await this.#speaks(scheme, placeOf(backend), host)) this.#speaking.add(url);
+          else
+            return `gets no ${scheme} response from ${backend}; check the labels natswarm.http.port and natswarm.http.scheme`;
+          return undefined;
+        } catch (error) {
+          return `cannot connect to ${backend} (${reasonOf(error)})`;
+        }
+      });
+      if (reason === undefined) break;
+    }
+    return reason;
+  }
+
+  /** A silent server may be busy, so only a wrong response counts. Rejects if it accepts no connection. */
+  async #speaks(scheme: string, to: HostPort, host: string): Promise<boolean> {
+    const socket = await this.#dial(to, limitMs.step);
+    if (scheme === 'https')
+      return handshake(socket, host).then(
+        (secured) => Boolean(secured.end()),
+        (error: Error) => error.name === 'AbortError',
+      );
+    if (scheme === 'h2c') return /^\0/.test((await responseTo(socket, http2Preface)) ?? '\0');
+    const isHttp = (response = 'HTTP/'): boolean => response.startsWith('HTTP/');
+    const request = `HEAD / HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: natswarm\r\n\r\n`;
+    return (
+      isHttp(await responseTo(socket, malformed)) ||
+      isHttp(await responseTo(await this.#dial(to, limitMs.step), request))
+    );
+  }
+
+  async #secured(to: HostPort, servername: string): Promise<TLSSocket> {
+    return handshake(await this.#dial(to, limitMs.step), servername);
+  }
+}
+
+/** The caller compares the certificate itself. */
+async function handshake(plain: Duplex, servername: string): Promise<TLSSocket> {
+  const socket = connectTls({ socket: plain, servername, rejectUnauthorized: false });
+  await once(
+    socket.on('error', () => undefined),
+    'secureConnect',
+    { signal: timeoutSignal(limitMs.step) },
+  );
+  return socket;
+}

@@ -1,0 +1,89 @@
+/** The checks of sites: when a proxy's node runs them, and how the leader records them. */
+import { backoffMs } from '../../lib/async.ts';
+import { limits } from '../limits.ts';
+import type { Task } from '../model/objects.ts';
+import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
+import { isHere, mayServe } from '../network/table.ts';
+import { sameData } from '../same-data.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { takesClients } from '../assign/node-state.ts';
+
+export interface CheckedSite extends SiteCheck {
+  readonly host: string;
+}
+
+/** The time between two checks of a site grows with their number, so that the cost of checking does not, ms. */
+const interval = { leastMs: 30_000, perSiteMs: 300 } as const;
+const retry = { firstMs: 2_000, maxMs: interval.leastMs } as const;
+
+interface Turn {
+  readonly digest: number | undefined;
+  readonly failures: number;
+  readonly dueAt: number;
+  /** From then on it joins a round that runs anyway. */
+  readonly joinsAt: number;
+}
+
+/** Decides which sites one proxy checks next. It keeps one entry for each site. */
+export class CheckSchedule {
+  #turns = new Map<string, Turn>();
+
+  /** Returns the sites to check now, changed ones first. Without any, `wakeAt` is the time of the next round. */
+  next(all: readonly Site[], now: number): { sites: readonly Site[]; wakeAt: number } {
+    const queue = all
+      .filter(({ tls, digest }) => tls !== undefined && digest !== undefined)
+      .map((site) => {
+        const { host, digest } = site;
+        const last = this.#turns.get(host);
+        const fresh = { digest, failures: 0, dueAt: -Infinity, joinsAt: -Infinity };
+        return { site, turn: last !== undefined && last.digest === digest ? last : fresh };
+      })
+      .sort((a, b) => a.turn.dueAt - b.turn.dueAt || 0);
+    this.#turns = new Map(queue.map(({ site, turn }) => [site.host, turn]));
+    const wakeAt = queue[0]?.turn.dueAt ?? Infinity;
+    const due = wakeAt > now ? [] : queue.filter(({ turn }) => turn.joinsAt <= now);
+    return { sites: due.slice(0, limits.siteChecksMax).map(({ site }) => site), wakeAt };
+  }
+
+  /** The results to report. A failure counts when it is repeated, because a node may learn of a backend before its network does. */
+  confirmed(results: readonly CheckedSite[]): readonly CheckedSite[] {
+    return results.filter(({ host, error }) => !error || this.#turns.get(host)?.failures);
+  }
+
+  /** Notes results that the leader has taken. */
+  done(results: readonly CheckedSite[], now: number): void {
+    const everyMs = Math.max(interval.leastMs, this.#turns.size * interval.perSiteMs);
+    for (const { host, digest, error } of results) {
+      const failures = error ? (this.#turns.get(host)?.failures ?? 0) + 1 : 0;
+      const isNewFailure = failures > 0 && backoffMs(retry, failures) < retry.maxMs;
+      const waitMs = isNewFailure ? backoffMs(retry, failures) : everyMs;
+      const joinsAt = now + (isNewFailure ? waitMs : waitMs / 2);
+      this.#turns.set(host, { digest, failures, dueAt: now + waitMs, joinsAt });
+    }
+  }
+}
+
+/** The proxies that get visitors. */
+export const servingProxies = (view: View): readonly Task[] =>
+  [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')].filter(
+    (task) => isHere(task) && mayServe(task) && takesClients(view.node(task.nodeId)),
+  );
+
+/** Records the checks that differ from the last ones, and forgets those of proxies that have ended. */
+export function sitesChecked(
+  view: View,
+  nodeId: string,
+  taskId: string,
+  results: readonly CheckedSite[],
+): readonly Change[] {
+  const task = view.task(taskId);
+  const isProxy = task?.serviceId === view.get('proxy', proxyId)?.serviceId;
+  if (!isHere(task) || task.nodeId !== nodeId || !isProxy) return [];
+  return results.flatMap(({ host, ...check }) => {
+    const domain = view.get('domain', host);
+    if (domain === undefined || sameData(check, domain.checks?.[taskId])) return [];
+    const others = Object.entries(domain.checks ?? {}).filter(([id]) => isHere(view.task(id)));
+    return patchOf('domain', host, { checks: { ...Object.fromEntries(others), [taskId]: check } });
+  });
+}
