@@ -11,9 +11,9 @@ export function Domains() {
   if (answer.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">
-      <Columns names={['Domain', 'Certificate']} />
+      <Columns names={['Domain', 'Status', 'Certificate']} />
       <tbody>
-        {answer.map(({ ID, Routes, ExpiresAt, Error: error }) => (
+        {answer.map(({ ID, Routes, ExpiresAt, Status, Reason, Error: error = Reason }) => (
           <tr key={ID}>
             <td>
               {ID}
@@ -24,9 +24,10 @@ export function Domains() {
               </div>
             </td>
             <td>
-              {ExpiresAt ? `valid until ${ExpiresAt.slice(0, 10)}` : 'none yet'}
+              {Status}
               {error && <div class="quiet">{error}</div>}
             </td>
+            <td>{ExpiresAt ? `valid until ${ExpiresAt.slice(0, 10)}` : 'none yet'}</td>
           </tr>
         ))}
       </tbody>

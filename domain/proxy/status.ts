@@ -1,65 +1,182 @@
-import type { ApiDomain } from '../model/proxy.ts';
+/** The one status of a site, for all commands, the dashboard and alerts. */
+import { copiesLevel, levelOf } from '../format/levels.ts';
+import { nodeNameOf } from '../model/node-names.ts';
+import type { Node, Task } from '../model/objects.ts';
+import type { ApiDomain, SiteCheck } from '../model/proxy.ts';
+import { replicasOf } from '../orchestrate/sleep.ts';
 import { compact } from '../spec/compact.ts';
+import { isAsleep } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
+import { isHere } from '../network/table.ts';
+import { isWanted } from '../task-state.ts';
+import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
+import { servingProxies } from './checks.ts';
+import { expectedPorts, isListening, listeningText, portOf } from './ports.ts';
 import { type Route, routesOf } from './routes.ts';
 import { proxyServiceOf } from './service.ts';
+import { isGuarded, siteOf } from './sites.ts';
+import { usersOf } from './users.ts';
 
 export const proxyDisabled =
   'the proxy is not enabled; run "natswarm proxy enable --email ADDRESS"';
 
 /** A certificate counts as expiring in the last sixth of its lifetime, and at most this long before its end, ms. */
 const noticeMs = 14 * 86_400_000;
+/** A site without a task is pending for so long after the task's creation, ms. */
+const startMs = 600_000;
 
-export const domainsOf = (view: View, now: number): readonly ApiDomain[] =>
-  Array.from(routesOf(view), ([host, routes]) => {
-    const { certificate } = view.get('domain', host) ?? {};
+/** The worst first. */
+const ranks = ['error', 'pending', 'stopped', 'unchecked', 'sleeping', 'ok'] as const;
+
+interface State {
+  readonly status: ApiDomain['Status'] & string;
+  readonly reason?: string;
+  readonly retryAt?: number;
+}
+const ok: State = { status: 'ok' };
+const failing = (reason: string): State => ({ status: 'error', reason });
+const pending = (reason: string): State => ({ status: 'pending', reason });
+const worstOf = (states: readonly State[]): State =>
+  states.reduce((a, b) => (ranks.indexOf(b.status) < ranks.indexOf(a.status) ? b : a), ok);
+
+interface Proxy {
+  readonly taskId: string;
+  readonly nodeName: string;
+  /** Its node or a manager is of an earlier version, which has neither checks nor the options of routes. */
+  readonly isOld: boolean;
+}
+
+export function domainsOf(view: View, now: number): readonly ApiDomain[] {
+  const proxies = servingProxies(view).map(({ id, nodeId }): Proxy => {
+    const node = view.node(nodeId) as Node;
+    const level = Math.min(levelOf(node.description), levelOf(view.cluster()));
+    return { taskId: id, nodeName: nodeNameOf(node, 'hostname'), isOld: level < copiesLevel };
+  });
+  const front = frontState(view, proxies, now);
+  return Array.from(routesOf(view), ([host, routes]) => {
+    const { certificate, checks } = view.get('domain', host) ?? {};
+    const { digest } = siteOf(view, host, routes);
+    const seen = proxies.map((proxy) => {
+      const check = checks?.[proxy.taskId];
+      return { ...proxy, check: check?.digest === digest ? check : undefined };
+    });
+    const shared = [front, certificateState(view, host, routes, now)];
+    const observed = (route: Route): readonly State[] =>
+      seen.map((proxy) => observedState(proxy, route));
+    const shown = routes.map((route) => {
+      const own = routeState(view, host, route, now);
+      const unreached = observed(route).filter((_, i) => seen[i]?.check?.path === route.path);
+      const fault = worstOf([own, ...unreached]);
+      return { route, fault, whole: worstOf([fault, ...shared, ...observed(route)]) };
+    });
+    const { status, reason, retryAt } = worstOf([
+      front,
+      ...shown.map(({ fault }) => fault),
+      ...shown.map(({ whole }) => whole),
+    ]);
     return compact({
       ID: host,
-      Routes: routes.map(({ path, service, port }) => ({
-        Path: path || '/',
-        Service: service.spec.Name,
-        Port: port,
-      })),
+      Routes: shown.map(({ route, fault, whole }) =>
+        compact({
+          Path: route.path || '/',
+          Service: route.service.spec.Name,
+          Port: shownPort(view, route),
+          RedirectTo: route.options.redirectTo,
+          Status: whole.status,
+          Error: fault.status === 'error' ? fault.reason : undefined,
+          Waiting: fault.status === 'pending' ? fault.reason : undefined,
+        }),
+      ),
       Secret: secretNameIn(routes),
       ExpiresAt: certificate && new Date(certificate.notAfter).toISOString(),
-      ...problemOf(view, host, routes, now),
+      Status: status,
+      [status === 'error' ? 'Error' : 'Reason']: reason,
+      RetryAt: retryAt === undefined ? undefined : new Date(retryAt).toISOString(),
+      Pending: status === 'pending' || undefined,
     });
-  });
+  }).sort((a, b) => (a.ID < b.ID ? -1 : 1));
+}
 
 const secretNameIn = (routes: readonly Route[]): string | undefined =>
   routes.find(({ secret }) => secret)?.secret;
 
-function problemOf(
-  view: View,
-  host: string,
-  routes: readonly Route[],
-  now: number,
-): Pick<ApiDomain, 'Error' | 'RetryAt' | 'Pending'> {
-  if (proxyServiceOf(view) === undefined) return { Error: proxyDisabled };
-  for (const { service, takenBy, path } of routes)
-    if (takenBy)
-      return {
-        Error: `${service.spec.Name} gets no requests, because ${takenBy.spec.Name} has the route ${host}${path}; change the labels of one of them`,
-      };
+function shownPort(view: View, route: Route): number {
+  const { ready, unready } = tasksOf(view, route);
+  const [task] = ready;
+  return route.port ?? (task ? portOf(route, task) : expectedPorts(route, unready)[0]);
+}
+
+const isYoung = ({ meta }: Task, now: number): boolean => now - meta.createdAt < startMs;
+
+function frontState(view: View, proxies: readonly Proxy[], now: number): State {
+  const service = proxyServiceOf(view);
+  if (service === undefined) return failing(proxyDisabled);
+  if (proxies.length > 0) return ok;
+  const isStarting = (task: Task): boolean =>
+    isHere(task) && isWanted(task.desired) && !task.isServing && !task.restarts;
+  return [...view.tasksOfService(service.id)].some((one) => isStarting(one) && isYoung(one, now))
+    ? pending('the proxy is starting')
+    : failing(`no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`);
+}
+
+function observedState(
+  { nodeName, isOld, check }: Proxy & { readonly check: SiteCheck | undefined },
+  route: Route,
+): State {
+  const proxy = `the proxy on ${nodeName}`;
+  if (isOld && isGuarded(route))
+    return failing(
+      `${proxy} responds with 503, because its node is too old for the route’s options`,
+    );
+  if (isOld) return { status: 'unchecked', reason: `upgrade all managers and ${nodeName}` };
+  if (check === undefined) return pending(`${proxy} has not checked it yet`);
+  const concerns = check.path === undefined || check.path === route.path;
+  return check.error && concerns ? failing(`${proxy} ${check.error}`) : ok;
+}
+
+function routeState(view: View, host: string, route: Route, now: number): State {
+  const { service, takenBy, path, auth, options } = route;
+  const { Name } = service.spec;
+  if (takenBy)
+    return failing(
+      `${Name} gets no requests, because ${takenBy.spec.Name} has the route ${host}${path}; change the labels of one of them`,
+    );
+  if (options.redirectTo !== undefined) return ok;
+  const users = auth === undefined ? [] : usersOf(view, service.spec, auth);
+  if (typeof users === 'string') return failing(`${host}${path} refuses all requests: ${users}`);
+  const { ready, unready, coming } = tasksOf(view, route);
+  if (ready.length > 0) return ok;
+  if (isAsleep(service.spec)) return { status: 'sleeping' };
+  if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
+  const deaf = unready.find((task) => task.sockets && !isListening(route, task));
+  const reason = deaf && listeningText(route, deaf);
+  const hasNoTasksYet =
+    [...view.tasksOfService(service.id)].length === 0 && !service.spec.Mode.Global;
+  if (hasNoTasksYet || coming.some((task) => isYoung(task, now)))
+    return pending(reason ?? `${Name} is starting`);
+  return failing(
+    reason ?? `${Name} has no running task; see "docker service ps --no-trunc ${Name}"`,
+  );
+}
+
+function certificateState(view: View, host: string, routes: readonly Route[], now: number): State {
   const order = orderFor(view, host, routes);
   if (order === undefined)
-    return { Error: `secret ${secretNameIn(routes)} not found; create it again` };
+    return failing(`secret ${secretNameIn(routes)} not found; create it again`);
   const { error, retryAt = 0 } = attemptsOf(view, order) ?? {};
   const replace =
     order.secret && `replace it with "natswarm secret update ${order.secret.spec.Name} FILE"`;
   if (error !== undefined)
-    return replace
-      ? { Error: `${error}; ${replace}` }
-      : { Error: error, RetryAt: new Date(retryAt).toISOString() };
+    return replace ? failing(`${error}; ${replace}`) : { ...failing(error), retryAt };
   const {
     notBefore = 0,
     notAfter = Infinity,
     source,
   } = view.get('domain', host)?.certificate ?? {};
   if (notAfter - now > Math.min(noticeMs, (notAfter - notBefore) / 6))
-    return retryAt > 0 || source !== order.source ? { Pending: true } : {};
-  return {
-    Error: `the certificate ${notAfter < now ? 'has expired' : 'expires soon'}; ${replace ?? 'check that the proxy is running'}`,
-  };
+    return retryAt > 0 || source !== order.source ? pending('the certificate has not arrived') : ok;
+  return failing(
+    `the certificate ${notAfter < now ? 'has expired' : 'expires soon'}; ${replace ?? 'check that the proxy is running'}`,
+  );
 }

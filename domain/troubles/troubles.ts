@@ -43,7 +43,7 @@ const domainTroubles = (view: View, now: number): readonly Trouble[] =>
       ? {
           kind: 'domain-failing',
           name: ID,
-          what: 'has an HTTPS problem',
+          what: 'has a problem',
           why: `Cause: ${error}.`,
           ids: [],
           missing: 0,
