@@ -1,4 +1,6 @@
 import type { ApiService } from '../domain/model/docker-api.ts';
+import type { Labels } from '../domain/model/spec.ts';
+import { httpRoutesOf } from '../domain/spec/http-labels.ts';
 import { jobBefore } from '../domain/spec/release-labels.ts';
 import type { Fields } from './kept-fields.ts';
 import type { ComposeServices } from './service.ts';
@@ -9,14 +11,38 @@ const servicesOf = (stack: Fields) => Object.entries(stack['services'] as Compos
 /**
  * The stack in the parts that are deployed one after the other: first the jobs that run before updates. Docker's client writes services
  * in any order, and a service that is written long before its job would be updated after a run of the job's old version.
+ * @param takers services that take over a route. They come first too, so that the route always has a service.
  */
-export function partsOf(stack: Fields): readonly Fields[] {
+export function partsOf(stack: Fields, takers: readonly string[] = []): readonly Fields[] {
   const services = servicesOf(stack);
   const jobs = new Set(services.map(([, { deploy }]) => jobBefore(deploy?.labels ?? {})));
-  return [true, false]
-    .map((isJob) => services.filter(([name]) => jobs.has(name) === isJob))
+  const rankOf = (name: string): number => (jobs.has(name) ? 0 : takers.includes(name) ? 1 : 2);
+  return [0, 1, 2]
+    .map((rank) => services.filter(([name]) => rankOf(name) === rank))
     .filter((part) => part.length > 0)
     .map((part) => ({ ...stack, services: Object.fromEntries(part) }));
+}
+
+const claimsIn = (labels: Labels | null | undefined): readonly string[] =>
+  (httpRoutesOf(labels) ?? []).flatMap(({ hosts, path }) => hosts.map((host) => host + path));
+
+/** The services with a route that another service of the stack has now. Throws if two services of the file have one route. */
+export async function routeTakers(api: StackApi, stack: Fields): Promise<readonly string[]> {
+  const wanted = new Map<string, string>();
+  for (const [name, { deploy }] of servicesOf(stack))
+    for (const claim of claimsIn(deploy?.labels)) {
+      if (wanted.has(claim))
+        throw new Error(
+          `route ${claim} of ${name} is already in use by service ${wanted.get(claim)}`,
+        );
+      wanted.set(claim, name);
+    }
+  if (wanted.size === 0) return [];
+  return (await api.list<ApiService>('services')).flatMap(({ Spec }) =>
+    claimsIn(Spec.Labels)
+      .flatMap((claim) => wanted.get(claim) ?? [])
+      .filter((name) => `${api.stack}_${name}` !== Spec.Name),
+  );
 }
 
 /** The services that the stack no longer has. Docker's `--prune` would remove those of the other part, too. */

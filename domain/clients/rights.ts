@@ -111,6 +111,16 @@ export function requireRight(
   );
 }
 
+/** Whether the client may take routes from a service: it may change that service, or is not limited to some. */
+export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: ServiceSpec): boolean {
+  const changing = ['service.create', 'service.update', 'service.patch'];
+  const granting = [
+    ...['admin', 'services', `service:${Name}`, `stack:${stackOf(Labels) ?? ''}`],
+    ...changing.flatMap((operation) => [operation, `${operation}:${Name}`]),
+  ];
+  return Allow.some((word) => granting.includes(word));
+}
+
 /** Whether a client without rights to all services may learn that this one does not exist, because it was its own. */
 export const mayMiss = ({ spec: { Allow } }: Client, name: string): boolean =>
   Allow.some(

@@ -19,6 +19,8 @@ export interface NetworkPlugin {
 
 /** Inputs of commands besides the state. */
 export interface CommandContext extends Context {
+  /** `client NAME` or `node ID`. */
+  readonly sender?: string | undefined;
   /** Uniform in [0, 1). */
   readonly random: () => number;
   /** Creates a join token for this root (`SWMTKN-1-…`). */

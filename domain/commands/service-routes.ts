@@ -1,10 +1,8 @@
 import { Fault } from '../errors.ts';
-import { limits } from '../limits.ts';
 import { isJob } from '../model/mode.ts';
 import { isEncrypted } from '../model/network.ts';
 import { proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { certificateSecretOf } from '../proxy/routes.ts';
 import {
   isProxyNetwork,
   proxyNetworkNamed,
@@ -12,11 +10,11 @@ import {
   proxyServiceOf,
 } from '../proxy/service.ts';
 import { proxyDisabled } from '../proxy/status.ts';
-import { sameData } from '../same-data.ts';
+import { traefikLabelWarnings } from '../proxy/traefik-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { invalid } from '../spec/faults.ts';
-import { checkHttpLabels, httpLabels, httpSettingsOf } from '../spec/http-labels.ts';
+import { checkHttpLabels, httpLabels, httpLabelsIn, httpRoutesOf } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
 
 /** Attaches a service with routes to a proxy network, and detaches one without. */
@@ -56,36 +54,13 @@ function networkFor(view: View, spec: ServiceSpec, networkIds: readonly string[]
   return network.id;
 }
 
-/** Refuses routes that conflict with those of other services. Unchanged routes always pass. */
-export function checkRoutes(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
-  const own = httpSettingsOf(spec.Labels);
-  if (own === undefined || sameData(own, httpSettingsOf(before?.Labels))) return;
-  if (own.secret !== undefined && certificateSecretOf(view, spec, own.secret) === undefined)
-    throw invalid(`label ${httpLabels.certificate}: secret ${own.secret} not found`);
-  let count = own.hosts.length;
-  for (const {
-    spec: { Name, Labels },
-  } of view.where('service', 'routed', 'routed')) {
-    const other = httpSettingsOf(Labels);
-    if (other === undefined || Name === spec.Name) continue;
-    count += other.hosts.length;
-    const host = other.hosts.find((one) => own.hosts.includes(one));
-    if (host === undefined) continue;
-    if (other.path === own.path)
-      throw new Fault(
-        'AlreadyExists',
-        `route ${host}${own.path} is already in use by service ${Name}; choose another ${httpLabels.host} or ${httpLabels.path}`,
-      );
-    if (own.secret && other.secret && own.secret !== other.secret)
-      throw invalid(`service ${Name} sets another certificate for ${host}: secret ${other.secret}`);
-  }
-  if (count > limits.routesMax)
-    throw new Fault('ResourceExhausted', `a swarm can have at most ${limits.routesMax} routes`);
-}
-
-export function routeWarnings(view: View, { Labels }: ServiceSpec): readonly string[] {
-  if (httpSettingsOf(Labels)) return proxyServiceOf(view) ? [] : [proxyDisabled];
-  return Object.values(httpLabels)
-    .filter((name) => Object.hasOwn(Labels, name))
-    .map((name) => `label ${name} has no effect without ${httpLabels.host}`);
+export function routeWarnings(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): string[] {
+  if (httpRoutesOf(Labels) === undefined)
+    return httpLabelsIn(Labels).map(
+      (name) => `label ${name} has no effect without ${httpLabels.host}`,
+    );
+  return [
+    ...(proxyServiceOf(view) ? [] : [proxyDisabled]),
+    ...traefikLabelWarnings(Name, Labels, TaskTemplate.ContainerSpec.Labels),
+  ];
 }

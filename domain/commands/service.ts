@@ -38,13 +38,21 @@ import type { View } from '../store/view.ts';
 import { serviceRemovalWarnings } from '../volumes/consequences.ts';
 import { startFirstWarnings } from '../volumes/warnings.ts';
 import type { FieldsOf } from '../read-fields.ts';
-import { type Command, command, field, specFields, textFields } from './command.ts';
+import {
+  type Command,
+  type CommandContext,
+  command,
+  field,
+  specFields,
+  textFields,
+} from './command.ts';
 import { checkDependencies } from './dependency.ts';
 import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 import { withLocalImages } from './local-images.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
-import { checkRoutes, routeWarnings, withProxyNetwork } from './service-routes.ts';
+import { claimRoutes } from './route-claims.ts';
+import { routeWarnings, withProxyNetwork } from './service-routes.ts';
 
 /**
  * A job runs when it is created or changed; one with a schedule runs only at its times, or by force.
@@ -116,7 +124,7 @@ export const serviceCreate: Command = command(
     checkServiceSpec(spec);
     checkServiceLabelNames(spec);
     checkConnections(view, spec, undefined);
-    checkRoutes(view, spec);
+    const claims = claimRoutes(view, ctx, spec);
     checkDependencies(view, spec);
     if (isJob({ spec })) requireFeature(view, jobsLevel, 'jobs');
     checkFeatures(view, spec);
@@ -127,7 +135,7 @@ export const serviceCreate: Command = command(
         'AlreadyExists',
         `name conflicts with an existing object: service ${spec.Name} already exists`,
       );
-    const object = { id, spec, specVersion: 1, ...runFields(spec, undefined, ctx.now) };
+    const object = { id, spec, specVersion: 1, ...claims, ...runFields(spec, undefined, ctx.now) };
     const change: Change = { op: 'put', kind: 'service', object };
     return { changes: [change], result: { id, warnings: warningsOf(view, spec) } };
   },
@@ -172,14 +180,20 @@ function checkFixed(service: Service, spec: ServiceSpec): void {
 type ServiceFields = Extract<Change, { op: 'patch'; kind: 'service' }>['fields'];
 
 /** Swaps the two specs. The rollback's own settings apply; of the `sent` spec, only a new credential does. */
-function rolledBack(view: View, service: Service, sent: ServiceSpec, now: number): ServiceFields {
+function rolledBack(
+  view: View,
+  service: Service,
+  sent: ServiceSpec,
+  ctx: CommandContext,
+): ServiceFields {
   const spec = rollbackSpecOf(service);
   if (spec === undefined)
     throw new Fault('FailedPrecondition', `service ${service.id} does not have a previous spec`);
   checkConnections(view, spec, service);
-  checkRoutes(view, spec, service.spec);
+  const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
   return {
+    ...claims,
     spec: withNewerAuth(spec, sent),
     // a second rollback must not roll out a spec that has not passed its gates
     previousSpec: isGated(service) ? undefined : withNewerAuth(service.spec, sent),
@@ -188,7 +202,7 @@ function rolledBack(view: View, service: Service, sent: ServiceSpec, now: number
       updateStatus: {
         state: 'rollback_started',
         message: 'manually requested rollback',
-        startedAt: now,
+        startedAt: ctx.now,
       },
     }),
   };
@@ -235,13 +249,15 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
   checkServiceSpec(spec, service.spec);
   checkServiceLabelNames(spec, service.spec, service.previousSpec);
   checkConnections(view, spec, service);
-  checkRoutes(view, spec, service.spec);
+  const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
   checkFeatures(view, spec);
   checkSchedule(spec, ctx.now, ctx.nextRun);
   checkUpdateWindows(spec, ctx.now, ctx.nextRun);
   checkFixed(service, spec);
-  const next = rollback ? rolledBack(view, service, spec, ctx.now) : updatedTo(service, spec);
+  const next = rollback
+    ? rolledBack(view, service, spec, ctx)
+    : { ...updatedTo(service, spec), ...claims };
   checkSpecVersion(service, body.version);
   const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
   const change: Change = scaled

@@ -59,14 +59,14 @@ export class LeaderCommands {
     const { committer, report, newJoinToken, newUnlockKey, random, room } = this.#ports;
     const refused = refusedFor(name, room());
     if (refused !== undefined) throw refused;
-    const given = { newJoinToken, newUnlockKey, random, nextRun };
+    const sender = senderIn(body);
+    const given = { newJoinToken, newUnlockKey, random, nextRun, sender: sender?.by };
     const context = { ...given, now: committer.now(), newId: () => '' };
     const ca = caCommands.has(name)
       ? await this.#ports.ca?.inquire(command, body, context)
       : undefined;
     if (name === 'secret.create') await this.#findDriver(body);
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
-    const sender = senderIn(body);
     const cause = sender && { command: name, ...sender };
     const decide: Decide<unknown> = (view, ctx) =>
       decideOnce(command, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
