@@ -3,7 +3,7 @@ import type { SecretRequest } from '../../domain/assign/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/commands/command.ts';
 import type { Room } from '../../domain/disk-room.ts';
 import type { LogForm, Network } from '../../domain/model/objects.ts';
-import type { AcmeAccount, AcmeSettings } from '../../domain/model/proxy.ts';
+import type { AcmeAccount, AcmeSettings, Registration } from '../../domain/model/proxy.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { StepResult, VolumeStep } from '../../domain/orchestrate/volume-steps.ts';
@@ -105,6 +105,8 @@ export type ManagerEvent =
 /** Certificates for the sites of the HTTPS proxy. Failures are results. */
 export interface SiteCertificates {
   newAccount(): AcmeAccount;
+  /** Never rejects. */
+  register(acme: AcmeSettings & AcmeAccount): Promise<Registration>;
   /** @param canStore asked before the CA issues the certificate, which counts against its rate limits */
   order(
     host: string,

@@ -1,4 +1,5 @@
-import type { OrderResult } from './certificates.ts';
+import type { Registration } from '../model/proxy.ts';
+import { printableLine } from '../printable.ts';
 
 /** An error document of RFC 8555. */
 export interface AcmeProblem {
@@ -14,7 +15,7 @@ const rateLimitMs = 3_600_000;
 export function explainProblem(
   host: string,
   { type = '', detail = '', waitMs }: AcmeProblem,
-): OrderResult {
+): { readonly error: string; readonly waitMs?: number } {
   const explained = (text: string) => ({ error: `${text} (${detail.slice(0, 500)})` });
   // some CAs report a failed lookup as a connection error
   switch (/could not resolve|while resolving/.test(detail) ? 'dns' : type.replace(/.*:/, '')) {
@@ -42,7 +43,11 @@ export function explainProblem(
       return explained(
         `the CA does not issue certificates for ${host}; use a public domain, or the label natswarm.http.certificate`,
       );
+    case 'externalAccountRequired':
+      return explained('the CA requires external account binding, which is not supported');
     case 'invalidContact':
+    case 'unsupportedContact':
+    case 'invalidEmail':
       return explained(
         'the CA rejects the email address; change it with "natswarm proxy enable --email"',
       );
@@ -51,4 +56,18 @@ export function explainProblem(
         'the request to the CA failed; check that the managers can reach it, and the options --acme-directory and --acme-ca',
       );
   }
+}
+
+export function explainRegistration(problem: AcmeProblem): Registration {
+  const { type = '', detail = '' } = problem;
+  if (/:(unauthorized|malformed)$/.test(type))
+    return {
+      state: 'rejected',
+      error: printableLine(`the CA rejects the account (${detail.slice(0, 500)})`),
+    };
+  const isRejected = /:(\w+Contact|invalidEmail|externalAccountRequired)$/.test(type);
+  const error = printableLine(
+    explainProblem('the CA', { detail, ...(isRejected && { type }) }).error,
+  );
+  return { state: isRejected ? 'rejected' : 'unknown', error };
 }

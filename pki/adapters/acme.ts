@@ -1,9 +1,14 @@
 import { createHash } from 'node:crypto';
 import { Agent } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import acme from 'acme-client';
 import { errorText } from '../../domain/errors.ts';
-import type { AcmeAccount, AcmeSettings } from '../../domain/model/proxy.ts';
-import { type AcmeProblem, explainProblem } from '../../domain/proxy/acme-errors.ts';
+import type { AcmeAccount, AcmeSettings, Registration } from '../../domain/model/proxy.ts';
+import {
+  type AcmeProblem,
+  explainProblem,
+  explainRegistration,
+} from '../../domain/proxy/acme-errors.ts';
 import type { OrderResult } from '../../domain/proxy/certificates.ts';
 import { generateKeys, privateKeyToPem } from '../keys.ts';
 import { readSiteCertificate } from '../site-certificate.ts';
@@ -19,18 +24,42 @@ class Refusal extends Error {
   }
 }
 
+/** Let's Encrypt allows 20 new nonces a second, and the library fetches one for each request, ms. */
+const nonceEveryMs = 70;
+/** An overloaded CA asks for a short pause. Longer ones end the order. */
+const pauses = { countMax: 8, firstMs: 1_000, maxMs: 30_000 } as const;
+
+let nextNonceAt = 0;
+
 // The library would sleep through rate limits in memory, and drop the types of errors. Here the caller retries.
 Object.assign(acme.axios.defaults, { timeout: 20_000, maxContentLength: 2 ** 20 });
 acme.axios.interceptors.request.clear();
 acme.axios.interceptors.response.clear();
-acme.axios.interceptors.response.use((response) => {
-  const { status, headers, data } = response;
-  const { type = '', detail = `status ${status}` } = (data ?? {}) as AcmeProblem;
+acme.axios.interceptors.request.use(async (request) => {
+  if (request.method !== 'head') return request;
+  const waitMs = Math.max(0, nextNonceAt - performance.now());
+  nextNonceAt = performance.now() + waitMs + nonceEveryMs;
+  await sleep(waitMs);
+  return request;
+});
+acme.axios.interceptors.response.use(async (response) => {
+  const { status, headers, data, config } = response;
+  const { type = '', detail = `status ${status}` } = (data || {}) as AcmeProblem;
   if (status < 400 || type.endsWith(':badNonce')) return response;
   const after = String(headers['retry-after']);
   const waitMs = Number(after) * 1_000 || Date.parse(after) - Date.now();
-  throw new Refusal({ type: status === 429 ? 'rateLimited' : type, detail, waitMs });
+  const { repeats = 0 } = config as { repeats?: number };
+  const isLong = waitMs > pauses.maxMs;
+  if (status === 503 && !isLong && repeats < pauses.countMax) {
+    await sleep(waitMs > 0 ? waitMs : pauses.firstMs);
+    return acme.axios.request(Object.assign(config, { repeats: repeats + 1 }));
+  }
+  const isLimit = status === 429 || (status === 503 && isLong);
+  throw new Refusal({ type: isLimit ? 'rateLimited' : type, detail, waitMs });
 });
+
+const problemOf = (error: unknown): AcmeProblem =>
+  error instanceof Refusal ? error.problem : { detail: errorText(error) };
 
 const newKeyPem = (): string => privateKeyToPem(generateKeys().privateKey);
 
@@ -42,22 +71,35 @@ export function newAccount(): AcmeAccount {
   return { keyPem, thumbprint };
 }
 
+/** Creates the account, or updates its contact. */
+async function registered(settings: AcmeSettings & AcmeAccount): Promise<acme.Client> {
+  const { Email, Directory, Roots, keyPem } = settings;
+  acme.axios.defaults.httpsAgent = Roots ? new Agent({ ca: Roots }) : undefined;
+  const client = new acme.Client({
+    directoryUrl: Directory,
+    accountKey: keyPem,
+    backoffMin: 500,
+    backoffMax: 10_000,
+    backoffAttempts: 15,
+  });
+  await client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${Email}`] });
+  return client;
+}
+
+export const register = (settings: AcmeSettings & AcmeAccount): Promise<Registration> =>
+  registered(settings).then(
+    () => ({ state: 'valid' }),
+    (error: unknown) => explainRegistration(problemOf(error)),
+  );
+
 /** Orders a certificate by HTTP-01. Proxies compute the response from the token, so nothing is deployed for it. Never rejects. */
 export async function order(
   host: string,
-  { Email, Directory, Roots, keyPem }: AcmeSettings & AcmeAccount,
+  settings: AcmeSettings & AcmeAccount,
   canStore: () => boolean,
 ): Promise<OrderResult> {
   try {
-    acme.axios.defaults.httpsAgent = Roots ? new Agent({ ca: Roots }) : undefined;
-    const client = new acme.Client({
-      directoryUrl: Directory,
-      accountKey: keyPem,
-      backoffMin: 500,
-      backoffMax: 10_000,
-      backoffAttempts: 15,
-    });
-    await client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${Email}`] });
+    const client = await registered(settings);
     const placed = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] });
     await authorize(client, placed);
     const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKeyPem());
@@ -65,10 +107,7 @@ export async function order(
     const chain = await client.getCertificate(await client.finalizeOrder(placed, request));
     return readSiteCertificate(host, `${chain}\n${String(key)}`, Date.now());
   } catch (error) {
-    return explainProblem(
-      host,
-      error instanceof Refusal ? error.problem : { detail: errorText(error) },
-    );
+    return explainProblem(host, problemOf(error));
   }
 }
 

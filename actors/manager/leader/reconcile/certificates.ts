@@ -5,7 +5,8 @@ import {
   type ProxySettings,
 } from '../../../../domain/model/proxy.ts';
 import { type Order, orderEnded, planCertificates } from '../../../../domain/proxy/certificates.ts';
-import { affectsSites } from '../../../../domain/proxy/routes.ts';
+import { affectsSites } from '../../../../domain/proxy/sites.ts';
+import { sameData } from '../../../../domain/same-data.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { background } from '../../../../lib/report.ts';
 import type { SiteCertificates } from '../../ports.ts';
@@ -23,6 +24,7 @@ export class Certificates implements ClusterReconciler {
   readonly name = 'certificates';
   readonly #ports: CertificatesPorts;
   readonly #running = new Set<string>();
+  #isRegistering = false;
 
   constructor(ports: CertificatesPorts) {
     this.#ports = ports;
@@ -33,9 +35,7 @@ export class Certificates implements ClusterReconciler {
     return (
       proxy !== undefined &&
       applied.some((change) =>
-        change.kind === 'task'
-          ? change.after?.serviceId === proxy.serviceId
-          : change.kind === 'secret' || affectsSites(change),
+        change.kind === 'task' ? change.after?.serviceId === proxy.serviceId : affectsSites(change),
       )
     );
   };
@@ -58,10 +58,28 @@ export class Certificates implements ClusterReconciler {
         result: { ...plan, acme: { ...spec, ...(account ?? fresh) } },
       };
     });
+    if (view.get('proxy', proxyId)?.registration?.state === 'pending' && !this.#isRegistering)
+      background(this.#register(issuer, result.acme), report, 'account_not_stored');
     for (const order of result.orders)
       background(this.#obtain(issuer, order, result.acme), report, 'certificate_not_stored');
     return { gone: false, idle: result.orders.length === 0, wakeAt: result.wakeAt };
   };
+
+  async #register(issuer: SiteCertificates, acme: AcmeSettings & AcmeAccount): Promise<void> {
+    this.#isRegistering = true;
+    try {
+      const registration = await issuer.register(acme);
+      await this.#ports.propose((state) => {
+        const { spec, account } = state.get('proxy', proxyId) as ProxySettings;
+        const isCurrent = sameData({ ...spec, ...account }, acme);
+        const changes = isCurrent ? [patchOf('proxy', proxyId, { registration })] : [];
+        return { changes, result: undefined };
+      });
+    } finally {
+      this.#isRegistering = false;
+      this.#ports.wake(this.name);
+    }
+  }
 
   async #obtain(
     issuer: SiteCertificates,
