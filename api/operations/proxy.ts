@@ -1,4 +1,10 @@
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { copiesLevel } from '../../domain/format/levels.ts';
+import { proxyId } from '../../domain/model/proxy.ts';
+import { newerProxyFields } from '../../domain/operations/proxy.ts';
+import { outdatedIn } from '../../domain/proxy/arguments.ts';
 import { routesOf } from '../../domain/proxy/routes.ts';
+import { proxyServiceOf } from '../../domain/proxy/service.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
 import { okObjects } from '../call.ts';
 import { required } from '../resolve.ts';
@@ -15,6 +21,22 @@ export const proxyHandlers: Handlers = {
       asked,
       ({ shown }) => shown,
     );
+  },
+  async 'proxy.get'({ swarm }) {
+    const view = await swarm.read();
+    const service = proxyServiceOf(view);
+    const { state = 'unknown', error } = view.get('proxy', proxyId)?.registration ?? {};
+    return {
+      Enabled: service !== undefined,
+      Account: { State: state, ...(error !== undefined && { Error: error }) },
+      Outdated: service ? outdatedIn(service.spec) : [],
+    };
+  },
+  async 'proxy.enable'(deps, request, caller) {
+    // a leader of an earlier version would ignore them
+    if (Object.keys(request).some((field) => field in newerProxyFields))
+      requireFeature(await deps.swarm.read(), copiesLevel, 'these settings of the proxy');
+    return forward('proxy.enable')(deps, request, caller);
   },
   async 'proxy.retry'(deps, { id }, caller) {
     required('domain', id, routesOf(await deps.swarm.read()).get(id.toLowerCase()));

@@ -10,6 +10,7 @@ import { exitedFindings } from './exited.ts';
 import { type Finding, renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';
+import { proxyFindings } from './proxy.ts';
 import { programFindings } from './programs.ts';
 import { swarmFindings } from './swarm.ts';
 import { volumeFindings } from './volumes.ts';
@@ -35,6 +36,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     const checks = [
       findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm')),
       findHost(host).then(exitedFindings).catch(unchecked('service-exited', 'services')),
+      findHost(host).then(proxyFindings).catch(unchecked('proxy-outdated', 'the proxy')),
       findHost(host).then(volumeFindings).catch(unchecked('volume-notice', 'volumes')),
       trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clock', 'clocks')),
     ];

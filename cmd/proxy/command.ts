@@ -26,9 +26,19 @@ export function addProxyCommands(program: Command): void {
       '--label <KEY=VALUE...>',
       'labels for its published ports, such as natswarm.publish.bind=eth1',
     )
+    .option(
+      '--trusted-proxy <CIDR...>',
+      'load balancers whose X-Forwarded headers are trusted, or "none"',
+    )
+    .option('--health-path <PATH>', 'path that responds with 200 to load balancers, or "none"')
+    .option('--access-log', 'log each request in the proxy’s service log')
+    .option('--no-access-log', 'stop logging requests')
+    .option('--read-timeout <DURATION>', 'limit for reading a request with its body (default: 10m)')
+    .option('--write-timeout <DURATION>', 'limit for writing a response (default: 0, none)')
+    .option('--idle-timeout <DURATION>', 'limit for an idle client connection (default: 3m)')
     .option('-d, --detach', 'do not wait until the proxy runs')
     .action((options: ProxyOptions) => reporting(async () => (await load()).enable(options)));
-  daemonCommand(proxy, 'ls', 'list domains with their services, expiry and last error')
+  daemonCommand(proxy, 'ls', 'list domains with their services, expiry and observed status')
     .addOption(formatOption())
     .action((options: ProxyOptions) => reporting(async () => (await load()).list(options)));
   daemonCommand(proxy, 'retry <DOMAIN>', 'repeat a failed certificate order now').action(

@@ -1,13 +1,14 @@
 import { readFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
 import { duration } from '../../dashboard/model/words.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
-import { findHost, operationsAt } from '../../client/ask-daemon.ts';
+import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { converged } from '../../compose/convergence.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { isConfirmed } from '../confirm.ts';
-import { settledDomains } from './domains.ts';
+import { reasonOf, settledDomains } from './domains.ts';
 
 export interface ProxyOptions {
   readonly host?: string;
@@ -17,19 +18,47 @@ export interface ProxyOptions {
   readonly image?: string;
   readonly constraint?: readonly string[];
   readonly label?: readonly string[];
+  readonly trustedProxy?: readonly string[];
+  readonly healthPath?: string;
+  readonly accessLog?: boolean;
+  readonly readTimeout?: string;
+  readonly writeTimeout?: string;
+  readonly idleTimeout?: string;
   readonly detach?: boolean;
   readonly force?: boolean;
   readonly format?: string;
 }
 
 const startLimitMs = 300_000;
+const accountMs = { limit: 30_000, every: 500 } as const;
 
 const domainsAt = ({ host }: ProxyOptions): Promise<readonly ApiDomain[]> =>
   operationsAt(host)('proxy.list', {});
 
+const stateAt = ({ host }: ProxyOptions) => operationsAt(host)('proxy.get', {}).catch(unlessTooOld);
+
+/** Not a failure, because sites with their own certificates need no account. */
+async function accountWarning(options: ProxyOptions): Promise<string> {
+  for (const end = Date.now() + accountMs.limit; Date.now() < end; await wait(accountMs.every)) {
+    const { State, Error: error } = (await stateAt(options))?.Account ?? {};
+    if (State === 'pending') continue;
+    return error ? `Warning: no certificate can be ordered: ${error}\n` : '';
+  }
+  return 'Warning: the CA has not responded; see "natswarm proxy ls" after a deploy\n';
+}
+
 export async function enable(options: ProxyOptions): Promise<string> {
   const { email, acmeDirectory: directory, acmeCa, image, constraint: constraints } = options;
+  const { healthPath, accessLog, readTimeout, writeTimeout, idleTimeout } = options;
+  const trustedProxies = options.trustedProxy
+    ?.flatMap((list) => list.split(','))
+    .filter((word) => word !== 'none');
+  const newer = { trustedProxies, healthPath, accessLog, readTimeout, writeTimeout, idleTimeout };
+  // a daemon of an earlier version would ignore them
+  if (Object.values(newer).some((value) => value !== undefined) && !(await stateAt(options)))
+    throw new Error('these options need a newer natswarm; upgrade all managers first');
   const { ID: id } = await operationsAt(options.host)('proxy.enable', {
+    ...newer,
     email,
     directory,
     roots: acmeCa && readFileSync(acmeCa, 'utf8'),
@@ -46,6 +75,7 @@ export async function enable(options: ProxyOptions): Promise<string> {
     }
   })(await findHost(options.host), 'the proxy');
   await converged(api, startLimitMs, (line) => process.stdout.write(`${line}\n`), {});
+  process.stderr.write(await accountWarning(options));
   return 'The proxy is running on ports 80 and 443. To publish a service, give it the label natswarm.http.host=DOMAIN.';
 }
 
@@ -64,8 +94,11 @@ export async function retry(name: string, options: ProxyOptions): Promise<string
   const [domain] = await settledDomains(async () =>
     (await domainsAt(options)).filter(({ ID }) => ID === id),
   );
-  if (domain === undefined || domain.Error)
-    throw new Error(`${id}: ${domain?.Error ?? 'no service has a route for it'}`);
+  if (domain === undefined) throw new Error(`${id}: no service has a route for it`);
+  const isOfRoute = domain.Routes.some((one) => (one.Error ?? one.Waiting) === reasonOf(domain));
+  const hasCertificate = isOfRoute && domain.ExpiresAt !== undefined && !domain.RetryAt;
+  if ((domain.Error ?? domain.Pending) && !hasCertificate)
+    throw new Error(`${id}: ${reasonOf(domain)}`);
   return `The certificate of ${id} expires on ${expiryOf(domain)}.`;
 }
 
@@ -80,16 +113,16 @@ export async function list(options: ProxyOptions): Promise<string> {
   const domains = await domainsAt(options);
   if (options.format === 'json') return JSON.stringify(domains);
   const rows = domains.flatMap((domain) =>
-    domain.Routes.map(({ Path, Service, Port }) => [
+    domain.Routes.map(({ Path, Service, Port, RedirectTo, Status }) => [
       domain.ID,
       Path,
-      `${Service}:${Port}`,
+      RedirectTo ? `redirect to ${RedirectTo}` : `${Service}:${Port}`,
       domain.Secret ? `secret ${domain.Secret}` : 'ACME',
       expiryOf(domain),
-      domain.Error ? 'error' : domain.Pending ? 'pending' : 'ok',
+      Status ?? (domain.Error ? 'error' : domain.Pending ? 'pending' : 'ok'),
     ]),
   );
-  const errors = domains.flatMap(({ ID, Error: error, RetryAt }) =>
+  const errors = domains.flatMap(({ ID, Reason, Error: error = Reason, RetryAt }) =>
     error ? `\n${ID}: ${error}.${RetryAt ? ` Next attempt in ${timeUntil(RetryAt)}.` : ''}` : [],
   );
   return [

@@ -9,13 +9,17 @@ import {
   proxyNetworkSpec,
   proxyServiceOf,
 } from '../proxy/service.ts';
+import { withSettings } from '../proxy/arguments.ts';
 import { attemptsOf, orderFor } from '../proxy/certificates.ts';
 import { routesOf } from '../proxy/routes.ts';
 import { sameData } from '../same-data.ts';
 import { invalid } from '../spec/faults.ts';
+import { pathIn } from '../spec/http-labels.ts';
 import { existsFault } from '../spec/network.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import { Store } from '../store/store.ts';
+import type { View } from '../store/view.ts';
+import { newerProxyFields } from '../operations/proxy.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { type Command, command, field, textFields } from './command.ts';
 import { objectNotFound } from './faults.ts';
@@ -32,6 +36,7 @@ const enableFields = {
   constraints: field.texts,
   publishLabels: field.texts,
   ...textFields('email', 'directory', 'roots', 'image'),
+  ...newerProxyFields,
 } as const;
 type Body = FieldsOf<typeof enableFields>;
 
@@ -46,12 +51,16 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
     changes.push(...more);
     draft.extend({ index: draft.index, at: ctx.now, changes: more });
   };
-  const fields = { serviceId: id, spec: acmeSettings(before?.spec ?? letsEncrypt, body) };
+  const acme = acmeSettings(before?.spec ?? letsEncrypt, body);
+  const fields = { serviceId: id, spec: acme, registration: { state: 'pending' } } as const;
   add(
     before
       ? { op: 'patch', kind: 'proxy', id: proxyId, fields }
       : { op: 'put', kind: 'proxy', object: { id: proxyId, ...fields } },
   );
+  if (body.healthPath !== undefined)
+    add(patchOf('proxy', proxyId, { healthPath: healthPathIn(body.healthPath) }));
+  if (!sameData(acme, before?.spec)) add(...withoutBackoffs(view, acme, ctx.now));
   for (const spec of Object.values(proxyNetworkNames).map(proxyNetworkSpec)) {
     const [existing] = view.where('network', 'name', spec.Name);
     if (existing?.isProxied) continue;
@@ -74,6 +83,19 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
     add(...serviceUpdate.decide(draft, ctx, { id, version: service.meta.version, spec }).changes);
   return { changes, result: { id } };
 });
+
+function healthPathIn(text: string): string | undefined {
+  if (text === 'none') return undefined;
+  if (pathIn(text) !== text)
+    throw invalid('--health-path must be a path such as /healthz, or none');
+  return text;
+}
+
+/** Orders that failed with other settings are repeated now, unless the CA has asked for a pause. */
+const withoutBackoffs = (view: View, { Directory: source }: AcmeSettings, now: number): Change[] =>
+  [...view.list('domain')]
+    .filter(({ attempts }) => attempts?.source === source && !attempts.isRateLimited)
+    .map(({ id }) => patchOf('domain', id, { attempts: { source, count: 0, retryAt: now } }));
 
 function acmeSettings(before: AcmeSettings, body: Body): AcmeSettings {
   const Email = body.email || before.Email;
@@ -108,7 +130,11 @@ function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
     },
     TaskTemplate: {
       ...task,
-      ...(Image && { ContainerSpec: { ...task.ContainerSpec, Image } }),
+      ContainerSpec: {
+        ...task.ContainerSpec,
+        ...(Image && { Image }),
+        Args: withSettings(task.ContainerSpec.Args ?? [], body),
+      },
       ...(Constraints.length > 0 && { Placement: { ...task.Placement, Constraints } }),
     },
   };

@@ -3,6 +3,7 @@ import { proxyLevel } from '../format/levels.ts';
 import {
   changed,
   type Definitions,
+  flag,
   list,
   needs,
   releasedFor,
@@ -11,16 +12,36 @@ import {
   texts,
 } from './definition.ts';
 
+/** Absent in the responses of earlier versions. */
+const status = v.exactOptional(
+  v.picklist(['ok', 'sleeping', 'unchecked', 'stopped', 'pending', 'error']),
+);
+
+const route = v.object({
+  Path: v.string(),
+  Service: v.string(),
+  Port: v.number(),
+  /** The hostname that its requests are redirected to. */
+  RedirectTo: v.exactOptional(v.string()),
+  Status: status,
+  /** Why its requests reach no task, or do not yet. */
+  Error: v.exactOptional(v.string()),
+  Waiting: v.exactOptional(v.string()),
+});
+
 /** Times are in RFC 3339 format. */
 const domain = v.object({
   /** The hostname. */
   ID: v.string(),
-  Routes: v.array(v.object({ Path: v.string(), Service: v.string(), Port: v.number() })),
+  Routes: v.array(route),
+  /** The worst status of its routes, and the reason for one that is not an error. */
+  Status: status,
+  Reason: v.exactOptional(v.string()),
   /** The secret with the certificate; absent for ACME. */
   Secret: v.exactOptional(v.string()),
   /** Absent until there is a certificate. */
   ExpiresAt: v.exactOptional(v.string()),
-  /** A certificate is being obtained, and no attempt has failed. */
+  /** It waits for its certificate, a task or a check, and nothing has failed. */
   Pending: v.exactOptional(v.boolean()),
   Error: v.exactOptional(v.string()),
   RetryAt: v.exactOptional(v.string()),
@@ -34,12 +55,40 @@ const change = (verb: string) =>
     response: changed,
   }) as const;
 
+const duration = (what: string) =>
+  takes(text, `the time limit for ${what}, such as 30m; 0 for none`);
+
+/** Fields of `proxy.enable` that need feature level 23. */
+export const newerProxyFields = {
+  trustedProxies: takes(texts, 'addresses and CIDRs whose X-Forwarded headers are trusted'),
+  accessLog: takes(flag, 'log each request'),
+  readTimeout: duration('reading a request with its body'),
+  writeTimeout: duration('writing a response'),
+  idleTimeout: duration('an idle client connection'),
+  healthPath: takes(text, 'a path for the health checks of load balancers, or "none"'),
+};
+
 /** Operations on the HTTPS proxy (docs/https.md). */
 export const proxyOperations = {
   'proxy.list': {
     ...list('domains of the HTTPS proxy', domain),
     ...releasedFor('read'),
     http: { route: 'GET /natswarm/proxy/domains' },
+  },
+  'proxy.get': {
+    summary: 'whether the CA has accepted the `Account`, and what is `Outdated` in the proxy',
+    permission: 'admin',
+    effect: 'read',
+    http: { route: 'GET /natswarm/proxy' },
+    request: {},
+    response: v.object({
+      Enabled: v.boolean(),
+      Account: v.object({
+        State: v.picklist(['pending', 'valid', 'rejected', 'unknown']),
+        Error: v.exactOptional(v.string()),
+      }),
+      Outdated: v.array(v.object({ Message: v.string(), Remedy: v.string() })),
+    }),
   },
   'proxy.enable': {
     ...change('enable'),
@@ -56,6 +105,7 @@ export const proxyOperations = {
       image: takes(text, 'an image of Traefik 3'),
       constraints: takes(texts, 'placement constraints'),
       publishLabels: takes(texts, 'labels natswarm.publish.… of the proxy, as KEY=VALUE'),
+      ...newerProxyFields,
     },
   },
   'proxy.disable': {

@@ -1,0 +1,106 @@
+/** Traefik's static configuration is the arguments of the proxy's service. Users may change them, too. */
+import { durationWithin } from '../duration.ts';
+import { type FrontSettings, proxyId } from '../model/proxy.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { compact } from '../spec/compact.ts';
+import { invalid } from '../spec/faults.ts';
+import { networksForm, networksIn } from '../spec/http-labels.ts';
+import type { View } from '../store/view.ts';
+import { defaultProxySpec, proxyServiceOf } from './service.ts';
+
+/** Absent settings stay as they are. */
+export interface StaticSettings {
+  readonly trustedProxies?: readonly string[] | undefined;
+  readonly accessLog?: boolean | undefined;
+  readonly readTimeout?: string | undefined;
+  readonly writeTimeout?: string | undefined;
+  readonly idleTimeout?: string | undefined;
+}
+
+const trustedIps = 'forwardedheaders.trustedips';
+const timeout = (kind: string): string => `transport.respondingtimeouts.${kind}timeout`;
+const namesOf = (option: string): readonly string[] =>
+  ['https', 'http'].map((entryPoint) => `--entrypoints.${entryPoint}.${option}`);
+
+/** Traefik's own default of one minute cuts uploads. */
+const readTimeoutDefault = '600s';
+
+/** Names are case-insensitive, and a value may be the next argument. */
+function find(args: readonly string[], name: string): { at: number; count: number; value: string } {
+  const at = args.findLastIndex((arg) => arg.split('=')[0]?.toLowerCase() === name);
+  const [arg = '', next = '-'] = at < 0 ? [] : args.slice(at);
+  const isApart = !arg.includes('=') && !next.startsWith('-');
+  return { at, count: isApart ? 2 : 1, value: isApart ? next : arg.slice(name.length + 1) };
+}
+
+/** Replaces an argument in its place. The value '' removes it. */
+function withArgument(args: readonly string[], name: string, value: string): readonly string[] {
+  const { at, count } = find(args, name);
+  const given = value === '' ? [] : [`${name}=${value}`];
+  return at < 0 ? [...args, ...given] : args.toSpliced(at, count, ...given);
+}
+
+function seconds(kind: string, text: string): string {
+  const ms = durationWithin(text, 0, 7 * 86_400_000);
+  if (ms === undefined)
+    throw invalid(`--${kind}-timeout must be a duration of up to 7d such as 30m, or 0 for none`);
+  return `${Math.ceil(ms / 1_000)}s`;
+}
+
+/** Throws for invalid settings. */
+export function withSettings(before: readonly string[], given: StaticSettings): readonly string[] {
+  const { trustedProxies, accessLog } = given;
+  let args = before;
+  const set = (option: string, value: string): void => {
+    for (const name of namesOf(option)) args = withArgument(args, name, value);
+  };
+  for (const name of namesOf(timeout('read')))
+    if (find(args, name).at < 0) args = withArgument(args, name, readTimeoutDefault);
+  for (const kind of ['read', 'write', 'idle'] as const) {
+    const text = given[`${kind}Timeout`];
+    if (text !== undefined) set(timeout(kind), seconds(kind, text));
+  }
+  if (trustedProxies !== undefined) {
+    const networks = networksIn(trustedProxies);
+    if (networks === undefined) throw invalid(`--trusted-proxy must be ${networksForm}`);
+    set(trustedIps, networks.join());
+  }
+  if (accessLog === true) args = withArgument(args, '--accesslog', 'true');
+  // any of its options would turn it on
+  if (accessLog === false)
+    for (const name of args.flatMap((arg) => /^--accesslog[\w.-]*/i.exec(arg)?.[0] ?? []))
+      args = withArgument(args, name.toLowerCase(), '');
+  return args;
+}
+
+export function frontSettingsOf(view: View): FrontSettings {
+  const { Args = [] } = proxyServiceOf(view)?.spec.TaskTemplate.ContainerSpec ?? {};
+  const [list = ''] = namesOf(trustedIps).flatMap((name) => find(Args, name).value || []);
+  const trusted = networksIn(list.split(',').flatMap((word) => word.trim() || [])) ?? [];
+  return compact({ trusted, healthPath: view.get('proxy', proxyId)?.healthPath });
+}
+
+/** Major and minor version in an image's tag. `v3` stands for the newest 3.x. */
+function versionIn(image: string): number {
+  const [, major, minor = '999'] =
+    /^[^@]*:v?([123]|\d+(?=\.))(?:\.(\d+))?[^/@:]*(?:@|$)/.exec(image) ?? [];
+  return Number(major) * 1_000 + Number(minor);
+}
+
+/** How the proxy's service lags behind a new one. */
+export function outdatedIn({ TaskTemplate }: ServiceSpec): { Message: string; Remedy: string }[] {
+  const { Image, Args = [] } = TaskTemplate.ContainerSpec;
+  const { Image: newest } = defaultProxySpec.TaskTemplate.ContainerSpec;
+  const found = [];
+  if (versionIn(Image) < versionIn(newest))
+    found.push({
+      Message: `runs ${Image.replace(/@.*/, '')}, which is older than this release’s ${newest}`,
+      Remedy: `Run "natswarm proxy enable --image ${newest}".`,
+    });
+  if (namesOf(timeout('read')).every((name) => find(Args, name).at < 0))
+    found.push({
+      Message: 'cuts uploads after 60 s',
+      Remedy: 'Run "natswarm proxy enable", which replaces the proxy’s tasks.',
+    });
+  return found;
+}
