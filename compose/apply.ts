@@ -3,7 +3,7 @@ import type { ApiService } from '../domain/model/docker-api.ts';
 import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
 import type { Fields } from './kept-fields.ts';
-import { partsOf, prunedServices } from './parts.ts';
+import { partsOf, prunedServices, routeTakers } from './parts.ts';
 import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
 import type { StackApi } from './stack-api.ts';
 
@@ -19,6 +19,8 @@ export interface ApplyOptions {
 
 interface Applying extends ApplyOptions {
   readonly send: (part: Fields) => Promise<void>;
+  /** Checks the running stack from outside. Resolves with lines for the user; a rejection fails the deploy. */
+  readonly verify: () => Promise<readonly string[]>;
   /** Removes the files with the contents of secrets. */
   readonly removeFiles: () => void;
   /** Takes the message for an interruption from now on; `hold` delays it until the next step. */
@@ -27,25 +29,32 @@ interface Applying extends ApplyOptions {
   readonly warn: (line: string) => void;
 }
 
-/** Submits a stack, and waits until it runs. */
-export async function applyStack(api: StackApi, content: Fields, options: Applying): Promise<void> {
+/** Submits a stack, and waits until it runs. Resolves with the result of `verify`. */
+export async function applyStack(
+  api: StackApi,
+  content: Fields,
+  options: Applying,
+): Promise<readonly string[]> {
   const { send, removeFiles, interruption, detach, rollbackOnFailure, say, warn } = options;
   const { stack } = api;
   const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
+  const parts = partsOf(content, await routeTakers(api, content));
+  let lines: readonly string[];
   try {
     interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
     await renewContents(api, content, before !== undefined);
     for (const service of pruned)
       await (before === undefined ? remove(api, service, options) : suspend(api, service));
-    for (const part of partsOf(content)) await send(part);
+    for (const part of parts) await send(part);
     // secrets must not stay on the disk while the command waits
     removeFiles();
     interruption.enter(
       `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${stack}" to check progress.`,
     );
-    if (detach === true) return;
+    if (detach === true) return [];
     await converged(api, options.timeout, say, { ignored: pruned });
+    lines = await options.verify();
   } catch (error) {
     if (before === undefined) throw error;
     warn(`natswarm: ${userMessage(error)}`);
@@ -53,6 +62,7 @@ export async function applyStack(api: StackApi, content: Fields, options: Applyi
     throw new Error(await undo(api, before, options), { cause: error });
   }
   if (before !== undefined) for (const service of pruned) await remove(api, service, options);
+  return lines;
 }
 
 async function remove(

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
+import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
 import { findHost, whileResponsive } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
 import { siteReport } from '../proxy/domains.ts';
@@ -76,6 +77,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
   for (const line of made.notes) warn(line);
+  for (const [name, { deploy: how, labels }] of Object.entries(project.services ?? {}))
+    for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);
 
   for (const [path, content] of made.files) writeFileSync(path, content, { mode: 0o600 });
   const file = join(dir, 'stack.json');
@@ -89,16 +92,17 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   if (isLocal) createBindSources(project);
   const send = async (part: Fields): Promise<void> => {
     write(part);
-    process.stderr.write(
-      await whileResponsive(host, () =>
-        stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
-      ),
+    const said = await whileResponsive(host, () =>
+      stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
     );
+    // the docker CLI shows these only for updates; they are printed for all services
+    process.stderr.write(said.replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
   };
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
-  const ports = { send, removeFiles, interruption, say, warn };
-  await applyStack(api, made.stack, { ...options, ...ports });
+  const verify = () => siteReport(api, options.timeout);
+  const ports = { send, verify, removeFiles, interruption, say, warn };
+  const sites = await applyStack(api, made.stack, { ...options, ...ports });
   if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
   for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
-  return [`Stack ${stack} is running.`, ...(await siteReport(api))].join('\n');
+  return [`Stack ${stack} is running.`, ...sites].join('\n');
 }

@@ -1,49 +1,73 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { failureReport, type Named } from '../../compose/failure.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
-import { httpSettingsOf } from '../../domain/spec/http-labels.ts';
+import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/troubles/trouble.ts';
-import type { StackApi } from '../../compose/stack-api.ts';
 
-const waitMs = { limit: 90_000, every: 500 } as const;
+/** A route's error counts once it has lasted, because a check may be about to be repeated, ms. */
+const waitMs = { limit: 90_000, error: 5_000, every: 500, silence: 30_000 } as const;
 
-/** Waits until each domain has a certificate or an error. Those without either after the time limit get an error that says so. */
+/**
+ * Waits until no domain is pending, and shows what they wait for.
+ * @param tasksLimitMs the time limit for routes that wait for a task
+ */
 export async function settledDomains(
   list: () => Promise<readonly ApiDomain[]>,
+  tasksLimitMs: number = waitMs.limit,
 ): Promise<readonly ApiDomain[]> {
-  const end = Date.now() + waitMs.limit;
-  for (let isFirst = true; ; isFirst = false) {
-    const domains = await list();
-    const pending = domains.filter(({ Pending }) => Pending);
-    if (pending.length === 0 || Date.now() > end)
-      return domains.map((one) =>
-        one.Pending
-          ? { ...one, Error: 'the certificate has not arrived yet; see "natswarm proxy ls"' }
-          : one,
-      );
-    if (isFirst)
-      process.stderr.write(
-        `Waiting for the certificate of ${listed(pending.map(({ ID }) => ID))}\n`,
-      );
-    await wait(waitMs.every);
+  const start = Date.now();
+  let [said, saidAt, errorFreeAt] = ['', start, start];
+  for (; ; await wait(waitMs.every)) {
+    const [domains, now] = [await list(), Date.now()];
+    const routes = domains.flatMap(({ Routes }) => Routes);
+    const waiting = now - start < tasksLimitMs ? routes.find(({ Waiting }) => Waiting) : undefined;
+    const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
+    if (!routes.some(({ Error: error }) => error)) errorFreeAt = now;
+    if (now - errorFreeAt >= waitMs.error) return domains;
+    if (errorFreeAt < now) continue;
+    if (waiting === undefined && pending.length === 0) return domains;
+    const line = waiting
+      ? `Waiting: ${waiting.Waiting}`
+      : `Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`;
+    if (line === said && now - saidAt < waitMs.silence) continue;
+    process.stderr.write(`${line}\n`);
+    [said, saidAt] = [line, now];
   }
 }
 
-/** The URLs of a stack's services, or why they do not work yet. */
-export async function siteReport(api: StackApi): Promise<readonly string[]> {
+/** Managers of earlier versions wait only for certificates. */
+export const reasonOf = (domain: ApiDomain | undefined): string =>
+  domain?.Error ?? domain?.Reason ?? 'the certificate has not arrived';
+
+/** The URLs of a stack's services, or why they do not work yet. Rejects if the requests of a route reach no task. */
+export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
   const services = await api.list<ApiService>('services');
-  const names = services.flatMap(({ Spec }) =>
-    httpSettingsOf(Spec.Labels ?? {}) ? Spec.Name : [],
-  );
+  const names = services.flatMap(({ Spec }) => (httpRoutesOf(Spec.Labels) ? Spec.Name : []));
   if (names.length === 0) return [];
-  const ownRoutes = ({ Routes }: ApiDomain) =>
-    Routes.filter(({ Service }) => names.includes(Service));
-  const domains = await settledDomains(async () =>
-    (await api.call('proxy.list', {})).filter((one) => ownRoutes(one).length > 0),
+  const list = async (): Promise<readonly ApiDomain[]> =>
+    (await api.call('proxy.list', {})).flatMap((domain) => {
+      const Routes = domain.Routes.filter(({ Service }) => names.includes(Service));
+      return Routes.length === 0 ? [] : { ...domain, Routes };
+    });
+  const domains = await settledDomains(list, limitMs);
+  const dead = new Map(
+    domains.flatMap(({ Routes }) =>
+      Routes.flatMap(({ Service, Error: error, Waiting: text = error }): Named[] =>
+        text === undefined ? [] : [[Service, { state: 'failed', text }]],
+      ),
+    ),
   );
-  return domains.flatMap((one) =>
-    one.Error
-      ? `Warning: ${one.ID}: ${one.Error}`
-      : ownRoutes(one).map(({ Service, Path }) => `${Service}: https://${one.ID}${Path}`),
+  if (dead.size > 0) throw new Error(await failureReport(api, 'cannot be reached', [...dead]));
+  return [...new Set(domains.flatMap(linesOf))];
+}
+
+function linesOf(domain: ApiDomain): readonly string[] {
+  const { ID, Routes, Error: error, Pending } = domain;
+  return Routes.map(({ Service, Path, RedirectTo, Status = error || Pending ? 'error' : 'ok' }) =>
+    ['ok', 'sleeping', 'unchecked'].includes(Status)
+      ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
+      : `Warning: ${ID}: ${reasonOf(domain)}`,
   );
 }
