@@ -97,3 +97,27 @@ export async function resultsDuring(
   }
   return [...results].sort();
 }
+
+/** Starts requests at a fixed rate while the work runs, however long each takes. Returns how often each result occurred. */
+export async function resultsAtRate(
+  target: RequestOptions,
+  perS: number,
+  work: () => Promise<unknown>,
+): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {};
+  const agent = new Agent({ keepAlive: true });
+  const visits: Promise<unknown>[] = [];
+  const send = async (): Promise<void> => {
+    const result = (await visit({ ...target, agent }, 90_000)).replace(/ \/.*/s, '');
+    counts[result] = (counts[result] ?? 0) + 1;
+  };
+  const timer = setInterval(() => visits.push(send()), 1_000 / perS);
+  try {
+    await work();
+  } finally {
+    clearInterval(timer);
+    await Promise.all(visits);
+    agent.destroy();
+  }
+  return counts;
+}
