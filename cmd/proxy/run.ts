@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { duration } from '../../dashboard/model/words.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { errorsOf } from '../../domain/proxy/status.ts';
 import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { converged } from '../../compose/convergence.ts';
@@ -122,9 +123,13 @@ export async function list(options: ProxyOptions): Promise<string> {
       Status ?? (domain.Error ? 'error' : domain.Pending ? 'pending' : 'ok'),
     ]),
   );
-  const errors = domains.flatMap(({ ID, Reason, Error: error = Reason, RetryAt }) =>
-    error ? `\n${ID}: ${error}.${RetryAt ? ` Next attempt in ${timeUntil(RetryAt)}.` : ''}` : [],
-  );
+  const errors = domains.flatMap((domain) => {
+    const { ID, Reason, RetryAt } = domain;
+    const next = RetryAt ? ` Next attempt in ${timeUntil(RetryAt)}.` : '';
+    return (Reason ? [Reason] : errorsOf(domain)).map(
+      (text, i) => `\n${ID}: ${text}.${i ? '' : next}`,
+    );
+  });
   return [
     ...columns([['DOMAIN', 'PATH', 'SERVICE', 'CERTIFICATE', 'EXPIRES', 'STATUS'], ...rows]),
     ...errors,

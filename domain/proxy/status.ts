@@ -25,6 +25,8 @@ export const proxyDisabled =
 const noticeMs = 14 * 86_400_000;
 /** A site without a task is pending for so long after the task's creation, ms. */
 const startMs = 600_000;
+/** For so long, a new service may lack tasks, ms. */
+const schedulingMs = 10_000;
 
 /** The worst first. */
 const ranks = ['error', 'pending', 'stopped', 'unchecked', 'sleeping', 'ok'] as const;
@@ -71,7 +73,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       return { route, fault, whole: worstOf([fault, ...shared, ...observed(route)]) };
     });
     const { status, reason, retryAt } = worstOf([
-      front,
+      ...shared.filter((one) => one.status === 'error'),
       ...shown.map(({ fault }) => fault),
       ...shown.map(({ whole }) => whole),
     ]);
@@ -114,8 +116,13 @@ function frontState(view: View, proxies: readonly Proxy[], now: number): State {
   if (service === undefined) return failing(proxyDisabled);
   if (proxies.length > 0) return ok;
   const isStarting = (task: Task): boolean =>
-    isHere(task) && isWanted(task.desired) && !task.isServing && !task.restarts;
-  return [...view.tasksOfService(service.id)].some((one) => isStarting(one) && isYoung(one, now))
+    isHere(task) &&
+    isWanted(task.desired) &&
+    !task.isServing &&
+    !task.restarts &&
+    isYoung(task, now);
+  const isNew = now - service.meta.createdAt < schedulingMs;
+  return isNew || [...view.tasksOfService(service.id)].some(isStarting)
     ? pending('the proxy is starting')
     : failing(`no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`);
 }
@@ -151,9 +158,8 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));
   const reason = deaf && listeningText(route, deaf);
-  const hasNoTasksYet =
-    [...view.tasksOfService(service.id)].length === 0 && !service.spec.Mode.Global;
-  if (hasNoTasksYet || coming.some((task) => isYoung(task, now)))
+  const isNew = unready.length === 0 && now - service.meta.updatedAt < schedulingMs;
+  if (isNew || coming.some((task) => isYoung(task, now)))
     return pending(reason ?? `${Name} is starting`);
   return failing(
     reason ?? `${Name} has no running task; see "docker service ps --no-trunc ${Name}"`,
@@ -180,3 +186,8 @@ function certificateState(view: View, host: string, routes: readonly Route[], no
     `the certificate ${notAfter < now ? 'has expired' : 'expires soon'}; ${replace ?? 'check that the proxy is running'}`,
   );
 }
+
+/** All errors of a site. Its own is only the first. */
+export const errorsOf = ({ Error: error, Routes }: ApiDomain): readonly string[] => [
+  ...new Set([error, ...Routes.map((route) => route.Error)].filter((one) => one !== undefined)),
+];

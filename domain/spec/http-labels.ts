@@ -156,7 +156,9 @@ function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
 
 /** Throws for invalid labels. Undefined for a service without routes. */
 export function checkHttpLabels(labels: Labels): readonly HttpRoute[] | undefined {
-  const names = new Set(httpLabelsIn(labels).map((label) => namedForm.exec(label)?.[1] ?? ''));
+  const options: readonly string[] = Object.values(httpLabels);
+  const own = httpLabelsIn(labels).filter((label) => options.includes(withoutRouteName(label)));
+  const names = new Set(own.map((label) => namedForm.exec(label)?.[1] ?? ''));
   if (names.size > most.routes) throw invalid(`a service can have at most ${most.routes} routes`);
   const routes = [...names].sort().flatMap((name) => routesNamed(labels, name));
   const claims = new Set<string>();

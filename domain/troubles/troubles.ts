@@ -1,6 +1,6 @@
 import { errorText } from '../errors.ts';
 import { isJob } from '../model/mode.ts';
-import { domainsOf } from '../proxy/status.ts';
+import { domainsOf, errorsOf } from '../proxy/status.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { clusterTroubles } from './cluster.ts';
@@ -38,13 +38,13 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
 }
 
 const domainTroubles = (view: View, now: number): readonly Trouble[] =>
-  domainsOf(view, now).flatMap(({ ID, Error: error }) =>
-    error
+  domainsOf(view, now).flatMap((domain) =>
+    domain.Error
       ? {
           kind: 'domain-failing',
-          name: ID,
+          name: domain.ID,
           what: 'has a problem',
-          why: `Cause: ${error}.`,
+          why: `Cause: ${errorsOf(domain).join('. Also: ')}.`,
           ids: [],
           missing: 0,
         }

@@ -74,7 +74,7 @@ test.each(sample(range(1, 2_001), 25))(
     await scenario.run(10_000);
     const guarantees = new Guarantees(scenario);
     world.onApplied = (applied) => {
-      scenario.disks.observe(applied);
+      scenario.observe(applied);
       guarantees.check(applied);
     };
     const history: string[] = [];

@@ -1,9 +1,7 @@
 import { strict as assert } from 'node:assert';
 import type { Service, Task } from '../../../domain/model/objects.ts';
-import type { Site } from '../../../domain/model/proxy.ts';
 import type { TaskSpec } from '../../../domain/model/spec.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
-import { affectsSites, sitesOf } from '../../../domain/proxy/sites.ts';
 import { envSecretsOf } from '../../../domain/spec/env-secrets.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';
@@ -23,8 +21,6 @@ export class Guarantees {
   readonly #proven = new Set<string>();
   /** Whether autoscaling has set the size since the last change by a user. */
   #isAutoscaled = false;
-  /** What the proxies were last told. */
-  #sites: readonly Site[] | undefined;
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
@@ -49,30 +45,9 @@ export class Guarantees {
         this.#checkNew(service, after, applied);
     }
     this.#checkGates(live);
-    if (this.#scenario.features.isRouted) this.#checkRoute(service, live, applied);
-    assert(replicasOf(service) <= replicasMax, 'scaled beyond the maximum');
-  }
-
-  #checkRoute({ endpoint }: Service, live: readonly Task[], applied: readonly Applied[]): void {
-    const { world, features } = this.#scenario;
-    if (this.#sites === undefined || applied.some(affectsSites)) this.#sites = sitesOf(world.store);
-    const healthy = live.filter(
-      ({ isServing, nodeId }) => isServing && world.store.node(nodeId)?.status.state !== 'down',
-    );
-    const wanted = healthy.filter(({ desired }) => isWanted(desired));
-    const targets = features.autoscales
-      ? [endpoint?.virtualIps]
-      : (wanted.length > 0 ? wanted : healthy).map(({ addresses }) => addresses);
-    assert.equal(
-      this.#sites[0]?.routes[0]?.backends.join(),
-      targets
-        .map((all) => `${all?.[1]?.address}:80`)
-        .sort()
-        .join(),
-      'the proxy has wrong backends',
-    );
-    for (const { spec } of live)
+    for (const { spec } of this.#scenario.features.isRouted ? live : [])
       assert.equal(envSecretsOf(spec.ContainerSpec, {}).get('KEY')?.id, secretOf(spec));
+    assert(replicasOf(service) <= replicasMax, 'scaled beyond the maximum');
   }
 
   #checkGates(live: readonly Task[]): void {

@@ -2,6 +2,7 @@ import { schedules } from '../../../actors/manager/leader/reconcile/schedules.ts
 import type { Task } from '../../../domain/model/objects.ts';
 import type { UpdateConfig } from '../../../domain/model/spec.ts';
 import { checked, dueCheckOf } from '../../../domain/orchestrate/update-check.ts';
+import type { Applied } from '../../../domain/store/changes.ts';
 import {
   clusterOf,
   type Fate,
@@ -10,9 +11,10 @@ import {
   seconds,
   specOf,
 } from '../../unit/domain/orchestrate/world.ts';
-import { serve, withProxy } from '../../unit/domain/proxy/world.ts';
+import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../world/random.ts';
 import { Disks } from './disks.ts';
+import { siteHosts, Visitor } from './visitor.ts';
 
 export const canaryWaitMs = 40_000;
 export const replicasMax = 9;
@@ -48,6 +50,7 @@ export class Scenario {
   readonly nodeIds = ['n1', 'n2', 'n3', 'n4'];
   readonly world = clusterOf(this.nodeIds.length);
   readonly disks = new Disks(this.world);
+  readonly visitor = new Visitor(this.world);
   readonly random: Random;
   readonly features: ReturnType<typeof drawFeatures>;
   /** Images that have responded to a check. */
@@ -59,7 +62,7 @@ export class Scenario {
     const { world, disks } = this;
     this.random = new Random(seed, 'combination');
     this.features = { ...drawFeatures(this.random), ...given };
-    world.onApplied = (applied) => disks.observe(applied);
+    world.onApplied = (applied) => this.observe(applied);
     world.fate = (task) =>
       disks.fateOf(task) ?? fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
     world.stopMs = () => this.random.pick([0, 0, 4_000]);
@@ -74,9 +77,15 @@ export class Scenario {
       task: { Resources: { Reservations: { NanoCPUs: 8e9 } } },
     });
     if (this.features.isRouted) withProxy(world);
+    for (const host of this.features.isRouted ? siteHosts : []) certify(world, host);
     this.#createWeb();
     const Data = btoa('RESTIC_REPOSITORY=/backups\nRESTIC_PASSWORD=x');
     world.send('secret.create', { spec: { Name: 'restic', Data } });
+  }
+
+  observe(applied: readonly Applied[]): void {
+    this.disks.observe(applied);
+    if (this.features.isRouted) this.visitor.observe(applied);
   }
 
   #createWeb(): void {
@@ -164,6 +173,7 @@ export class Scenario {
       world.run(Math.min(left, 5_000));
       if (this.features.policy) await this.disks.work();
       serve(world, 'web');
+      if (this.features.isRouted) this.visitor.visit();
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);
       const due = dueCheckOf(world.store, 'web');
       const [image] = due?.tasks.map(imageOf) ?? [];

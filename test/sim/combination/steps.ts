@@ -4,7 +4,9 @@ import { Balance } from '../../../domain/schedule/balance.ts';
 import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
 import { range } from '../../support/tier.ts';
 import { replicas } from '../../unit/domain/orchestrate/world.ts';
+import { http } from '../../unit/domain/proxy/world.ts';
 import { replicasMax, type Scenario } from './scenario.ts';
+import { siteHosts } from './visitor.ts';
 
 /** What users, the load and faults do to a cluster. A new feature adds its operations here, and its rules to `guarantees.ts`. */
 export const steps = {
@@ -17,6 +19,18 @@ export const steps = {
   },
   relabel({ world }) {
     world.request('web', { Labels: { ...world.service('web').spec.Labels, note: world.newId() } });
+  },
+  reroute({ world, random, features }) {
+    if (!features.isRouted) return;
+    const kept = Object.entries(world.service('web').spec.Labels).filter(
+      ([name]) => !name.startsWith('natswarm.http.'),
+    );
+    const route = http({
+      host: random.pick([...siteHosts, siteHosts.join()]),
+      ...random.pick([{}, { port: '80' }, { port: '3000' }, { expose: '3000' }]),
+      ...random.pick([{}, { path: '/app' }, { allow: '192.0.2.0/24' }]),
+    });
+    world.request('web', { Labels: { ...Object.fromEntries(kept), ...route } });
   },
   rollback: ({ world }) => world.request('web', {}, 'previous'),
   rotateSecret({ world }) {

@@ -43,10 +43,61 @@ test.each<Record<string, string>>([
   ),
   ...['', '0', '65536', '80@b', '8e1'].map((port) => ({ port })),
   { certificate: '../key' },
+  { auth: '{{.}}' },
+  ...[
+    '',
+    'a.example',
+    '10.0.0.0/33',
+    '10.0.0.1`)',
+    'fe80::1%{{.}}',
+    '10.0.0.1,'.repeat(100) + '::1',
+  ].map((allow) => ({ allow })),
+  { 'redirect-from': 'a.example/${1}' },
+  ...['yes', '-1d', '1000d'].map((hsts) => ({ hsts })),
+  ...['compress', 'strip-prefix', 'sticky', 'scheme', 'expose'].map((name) => ({
+    [name]: '{{.}}',
+  })),
+  { 'admin.path': '/`' },
 ])('labels cannot inject rules or templates: %j', (wrong) => {
   const labels = http({ host, ...wrong });
   expect(() => checkHttpLabels(labels)).toThrow(`natswarm.http.${Object.keys(wrong).join()}`);
   expect(httpRoutesOf(labels)).toBeUndefined();
+});
+
+test('a named route inherits restrictions unless it lifts them', () => {
+  const labels = http({
+    host,
+    port: '81',
+    allow: '192.0.2.7, 2001:db8::/32',
+    auth: 'users',
+    'redirect-from': 'www.example',
+    'api.path': '/api',
+    'hook.path': '/hook',
+    'hook.allow': 'all',
+    'hook.auth': 'none',
+  });
+  const allow = ['192.0.2.7/32', '2001:db8::/32'];
+  expect(
+    checkHttpLabels(labels)?.map((one) => [
+      one.hosts[0] + one.path,
+      one.port,
+      one.auth,
+      one.options,
+    ]),
+  ).toEqual([
+    [host, 81, 'users', { allow }],
+    ['www.example', 81, undefined, { redirectTo: host }],
+    [`${host}/api`, 81, 'users', { allow }],
+    [`${host}/hook`, 81, undefined, {}],
+  ]);
+  expect(() => checkHttpLabels(http({ host, 'api.port': '81' }))).toThrow(
+    'two routes for a.example',
+  );
+  const many = Object.fromEntries(range(0, 20).map((n) => [`r${n}.path`, `/${n}`]));
+  expect(() => checkHttpLabels(http({ host, ...many }))).toThrow('at most 20 routes');
+  expect(() => publish(withProxy(), 'web', { host, 'api.alow': '::1' })).toThrow(
+    'natswarm.http.allow',
+  );
 });
 
 test('a route has one owner, however it is spelled, also in a rollback', () => {
@@ -96,7 +147,7 @@ test('backends are the serving tasks on live nodes, each at the port of its rele
   const world = withProxy();
   publish(world, 'web', { host }, replicas(2));
   world.run(1_000);
-  expect(ports(world)).toEqual([]);
+  expect(sitesOf(world.store)[0]?.routes).toMatchObject([{ isHeld: true, tasks: [] }]);
   serve(world, 'web');
   world.request('web', { Labels: http({ host, port: '81' }) });
   expect(ports(world)).toEqual(['81', '81']);

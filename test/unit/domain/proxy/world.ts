@@ -1,5 +1,7 @@
 import { newestLevel } from '../../../../domain/format/levels.ts';
-import type { NodeDescription } from '../../../../domain/model/objects.ts';
+import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
+import type { TaskSockets } from '../../../../domain/model/proxy.ts';
+import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/ports.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
 
@@ -43,4 +45,22 @@ export function serve(world: World, service: string): void {
   for (const { id, status, isServing } of world.tasks(service))
     if (status.state === 'running' && !isServing)
       world.apply([{ op: 'patch', kind: 'task', id, fields: { isServing: true } }]);
+}
+
+/** The task's node reports its sockets. */
+export function listen(
+  world: World,
+  { id, nodeId }: Task,
+  sockets: Partial<TaskSockets>,
+): SocketsVerdict {
+  const all = { open: [], unreachable: [], exposed: [], ...sockets };
+  const { changes, result } = socketsChanged(world.store, nodeId, id, all);
+  world.apply(changes);
+  return result;
+}
+
+export function certify(world: World, host: string): void {
+  const source = world.store.get('proxy', 'proxy')?.spec.Directory ?? '';
+  const certificate = { source, chainPem: host, keyPem: '', notBefore: 0, notAfter: 1e14 };
+  world.apply([{ op: 'put', kind: 'domain', object: { id: host, certificate } }]);
 }

@@ -1,0 +1,87 @@
+import { strict as assert } from 'node:assert';
+import type { Task } from '../../../domain/model/objects.ts';
+import type { Site } from '../../../domain/model/proxy.ts';
+import { textDigest } from '../../../domain/network/table-digest.ts';
+import { sitesChecked } from '../../../domain/proxy/checks.ts';
+import { affectsSites, sitesOf } from '../../../domain/proxy/sites.ts';
+import { domainsOf } from '../../../domain/proxy/status.ts';
+import type { Applied } from '../../../domain/store/changes.ts';
+import { isWanted } from '../../../domain/task-state.ts';
+import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { listen, serve } from '../../unit/domain/proxy/world.ts';
+
+export const siteHosts = ['web.example', 'other.example'] as const;
+
+/** An image decides where its tasks listen. */
+const portOf = ({ spec }: Task): number => (textDigest(spec.ContainerSpec.Image) % 3 ? 80 : 3_000);
+
+/** The proxy and its visitors. What a request gets follows from the proxy's configuration and the containers, never from a status. */
+export class Visitor {
+  readonly #world: World;
+  /** What the proxy was last told. */
+  #sites: readonly Site[] | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  observe(applied: readonly Applied[]): void {
+    if (applied.some(affectsSites)) this.#sites = undefined;
+    this.#sites ??= sitesOf(this.#world.store);
+  }
+
+  /** The nodes report sockets and checks. Then each status must say what a request gets. */
+  visit(): void {
+    const world = this.#world;
+    const proxyId = world.store.get('proxy', 'proxy')?.serviceId ?? '';
+    for (const service of ['web', proxyId]) serve(world, service);
+    for (const task of this.#live('web'))
+      if (world.store.node(task.nodeId)) listen(world, task, { open: [portOf(task)] });
+    const sites = this.#sites ?? sitesOf(world.store);
+    assert.deepEqual(sites, sitesOf(world.store), 'the proxy has missed a change');
+    const proxies = this.#live(proxyId).filter(({ desired }) => isWanted(desired));
+    for (const { id, nodeId } of proxies) {
+      const results = sites.map(({ host, digest = 0 }) => ({ host, digest }));
+      world.apply(sitesChecked(world.store, nodeId, id, results));
+    }
+    for (const { ID, Status } of domainsOf(world.store, world.now)) {
+      const [route] = sites.find(({ host }) => host === ID)?.routes ?? [];
+      const { backends = [], guardedBackends = backends, isHeld } = route ?? {};
+      const answering = guardedBackends.map((backend) => this.#answering(backend));
+      const isServed =
+        proxies.length > 0 && answering.flat().some(({ desired }) => isWanted(desired));
+      assert.equal(Status === 'ok', isServed && !isHeld, `${ID} is ${Status}`);
+      assert(isHeld ?? answering.every(({ length }) => length > 0), `${ID} has a dead backend`);
+      const isDue = this.#live('web').some(
+        (task) => isWanted(task.desired) && this.#isLabelled(task),
+      );
+      assert(isServed || !isDue || proxies.length === 0, `${ID} does not use a task that listens`);
+    }
+  }
+
+  /** Whether a task of the present spec listens where the labels say. */
+  #isLabelled(task: Task): boolean {
+    const { spec, specVersion } = this.#world.service('web');
+    const port = Number(spec.Labels['natswarm.http.port'] ?? 80);
+    return task.specVersion === specVersion && portOf(task) === port;
+  }
+
+  #live(service: string): readonly Task[] {
+    const { store } = this.#world;
+    return this.#world
+      .tasks(service)
+      .filter(
+        ({ status, nodeId }) =>
+          status.state === 'running' && store.node(nodeId)?.status.state === 'ready',
+      );
+  }
+
+  #answering(backend: string): readonly Task[] {
+    const { virtualIps = [] } = this.#world.service('web').endpoint ?? {};
+    return this.#live('web').filter((task) =>
+      [...(task.addresses ?? []), ...virtualIps].some(
+        ({ address }) => `${address}:${portOf(task)}` === backend,
+      ),
+    );
+  }
+}

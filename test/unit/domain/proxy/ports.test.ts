@@ -1,0 +1,143 @@
+import { expect, test } from '@jest/globals';
+import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
+import { limits } from '../../../../domain/limits.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import { planSleep } from '../../../../domain/orchestrate/sleep.ts';
+import { reachOf } from '../../../../domain/proxy/listeners.ts';
+import { isDeadRoute } from '../../../../domain/proxy/ports.ts';
+import { sitesOf } from '../../../../domain/proxy/sites.ts';
+import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { range } from '../../../support/tier.ts';
+import { replicas, type SpecPatch, type World } from '../orchestrate/world.ts';
+import { http, listen, publish, serve, withProxy } from './world.ts';
+
+const host = 'a.example';
+const routeOf = (world: World) => sitesOf(world.store)[0]?.routes[0];
+const portsOf = (world: World) => routeOf(world)?.backends.map((one) => Number(one.split(':')[1]));
+const newest = (world: World): Task => world.tasks('web').at(-1) as Task;
+
+function running(labels: Record<string, string> = {}, patch: SpecPatch = {}): World {
+  const world = withProxy();
+  publish(world, 'web', { host, ...labels }, { ...replicas(1), ...patch });
+  world.run(1_000);
+  serve(world, 'web');
+  return world;
+}
+
+const published = (...ports: readonly (readonly [number, ('tcp' | 'udp')?])[]): SpecPatch => ({
+  EndpointSpec: {
+    Mode: 'vip',
+    Ports: ports.map(([TargetPort, Protocol = 'tcp']) => ({
+      Protocol,
+      TargetPort,
+      PublishMode: 'ingress',
+    })),
+  },
+});
+
+test.each([
+  ['expose', { expose: '3000' }, published([9_000]), [4_000], [3_000, 4_000, 9_000], 3_000],
+  ['ports', {}, published([9_000], [53, 'udp']), [4_000], [4_000, 9_000], 9_000],
+  ['the image', {}, {}, [4_000], [4_000], 4_000],
+  ['the image, without SSH', {}, published([22]), [22, 3_000], [22, 3_000], 3_000],
+  ['80 if it is open', { expose: '9000' }, {}, [9_000], [80, 9_000], 80],
+  ['the label', { port: '81', expose: '3000' }, {}, [], [80, 81, 3_000], 81],
+  ['none of several', { expose: '3000,9090' }, {}, [3_000], [3_000, 9_090], undefined],
+])('the port is from %s', (_, labels, patch, exposed, open, port) => {
+  const world = running(labels, patch);
+  listen(world, newest(world), { open, exposed, isSettled: true });
+  expect(portsOf(world)).toEqual(port ? [port] : []);
+});
+
+test('a service that answers on 80 gets no request on the port behind it', () => {
+  const world = running();
+  listen(world, newest(world), { open: [80, 9_000], exposed: [9_000] });
+  world.request('web', { image: 'next' });
+  world.run(1_000);
+  serve(world, 'web');
+  expect(listen(world, newest(world), { open: [9_000], exposed: [9_000] }).mustWait).toBe(true);
+  expect([routeOf(world)?.isHeld, portsOf(world)]).toEqual([true, [80]]);
+});
+
+test('a sleeping service is woken on the port of its image', () => {
+  const world = running();
+  const scale = { 'natswarm.scale.min': '0', 'natswarm.scale.max': '2' };
+  world.request('web', { Labels: { ...http({ host }), ...scale } });
+  world.run(10_000);
+  listen(world, newest(world), { open: [3_000], exposed: [3_000] });
+  world.apply(planSleep(world.store, 'web', -1e9, world.now));
+  world.run(10_000);
+  expect(world.tasks('web')).toEqual([]);
+  expect([routeOf(world)?.tasks, portsOf(world)]).toEqual([[], [3_000]]);
+});
+
+test('requests are held while a task starts, but not once it has settled elsewhere', () => {
+  const world = running();
+  const sockets = { unreachable: ['127.0.0.1:3000'] };
+  const text = 'web listens on 127.0.0.1:3000, but the route needs 0.0.0.0:80';
+  expect(listen(world, newest(world), sockets)).toEqual({ isReady: false, mustWait: false });
+  expect(routeOf(world)).toMatchObject({ isHeld: true, tasks: [] });
+  expect(domainsOf(world.store, world.now)[0]?.Routes[0]?.Waiting).toContain(text);
+  listen(world, newest(world), { ...sockets, isSettled: true });
+  expect(routeOf(world)).toEqual({ path: '', backends: [], maySleep: false });
+  expect(domainsOf(world.store, world.now)[0]?.Routes[0]?.Error).toContain(text);
+});
+
+test('a rollout waits for the ports of all routes, until a label is corrected', () => {
+  const world = running({ 'api.path': '/api', 'api.port': '81' });
+  world.request('web', { image: 'next' });
+  world.run(1_000);
+  const status = { ...newest(world).status, state: 'starting' } as const;
+  world.apply([{ op: 'patch', kind: 'task', id: newest(world).id, fields: { status } }]);
+  const errorAfter = (isSettled: boolean): string => {
+    expect(listen(world, newest(world), { open: [80, 82], isSettled }).mustWait).toBe(true);
+    return newest(world).status.err ?? '';
+  };
+  expect([errorAfter(false), errorAfter(true)].map(isDeadRoute)).toEqual([false, true]);
+  expect(errorAfter(true)).toMatch(/needs 0.0.0.0:81; set the label natswarm.http.api.port$/);
+  world.request('web', { Labels: http({ host, 'api.path': '/api', 'api.port': '82' }) });
+  expect(listen(world, newest(world), { open: [80, 82] })).toEqual({
+    isReady: true,
+    mustWait: false,
+  });
+});
+
+test('a node reports a bounded list of sockets, and only for its own tasks', () => {
+  const world = running();
+  expect(() => listen(world, { ...newest(world), nodeId: 'other' }, {})).toThrow(
+    'not on this node',
+  );
+  const read = (sockets: object) =>
+    socketsReportFrom({
+      taskId: 't',
+      sockets: { open: [], unreachable: [], exposed: [], ...sockets },
+    });
+  for (const open of [[0], [65_536], ['80'], range(1, limits.taskSocketsMax + 2)])
+    expect(read({ open })).toBeUndefined();
+  expect(read({ unreachable: ['\x1b[2J\n'.repeat(99)] })?.sockets.unreachable[0]).toMatch(
+    /^[^\n\p{Cc}]+$/u,
+  );
+  const many = range(1, 1_000).map((port) => ({ address: '*', port }));
+  const { open } = reachOf(many, '10.0.1.5', [999]);
+  expect([open.length, open[0]]).toEqual([limits.taskSocketsMax, 999]);
+});
+
+test('only listeners on one of the task’s addresses are forwarded to', () => {
+  const listeners = Object.entries({
+    1: '*',
+    2: '10.0.9.2',
+    3: '10.0.1.5',
+    4: '127.0.0.1',
+    5: '::',
+    6: '127.0.0.11',
+    7: '1.2.3.4; flush ruleset',
+  }).map(([port, address]) => ({ address, port: Number(port) }));
+  expect(reachOf(listeners, '10.0.1.5', [])).toEqual({
+    open: [1, 2, 3],
+    unreachable: ['127.0.0.1:4', '[::]:5', '1.2.3.4; flush ruleset:7'],
+    forwards: [
+      'ip daddr 10.0.1.5 tcp dport 2 dnat to 10.0.9.2',
+      'fib daddr type local tcp dport 3 dnat to 10.0.1.5',
+    ],
+  });
+});

@@ -1,0 +1,78 @@
+import { expect, test } from '@jest/globals';
+import { frontSettingsOf, outdatedIn, withSettings } from '../../../../domain/proxy/arguments.ts';
+import { planCertificates } from '../../../../domain/proxy/certificates.ts';
+import { defaultProxySpec } from '../../../../domain/proxy/service.ts';
+import { publish, withProxy } from './world.ts';
+
+const read = '--entrypoints.https.transport.respondingtimeouts.readtimeout';
+
+test('a user’s arguments survive, in any spelling, until a flag replaces them', () => {
+  const own = [
+    '--log.level=DEBUG',
+    read.replace('readtimeout', 'readTimeout'),
+    '2h',
+    '--accessLog.format=json',
+  ];
+  const kept = withSettings(own, {});
+  expect(kept).toEqual([...own, `${read.replace('https', 'http')}=600s`]);
+  expect(withSettings(kept, {})).toEqual(kept);
+  expect(withSettings(kept, { readTimeout: '0', accessLog: false })).toEqual([
+    '--log.level=DEBUG',
+    `${read}=0s`,
+    `${read.replace('https', 'http')}=0s`,
+  ]);
+});
+
+test('settings are validated, and stay until they are changed', () => {
+  const world = withProxy();
+  for (const wrong of [
+    { trustedProxies: ['10.0.0.0/8,--api.insecure'] },
+    { healthPath: '/`) || Path(`/' },
+    { healthPath: '/' },
+    { idleTimeout: '1 --api' },
+    { accessLog: 'yes' },
+  ])
+    expect(() => world.send('proxy.enable', wrong)).toThrow('must be');
+  world.send('proxy.enable', { trustedProxies: ['192.0.2.1'], healthPath: '/up' });
+  world.send('proxy.enable', { accessLog: true });
+  expect(frontSettingsOf(world.store)).toEqual({ trusted: ['192.0.2.1/32'], healthPath: '/up' });
+  world.send('proxy.enable', { trustedProxies: [], healthPath: 'none' });
+  expect(frontSettingsOf(world.store)).toEqual({ trusted: [] });
+});
+
+test('corrected settings end the back-off, but not a rate limit', () => {
+  const world = withProxy();
+  publish(world, 'web', { host: 'a.example,b.example' });
+  const source = world.store.get('proxy', 'proxy')?.spec.Directory ?? '';
+  for (const id of ['a.example', 'b.example']) {
+    const attempts = {
+      source,
+      count: 9,
+      retryAt: 1e14,
+      error: 'no',
+      isRateLimited: id === 'b.example',
+    };
+    world.apply([{ op: 'put', kind: 'domain', object: { id, attempts } }]);
+  }
+  const dueAfter = (email: string) => {
+    world.send('proxy.enable', { email });
+    return planCertificates(world.store, new Set(), world.now).orders.map(({ host }) => host);
+  };
+  expect([dueAfter('ops@example.org'), dueAfter('new@example.org')]).toEqual([[], ['a.example']]);
+});
+
+test.each([
+  ['traefik:v3.6.9@sha256:0123', true],
+  ['registry.example:5000/traefik:2.11-alpine', true],
+  ['traefik:v2', true],
+  ['traefik:v3.7.1', false],
+  ['traefik:v3.10', false],
+  ['traefik:v3', false],
+  ['registry.example:2/traefik', false],
+  ['traefik:latest', false],
+])('the image %s is outdated: %s', (Image, isOutdated) => {
+  const { TaskTemplate: task } = defaultProxySpec;
+  const ContainerSpec = { Image, Args: withSettings([], {}) };
+  const found = outdatedIn({ ...defaultProxySpec, TaskTemplate: { ...task, ContainerSpec } });
+  expect(found).toHaveLength(Number(isOutdated));
+});
