@@ -38,7 +38,7 @@ export function checkSwarmPorts(view: View, spec: ServiceSpec, before?: ServiceS
   if (ports.length === 0) return;
   const had = new Set(before?.EndpointSpec?.Ports?.map((port) => portKey(port) + port.PublishMode));
   const [ofNodes, ofManagers] = [portsOfNodes(view), portsOfManagers(view)];
-  for (const port of ports) {
+  for (const port of ports.filter(({ PublishedPort }) => PublishedPort)) {
     const key = portKey(port);
     const purpose = ofNodes.get(key) ?? (isMeshPort(port) ? ofManagers.get(key) : undefined);
     if (purpose !== undefined && !had.has(key + port.PublishMode))
