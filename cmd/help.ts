@@ -7,7 +7,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'plan -c stack.yml shop',
     'secret update db_password password.txt',
     'config update nginx_conf nginx.conf',
-    'proxy enable --email ops@example.org',
+    'proxy enable --email ADDRESS',
     'proxy ls',
     'proxy retry shop.example.org',
     'proxy disable',

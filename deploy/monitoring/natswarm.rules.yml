@@ -99,7 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.domain }}: {{ $labels.error }}.{{ if $value }} Its certificate is valid until {{ $value | humanizeTimestamp }}.{{ end }}'
-          todo: natswarm proxy ls shows the details. After a fix, run natswarm proxy retry DOMAIN.
+          todo: natswarm proxy ls shows the details. After a fix for a certificate, run natswarm proxy retry DOMAIN.
       - alert: SwarmJobFailed
         expr: max(natswarm_troubles{kind="job-failed"}) > 0
         labels: { severity: warning }

@@ -47,7 +47,7 @@ function commandsOf(heading: string): string {
     .split('\n## ')
     .find((text) => text.startsWith(heading));
   const lines = section?.match(/^ {4}(natswarm|docker|systemctl) .*/gm) ?? ['false'];
-  return ['set -e', ...lines].join('\n').replace('proxy enable', `$& ${pebble.flags.join(' ')}`);
+  return ['set -e', ...lines].join('\n').replace('--email ADDRESS', pebble.flags.join(' '));
 }
 
 async function follow(heading: string): Promise<string> {

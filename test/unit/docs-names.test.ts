@@ -176,7 +176,7 @@ describe('commands and flags', () => {
 describe('labels', () => {
   const read = projectFiles
     .filter((file) => /^domain\/(?:spec|network)\//.test(file))
-    .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*)'/g));
+    .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*[a-z])'/g));
   const set = read.filter((name) => name.startsWith('natswarm.network'));
 
   test('every one that the code takes has its row in docs/labels.md', () => {
