@@ -1,21 +1,24 @@
 import { writeFileSync } from 'node:fs';
 import type { RequestOptions } from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, startHosts } from '../support/hosts.ts';
 import { must } from '../support/hosts/processes.ts';
 import { appService, loadTraefik, through, TRAEFIK, visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';
-import { swarmOfManagers } from '../support/swarm-hosts.ts';
+import { containerOf, swarmOfManagers } from '../support/swarm-hosts.ts';
 import { range } from '../support/tier.ts';
 import { mustRun } from '../support/volumes.ts';
 import { median } from './statistics.ts';
+import { cpuMs } from './swarm/cluster.ts';
 
 const rounds = 7;
 const routes = 1_000;
 
 /**
  * The HTTPS proxy, alternating with a hand-configured Traefik in front of the same service (needs wrk). Then the time from
- * `docker service update` until a changed route is live, among 1,000 services with a route and a certificate each.
+ * `docker service update` until a changed route is live, among 1,000 services with a route and a certificate each, and the
+ * CPU time that the daemon and the proxy then use at rest, over one cycle of their checks.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const hosts = await startHosts(1);
@@ -49,6 +52,7 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
       progress(`${own} requests/s, by hand ${byHand}`);
       ratios.push(own / byHand);
     }
+    const idleOne = await idlePercent(host, 30_000);
     progress(`creating ${routes} routes`);
     const changes = await changeTimes(host);
     return {
@@ -57,6 +61,8 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
       highestRatio: Math.max(...ratios),
       changeMs: median(changes),
       slowestChangeMs: Math.max(...changes),
+      idleOnePercent: idleOne,
+      idleAllPercent: await idlePercent(host, 300_000),
     };
   } finally {
     await hosts.down();
@@ -72,6 +78,18 @@ const untilStatus = (target: RequestOptions, status: number): Promise<void> =>
     120_000,
     `${target.servername}${target.path}`,
   );
+
+/** Of one core. */
+async function idlePercent(host: Host, ms: number): Promise<number> {
+  const isSettled = async () => !(await mustRun(host, 'proxy', 'ls')).includes('pending');
+  await until(isSettled, 300_000, 'the first checks');
+  const proxy = await containerOf(host, 'natswarm-proxy');
+  const pid = await host.engine.mustDocker('inspect', '--format={{.State.Pid}}', proxy);
+  const used = (): number => cpuMs(host.pid('daemon')) + cpuMs(Number(pid));
+  const before = used();
+  await sleep(ms);
+  return (100 * (used() - before)) / ms;
+}
 
 async function siteLabels({ dir, daemon }: Host, Name: string): Promise<Record<string, string>> {
   const { cert, key } = await selfSigned(dir, Name, `DNS:${Name}.example.org`);
