@@ -1,4 +1,4 @@
-import type { BusOperation, Call } from '../domain/operations/mod.ts';
+import type { BusOperation, Call, ResponseOf } from '../domain/operations/mod.ts';
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
 
 /** Omitted settings keep their values. */
@@ -15,6 +15,11 @@ export class HttpsProxy {
   /** Starts the proxy or changes its settings, and returns the ID of its service. */
   async enable(options: ProxyOptions): Promise<string> {
     return (await this.#call('proxy.enable', options)).ID;
+  }
+
+  /** Whether the CA has accepted the account, and what is outdated. */
+  get(): Promise<ResponseOf<'proxy.get'>> {
+    return this.#call('proxy.get', {});
   }
 
   async disable(): Promise<void> {

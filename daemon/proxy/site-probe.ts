@@ -137,7 +137,8 @@ export class SiteProbe {
         (secured) => Boolean(secured.end()),
         (error: Error) => error.name === 'AbortError',
       );
-    if (scheme === 'h2c') return /^\0/.test((await responseTo(socket, http2Preface)) ?? '\0');
+    if (scheme === 'h2c')
+      return ((await responseTo(socket, http2Preface)) ?? '\0').startsWith('\0');
     const isHttp = (response = 'HTTP/'): boolean => response.startsWith('HTTP/');
     const request = `HEAD / HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: natswarm\r\n\r\n`;
     return (

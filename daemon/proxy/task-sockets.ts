@@ -1,5 +1,5 @@
 import type { Task } from '../../domain/model/objects.ts';
-import type { TaskSockets } from '../../domain/model/proxy.ts';
+import type { TaskSockets } from '../../domain/model/sockets.ts';
 import { limits } from '../../domain/limits.ts';
 import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
 import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';

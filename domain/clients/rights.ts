@@ -115,7 +115,10 @@ export function requireRight(
 export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: ServiceSpec): boolean {
   const changing = ['service.create', 'service.update', 'service.patch'];
   const granting = [
-    ...['admin', 'services', `service:${Name}`, `stack:${stackOf(Labels) ?? ''}`],
+    'admin',
+    'services',
+    `service:${Name}`,
+    `stack:${stackOf(Labels) ?? ''}`,
     ...changing.flatMap((operation) => [operation, `${operation}:${Name}`]),
   ];
   return Allow.some((word) => granting.includes(word));

@@ -1,4 +1,4 @@
-import type { FoundPort, TaskSockets } from './proxy.ts';
+import type { FoundPort, TaskSockets } from './sockets.ts';
 import type { DesiredState, TaskState } from '../task-state.ts';
 import type {
   NetworkAddress,

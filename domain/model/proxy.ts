@@ -64,25 +64,6 @@ export interface SiteCheck {
   readonly path?: string;
 }
 
-/** The TCP ports of a routed task's container, as its node has observed them. */
-export interface TaskSockets {
-  /** They accept the proxy's connections. */
-  readonly open: readonly number[];
-  /** Other listeners, such as `127.0.0.1:3000`. */
-  readonly unreachable: readonly string[];
-  /** The ports that its image names. */
-  readonly exposed: readonly number[];
-  /** They have not changed for so long that the application has probably finished starting. */
-  readonly isSettled?: boolean;
-}
-
-/** The port on which a service without a port label last answered. It outlives the tasks, for requests that wait for the next one. */
-export interface FoundPort extends Pick<TaskSockets, 'exposed'> {
-  readonly port: number;
-  /** The one port that its spec or image named then. */
-  readonly named?: number;
-}
-
 export interface RouteOptions {
   /** CIDRs of the clients that may use the route. */
   readonly allow?: readonly string[];

@@ -1,7 +1,7 @@
 /** Which port of a task a route uses, and whether the task listens there. */
 import { Fault } from '../errors.ts';
 import type { Service, Task } from '../model/objects.ts';
-import type { FoundPort, TaskSockets } from '../model/proxy.ts';
+import type { FoundPort, TaskSockets } from '../model/sockets.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isHere } from '../network/table.ts';
 import { specDifference } from '../orchestrate/dirty.ts';

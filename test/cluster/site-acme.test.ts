@@ -51,8 +51,7 @@ async function limited(req: IncomingMessage, res: ServerResponse): Promise<unkno
 beforeAll(async () => {
   swarm = await SiteSwarm.create(1);
   await swarm.start();
-  const { gateway, dir } = swarm.hosts;
-  const machine = gateway.replace(/\d+$/, '253');
+  const [{ dir }, machine] = [swarm.hosts, swarm.visitorAddress];
   front = createServer(await selfSigned(dir, 'front', `IP:${machine}`), (req, res) => {
     limited(req, res).catch(() => res.destroy());
   });

@@ -57,7 +57,7 @@ beforeAll(async () => {
     'office.allow': '192.0.2.0/24',
     'api.path': '/api',
     'api.strip-prefix': 'true',
-    'api.allow': swarm.hosts.gateway,
+    'api.allow': swarm.visitorAddress,
   };
   const labels = { 'traefik.http.middlewares.a.ipallowlist.sourcerange': '192.0.2.0/24' };
   const services = {
@@ -161,7 +161,7 @@ test('behind a trusted load balancer there is no redirect loop, and allowlists s
     'natswarm-proxy',
   );
   await enable(
-    `--trusted-proxy=${swarm.hosts.gateway}`,
+    `--trusted-proxy=${swarm.visitorAddress}`,
     '--health-path=/up',
     '--access-log',
     '--idle-timeout=1m',

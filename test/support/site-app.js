@@ -9,7 +9,7 @@ const load = (name) => process.getBuiltinModule(name);
 
 function respond(request, response) {
   const { url, headers } = request;
-  console.log(request.method, url);
+  process.stdout.write(`${request.method} ${url}\n`);
   if (url.endsWith('/never')) return;
   if (url.endsWith('/events')) {
     response.writeHead(200, { 'content-type': 'text/event-stream' });

@@ -50,10 +50,13 @@ export class SiteSwarm {
   readonly hosts: Hosts;
   readonly manager: Host;
   readonly pebble: Pebble;
+  /** Of this machine, on the hosts' network. */
+  readonly visitorAddress: string;
 
   private constructor(hosts: Hosts) {
     this.hosts = hosts;
     this.manager = hosts.host(1);
+    this.visitorAddress = hosts.gateway.replace(/\d+$/, '253');
     this.pebble = new Pebble(hosts.dir, hosts.fabric);
   }
 

@@ -1,7 +1,7 @@
 import { type SocketsReport, socketsReplyFrom } from '../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import type { TaskSockets } from '../../../domain/model/proxy.ts';
+import type { TaskSockets } from '../../../domain/model/sockets.ts';
 import { hasSettled } from '../../../domain/proxy/listeners.ts';
 import type { SocketsVerdict } from '../../../domain/proxy/ports.ts';
 import { sameData } from '../../../domain/same-data.ts';

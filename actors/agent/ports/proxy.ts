@@ -1,5 +1,6 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import type { FrontSettings, Site, TaskSockets } from '../../../domain/model/proxy.ts';
+import type { FrontSettings, Site } from '../../../domain/model/proxy.ts';
+import type { TaskSockets } from '../../../domain/model/sockets.ts';
 import type { CheckedSite } from '../../../domain/proxy/checks.ts';
 import type { FileOwner } from './hooks.ts';
 

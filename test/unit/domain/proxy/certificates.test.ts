@@ -10,7 +10,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { troubles } from '../../../../domain/troubles/troubles.ts';
 import { range } from '../../../support/tier.ts';
 import type { World } from '../orchestrate/world.ts';
-import { publish, withProxy } from './world.ts';
+import { publish, serve, withProxy } from './world.ts';
 
 const [hour, day] = [3_600_000, 86_400_000];
 const host = 'a.example';
@@ -22,6 +22,7 @@ const issued =
 
 function site(): World {
   const world = withProxy();
+  serve(world, world.store.get('proxy', 'proxy')?.serviceId ?? '');
   publish(world, 'web', { host });
   return world;
 }

@@ -85,10 +85,9 @@ test('requests are held while a task starts, but not once it has settled elsewhe
 
 test('a rollout waits for the ports of all routes, until a label is corrected', () => {
   const world = running({ 'api.path': '/api', 'api.port': '81' });
-  world.request('web', { image: 'next' });
-  world.run(1_000);
   const status = { ...newest(world).status, state: 'starting' } as const;
-  world.apply([{ op: 'patch', kind: 'task', id: newest(world).id, fields: { status } }]);
+  const object = { ...newest(world), id: 'update', slot: 2, status, byUpdate: true };
+  world.apply([{ op: 'put', kind: 'task', object }]);
   const errorAfter = (isSettled: boolean): string => {
     expect(listen(world, newest(world), { open: [80, 82], isSettled }).mustWait).toBe(true);
     return newest(world).status.err ?? '';
