@@ -25,6 +25,12 @@ export interface RouteTasks {
   readonly coming: readonly Task[];
 }
 
+/** The scheduler has not refused it, or it waits for the task or the volume that it takes over. */
+function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean {
+  if (!status.err || byUpdate) return true;
+  return replaces !== undefined && (view.task(replaces) ?? { displaced: true }).displaced === true;
+}
+
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
@@ -36,7 +42,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   }
   const coming = unready.filter(
     (task) =>
-      (task.nodeId === '' || isUp(task)) &&
+      (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
       !task.sockets?.isSettled &&
       (task.restarts ?? 0) <= restartsMax,
   );

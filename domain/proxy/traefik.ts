@@ -32,8 +32,8 @@ const serversTransports = {
 const sharedMiddlewares = {
   redirect: { redirectScheme: { scheme: 'https', permanent: true } },
   retry: { retry: { attempts: 10, initialInterval: '20ms' } },
-  // the pauses grow to twice the first one, and add up to a minute
-  wait: { retry: { attempts: 167, initialInterval: '250ms' } },
+  // The pauses add up to a minute. The option `timeout` is no alternative: it can end a request with an empty 200.
+  wait: { retry: { attempts: 84, initialInterval: '500ms' } },
   bound: { inFlightReq: { amount: heldRequestsMax } },
   compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
 };

@@ -145,7 +145,14 @@ test('one deploy moves a domain, and a volume moves, without a failed request', 
   expect(Object.keys(moved).sort()).toEqual(['200 blue', '200 green']);
   const isOnWorker = await containerOf(worker, 'move_blue').then(Boolean, () => false);
   const results = await resultsAtRate(swarm.at('old'), 20, async () => {
-    await mustRun(manager, 'volume', 'move', 'move_data', (isOnWorker ? manager : worker).name);
+    await mustRun(
+      manager,
+      'volume',
+      'move',
+      'move_data',
+      '--to',
+      (isOnWorker ? manager : worker).name,
+    );
     await swarm.untilStatus('old', 'ok');
   });
   expect(Object.keys(results)).toEqual(['200 blue']);

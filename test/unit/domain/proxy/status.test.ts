@@ -67,6 +67,17 @@ test('a service without replicas is neither ok nor a problem', () => {
   expect([domainOf(world)?.Status, domainOf(world)?.Error]).toEqual(['stopped', undefined]);
 });
 
+test('a task that no node can take is an error at once, and no request waits for it', () => {
+  const world = site();
+  const task = { Placement: { Constraints: ['node.id==n2'] } };
+  world.request('web', { task });
+  world.run(20_000);
+  world.lose('n2');
+  world.run(20_000);
+  expect(domainOf(world)?.Error).toContain('web has no running task');
+  expect(sitesOf(world.store)[0]?.routes).toEqual([{ path: '', backends: [], maySleep: false }]);
+});
+
 test('an older proxy leaves a site unchecked, and gets no backends of a restricted route', () => {
   const world = site();
   describeNode(world, 'n1', proxyLevel);
