@@ -12,6 +12,8 @@ has_tool() {
     chromium) have chromium-headless-shell || have chromium ;;
     compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
+    gitea | ttyd) [ -x "$TOOLS/$1/bin/$1" ] ;;
+    nextjs) [ -d "$TOOLS/nextjs/.next/standalone/.next/static" ] && diff -r test/fixtures/next-app/app "$TOOLS/nextjs/app" ;;
     runtimes) [ -d "$TOOLS/runtimes/node_modules" ] ;;
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
     rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
@@ -27,6 +29,14 @@ has_tool() {
 from_apt() { apt_get update && apt_get install --no-install-recommends "$@"; }
 from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "$2"; }
 
+# Builds the standalone server as Next.js's own Dockerfile does. The static files come last: has_tool looks for them.
+build_nextjs() {
+  rm -rf "$TOOLS/nextjs" && cp -r test/fixtures/next-app "$TOOLS/nextjs" && cd "$TOOLS/nextjs" &&
+    npm install --prefix . --ignore-scripts --no-audit --no-fund next@16.5.3 react@19.3.1 react-dom@19.3.1 &&
+    NEXT_TELEMETRY_DISABLED=1 node_modules/.bin/next build &&
+    cp -r .next/static .next/standalone/.next/
+}
+
 install_tool() (
   need_root
   mkdir -p "$NATSWARM_BIN"
@@ -36,6 +46,9 @@ install_tool() (
     chromium) from_apt chromium-headless-shell ;;
     compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
     traefik) from_conda traefik traefik ;;
+    gitea) from_conda gitea gitea=1.25.5 ;;
+    ttyd) from_conda ttyd ttyd=1.7.7 ;;
+    nextjs) build_nextjs ;;
     runtimes) npm install --prefix "$TOOLS/runtimes" --ignore-scripts --no-audit --no-fund deno@2.9.6 bun@1.5.0 ;;
     seaweedfs) from_conda seaweedfs seaweedfs ;;
     rest-server) unpack_from_suite restic-rest-server ;;
