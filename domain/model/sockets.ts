@@ -11,7 +11,7 @@ export interface TaskSockets {
 }
 
 /** The port on which a service without a port label last answered. It outlives the tasks, for requests that wait for the next one. */
-export interface FoundPort extends Pick<TaskSockets, 'exposed'> {
+export interface FoundPort extends Pick<TaskSockets, 'open' | 'exposed'> {
   readonly port: number;
   /** The one port that its spec or image named then. */
   readonly named?: number;

@@ -39,17 +39,16 @@ function namedPort(release: Release, exposed: readonly number[] = []): number | 
   return other === undefined ? port : undefined;
 }
 
-/** Port 80 wins whenever it is open, and also while it is not open yet if the service has answered there before. */
+/** Whether the service has answered on port 80 although it had the named port, too. */
+const keepsHttpPort = ({ foundPort: last }: Service, named: number | undefined): boolean =>
+  last?.port === httpPort && (last.named === named || last.open.includes(named ?? 0));
+
+/** Port 80 wins whenever it is open, and also while it is not open yet if it has won before. */
 function detected(service: Service, task: Task): FoundPort {
-  const { sockets } = task;
-  const named = namedPort(releaseOf(service, task), sockets?.exposed);
-  const { foundPort: last } = service;
-  const isUsual =
-    sockets === undefined ||
-    sockets.open.includes(httpPort) ||
-    (last?.port === httpPort && last.named === named);
-  const port = isUsual ? httpPort : (named ?? httpPort);
-  return compact({ port, named, exposed: sockets?.exposed ?? [] });
+  const { open = [httpPort], exposed = [] } = task.sockets ?? {};
+  const named = namedPort(releaseOf(service, task), exposed);
+  const isUsual = open.includes(httpPort) || keepsHttpPort(service, named);
+  return compact({ port: isUsual ? httpPort : (named ?? httpPort), named, open, exposed });
 }
 
 function labelledPort(route: ServiceRoute, task: Task): number | undefined {
@@ -62,14 +61,14 @@ export const portOf = (route: ServiceRoute, task: Task): number =>
 
 /** The ports on which the next task may listen, the likeliest first. */
 export function expectedPorts(
-  { port, service: { spec, foundPort } }: ServiceRoute,
+  { port, service }: ServiceRoute,
   next: readonly Task[] = [],
 ): readonly [number, ...number[]] {
   if (port !== undefined) return [port];
-  const { exposed } = next.find(({ sockets }) => sockets)?.sockets ?? foundPort ?? {};
-  const named = namedPort(spec, exposed) ?? httpPort;
-  if (foundPort && (foundPort.named ?? httpPort) === named) return [foundPort.port];
-  return named === httpPort ? [named] : [named, httpPort];
+  const { exposed } = next.find(({ sockets }) => sockets)?.sockets ?? service.foundPort ?? {};
+  const named = namedPort(service.spec, exposed) ?? httpPort;
+  if (named === httpPort || keepsHttpPort(service, named)) return [httpPort];
+  return service.foundPort?.port === named ? [named] : [named, httpPort];
 }
 
 /** A task on a node of an earlier version is taken to listen once it runs. */

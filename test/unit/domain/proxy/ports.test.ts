@@ -49,13 +49,16 @@ test.each([
   expect(portsOf(world)).toEqual(port ? [port] : []);
 });
 
-test('a service that answers on 80 gets no request on the port behind it', () => {
+test.each([
+  ['its image names it', [9_000], {}],
+  ['the first deploy after an upgrade adds it', [], { expose: '9000' }],
+])('a service on 80 gets no request on the port behind it if %s', (_, exposed, labels) => {
   const world = running();
-  listen(world, newest(world), { open: [80, 9_000], exposed: [9_000] });
-  world.request('web', { image: 'next' });
+  listen(world, newest(world), { open: [80, 9_000], exposed });
+  world.request('web', { image: 'next', Labels: http({ host, ...labels }) });
   world.run(1_000);
   serve(world, 'web');
-  expect(listen(world, newest(world), { open: [9_000], exposed: [9_000] }).mustWait).toBe(true);
+  expect(listen(world, newest(world), { open: [9_000], exposed }).mustWait).toBe(true);
   expect([routeOf(world)?.isHeld, portsOf(world)]).toEqual([true, [80]]);
 });
 
