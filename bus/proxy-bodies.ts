@@ -51,7 +51,6 @@ const socketsReport = v.object({
     isSettled: v.exactOptional(v.boolean()),
   }),
 });
-export type SocketsReport = Readonly<v.InferOutput<typeof socketsReport>>;
 export const socketsReportFrom = reader(socketsReport);
 
 /** A `SocketsVerdict`. */

@@ -18,11 +18,13 @@ export interface Reach extends Pick<TaskSockets, 'open' | 'unreachable'> {
 
 const engineResolver = '127.0.0.11';
 
-/** An application that listens nowhere yet may be migrating a database, ms. */
-const settleMs = { listening: 60_000, silent: 300_000 } as const;
+/** An application that has never listened may be migrating a database, ms. */
+const settleMs = { wasReady: 30_000, listening: 60_000, silent: 300_000 } as const;
 
-export const hasSettled = ({ open, unreachable }: TaskSockets, unchangedMs: number): boolean =>
-  unchangedMs >= settleMs[open.length + unreachable.length > 0 ? 'listening' : 'silent'];
+export function hasSettled(sockets: TaskSockets, unchangedMs: number, wasReady: boolean): boolean {
+  const isSilent = sockets.open.length + sockets.unreachable.length === 0;
+  return unchangedMs >= settleMs[wasReady ? 'wasReady' : isSilent ? 'silent' : 'listening'];
+}
 
 /** A routed service's last network is the proxy's. */
 export const proxyAddressOf = ({ spec, addresses }: Task): string | undefined =>

@@ -119,8 +119,11 @@ export function socketsChanged(
   const task = { ...before, sockets };
   const routes = routesOfService(service);
   const dead = routes.find((route) => !isListening(route, task));
-  const mustWait =
-    dead !== undefined && (task.byUpdate === true || isActive(service) || isPaused(service));
+  const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
+  // a sidecar may be what listens, and it starts only when its owner runs
+  const hasSidecars =
+    [...view.where('service', 'owner', service.spec.Name.toLowerCase())].length > 0;
+  const mustWait = dead !== undefined && isInRollout && !hasSidecars;
   const err = mustWait && (sockets.isSettled ? '' : stillStarting) + listeningText(dead, task);
   const status = err && task.status.state === 'starting' ? { ...task.status, err } : task.status;
   const changes: Change[] = [];

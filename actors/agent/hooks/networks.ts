@@ -18,7 +18,7 @@ const retryMs = 500;
 /** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
 const stopLimitMs = 4_000;
 /** Time for HTTPS proxies to drop a task, and for its last requests, ms. */
-const drainMs = 3_000;
+export const drainMs = 3_000;
 
 const hasAddresses = ({ addresses = [] }: Task): boolean => addresses.length > 0;
 
