@@ -1,14 +1,14 @@
 /** Where a route's requests go. */
 import { takesClients } from '../assign/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
-import type { Task } from '../model/objects.ts';
+import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
 import { isHere } from '../network/table.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { expectedPorts, isListening, portOf } from './ports.ts';
-import type { ServiceRoute } from './routes.ts';
+import { routesOfService, type ServiceRoute } from './routes.ts';
 import { isProxyNetwork } from './service.ts';
 
 /** Requests do not wait for a task that keeps failing. */
@@ -48,6 +48,13 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   );
   return { ready, leaving, unready, coming };
 }
+
+/** Requests may be waiting for it, and they have no connection yet. */
+export const isAwaited = (view: View, service: Service): boolean =>
+  routesOfService(service).some((route) => {
+    const { ready, coming } = tasksOf(view, route);
+    return ready.length === 0 && coming.length > 0;
+  });
 
 /**
  * The proxy connects to tasks, because its idle connections to a virtual IP would stay with tasks that stop. Services that scale

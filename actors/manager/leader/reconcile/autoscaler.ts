@@ -15,6 +15,7 @@ import {
   withDemand,
 } from '../../../../domain/orchestrate/autoscale.ts';
 import { planSleep, planWake } from '../../../../domain/orchestrate/sleep.ts';
+import { isAwaited } from '../../../../domain/proxy/backends.ts';
 import {
   isAsleep,
   isCounted,
@@ -141,11 +142,12 @@ export class Autoscaler implements ClusterReconciler {
   }
 
   #measure(
-    { id, spec }: Service,
+    service: Service,
     history: History,
     connections: CountedConnections | undefined,
     now: number,
   ): History {
+    const { id, spec } = service;
     const rule = scaleRuleOf(spec);
     if (rule === undefined) return history;
     const { demands, errors, usedAt } = history;
@@ -170,7 +172,7 @@ export class Autoscaler implements ClusterReconciler {
       demands: next === undefined ? demands : withDemand(demands, next),
       errors: isKnown && error === undefined ? [] : failed,
       usedAt:
-        silent !== undefined || running.length === 0
+        silent !== undefined || running.length === 0 || isAwaited(this.#ports.view, service)
           ? now
           : Math.max(usedAt, connections?.usedAt ?? 0),
     };
