@@ -1,5 +1,6 @@
 import { userMessage } from '../client/user-message.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
+import { httpRoutesOf } from '../domain/spec/http-labels.ts';
 import { renewContents } from './contents.ts';
 import { converged } from './convergence.ts';
 import type { Fields } from './kept-fields.ts';
@@ -44,9 +45,14 @@ export async function applyStack(
   try {
     interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
     await renewContents(api, content, before !== undefined);
-    for (const service of pruned)
-      await (before === undefined ? remove(api, service, options) : suspend(api, service));
+    const prune = (service: ApiService): Promise<void> =>
+      before === undefined ? remove(api, service, options) : suspend(api, service);
+    // a route always has a service, but a port cannot have two
+    const isLast = ({ Spec }: ApiService): boolean =>
+      httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
+    for (const service of pruned.filter((one) => !isLast(one))) await prune(service);
     for (const part of parts) await send(part);
+    for (const service of pruned.filter(isLast)) await prune(service);
     // secrets must not stay on the disk while the command waits
     removeFiles();
     interruption.enter(

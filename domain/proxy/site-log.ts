@@ -48,3 +48,26 @@ export class SiteLog {
     return { version: this.#version, changed, hosts: [...this.#entries.keys()] };
   }
 }
+
+/** How long a proxy keeps the routes and the certificate of a hostname that has lost its service, ms. */
+const graceMs = { routes: 2_000, certificate: 60_000 } as const;
+
+/** A deploy that moves a domain may remove its route before it adds the new one. Visitors should not notice that. */
+export class RemovedSites {
+  readonly #sites = new Map<string, { readonly site: Site; readonly at: number }>();
+
+  note(before: Iterable<Site>, hosts: ReadonlySet<string>, now: number): void {
+    // without a digest it is not checked
+    for (const { digest: _, ...site } of before) this.#sites.set(site.host, { site, at: now });
+    for (const host of hosts) this.#sites.delete(host);
+  }
+
+  at(now: number): readonly Site[] {
+    for (const [host, { at }] of this.#sites)
+      if (now - at >= graceMs.certificate || this.#sites.size > limits.routesMax)
+        this.#sites.delete(host);
+    return Array.from(this.#sites.values(), ({ site, at }) =>
+      now - at < graceMs.routes ? site : { ...site, routes: [] },
+    );
+  }
+}

@@ -2,6 +2,8 @@ import { type SitesAsk, sitesReplyFrom } from '../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { proxyFiles, type Site } from '../../../domain/model/proxy.ts';
+import { RemovedSites } from '../../../domain/proxy/site-log.ts';
+import { sameData } from '../../../domain/same-data.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { ChangeSignal, Rounds, within } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
@@ -36,6 +38,7 @@ export class ProxyHook implements TaskHook {
   });
   #position = nothing;
   #sites = new Map<string, Site>();
+  #removed = new RemovedSites();
   #config: ProxyConfig | undefined;
   #written: readonly Site[] = [];
 
@@ -107,7 +110,7 @@ export class ProxyHook implements TaskHook {
           await pause(clock, pollMs.wait, scope);
         });
       [this.#position, this.#sites, this.#config] = [nothing, new Map(), undefined];
-      this.#written = [];
+      [this.#written, this.#removed] = [[], new RemovedSites()];
       await this.#host?.then(
         (host) => host.close(),
         () => (this.#host = undefined),
@@ -120,18 +123,34 @@ export class ProxyHook implements TaskHook {
     const request = bus.request(subjects.agent(nodeId, 'sites'), this.#position, pollMs.wait);
     // no response: no change, or no leader
     const reply = await within(scope, request).then(sitesReplyFrom, () => undefined);
-    if (reply?.ok !== true) return pause(clock, reply ? pollMs.wait : pollMs.pause, scope);
+    if (reply?.ok !== true) {
+      const sites =
+        this.#config &&
+        this.#withRemoved(this.#config.sites.filter(({ host }) => this.#sites.has(host)));
+      if (this.#config && sites && !sameData(sites, this.#config.sites))
+        await this.#apply({ ...this.#config, sites });
+      return pause(clock, reply ? pollMs.wait : pollMs.pause, scope);
+    }
     const { feed, version, changed, hosts, gateway, thumbprint, front = { trusted: [] } } = reply;
     this.#position = { feed, version };
     for (const site of changed) this.#sites.set(site.host, site);
     if (hosts === undefined) return;
     const sites = hosts.toSorted().flatMap((host) => this.#sites.get(host) ?? []);
+    this.#removed.note(this.#sites.values(), new Set(hosts), clock.now());
     this.#sites = new Map(sites.map((site) => [site.host, site]));
-    this.#config = { sites, front, gateway, thumbprint };
+    await this.#apply({ sites: this.#withRemoved(sites), front, gateway, thumbprint });
+    await pause(clock, pollMs.pause + sites.length * pollMs.pausePerSite, scope);
+  }
+
+  #withRemoved(sites: readonly Site[]): readonly Site[] {
+    return [...sites, ...this.#removed.at(this.#ports.clock.now())];
+  }
+
+  async #apply(config: ProxyConfig): Promise<void> {
+    this.#config = config;
     this.#changes.notify();
     await this.#writes.next();
     await this.#listen();
-    await pause(clock, pollMs.pause + sites.length * pollMs.pausePerSite, scope);
   }
 
   #add(taskId: string): void {

@@ -6,7 +6,7 @@ import { limits } from '../../../../domain/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';
 import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
-import { SiteLog } from '../../../../domain/proxy/site-log.ts';
+import { RemovedSites, SiteLog } from '../../../../domain/proxy/site-log.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { checkHttpLabels, httpRoutesOf } from '../../../../domain/spec/http-labels.ts';
 import { range } from '../../../support/tier.ts';
@@ -197,6 +197,27 @@ test('proxies get sites in bounded pages, and afterwards only changes', () => {
   expect(log.pageAfter(4)).toBeUndefined();
   log.update(sites.slice(1));
   expect(log.pageAfter(4)).toEqual({ version: 5, changed: [], hosts: ['b', 'c'] });
+});
+
+test('a proxy keeps a removed site’s routes briefly, and its certificate for a minute', () => {
+  const removed = new RemovedSites();
+  const site = {
+    host,
+    tls: { chainPem: '', keyPem: '' },
+    routes: [{ path: '', backends: [], maySleep: false }],
+  };
+  removed.note([site, { ...site, host: 'kept' }], new Set(['kept']), 0);
+  expect([0, 2_000, 60_000].map((now) => removed.at(now))).toEqual([
+    [site],
+    [{ ...site, routes: [] }],
+    [],
+  ]);
+  removed.note(
+    range(0, 5_000).map((n) => ({ ...site, host: `h${n}` })),
+    new Set(),
+    0,
+  );
+  expect(removed.at(0)).toHaveLength(limits.routesMax);
 });
 
 test('the tasks of a stopped daemon stay backends until its host is lost', () => {
