@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { userMessage } from '../../client/user-message.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
@@ -19,8 +20,19 @@ export async function settledDomains(
 ): Promise<readonly ApiDomain[]> {
   const start = Date.now();
   let [said, saidAt, errorFreeAt] = ['', start, start];
+  const show = (line: string): void => {
+    if (line === said && Date.now() - saidAt < waitMs.silence) return;
+    process.stderr.write(`${line}\n`);
+    [said, saidAt] = [line, Date.now()];
+  };
   for (; ; await wait(waitMs.every)) {
-    const [domains, now] = [await list(), Date.now()];
+    // an election is not a failure of the sites
+    const domains = await list().catch((error: unknown) => {
+      if (Date.now() - start >= tasksLimitMs) throw error;
+      show(`Waiting: ${userMessage(error)}`);
+    });
+    if (domains === undefined) continue;
+    const now = Date.now();
     const routes = domains.flatMap(({ Routes }) => Routes);
     const waiting = now - start < tasksLimitMs ? routes.find(({ Waiting }) => Waiting) : undefined;
     const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
@@ -31,9 +43,7 @@ export async function settledDomains(
     const line = waiting
       ? `Waiting: ${waiting.Waiting}`
       : `Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`;
-    if (line === said && now - saidAt < waitMs.silence) continue;
-    process.stderr.write(`${line}\n`);
-    [said, saidAt] = [line, now];
+    show(line);
   }
 }
 

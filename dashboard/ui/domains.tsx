@@ -11,7 +11,7 @@ export function Domains() {
   if (answer.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">
-      <Columns names={['Domain', 'Status', 'Certificate']} />
+      <Columns names={['Domain', 'Status']} />
       <tbody>
         {answer.map(({ ID, Routes, ExpiresAt, Status, Reason, Error: error = Reason }) => (
           <tr key={ID}>
@@ -25,9 +25,13 @@ export function Domains() {
             </td>
             <td>
               {Status}
+              <div class="quiet">
+                {ExpiresAt
+                  ? `certificate valid until ${ExpiresAt.slice(0, 10)}`
+                  : 'no certificate yet'}
+              </div>
               {error && <div class="quiet">{error}</div>}
             </td>
-            <td>{ExpiresAt ? `valid until ${ExpiresAt.slice(0, 10)}` : 'none yet'}</td>
           </tr>
         ))}
       </tbody>
