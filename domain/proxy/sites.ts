@@ -10,25 +10,31 @@ import { type Route, routesOf } from './routes.ts';
 import { defaultProxySpec } from './service.ts';
 import { usersOf } from './users.ts';
 
-/** Whether a proxy that ignored the route's options would expose it, or send its requests wrongly. */
-export const isGuarded = ({ auth, options }: Route): boolean =>
-  Boolean(auth ?? options.allow ?? options.stripsPrefix ?? options.scheme ?? options.redirectTo);
+/**
+ * Whether a proxy that ignored options would send the route's requests wrongly, or expose a restricted route of its service: other
+ * spellings of that one's path would lead here.
+ */
+export const isGuarded = ({ options, service }: Route, ofSite: readonly Route[]): boolean =>
+  Boolean(options.stripsPrefix ?? options.scheme ?? options.redirectTo) ||
+  ofSite.some((one) => one.service === service && (one.auth ?? one.options.allow));
 
-function siteRouteOf(view: View, route: Route): SiteRoute {
+function siteRouteOf(view: View, route: Route, ofSite: readonly Route[]): SiteRoute {
   const { path, auth, options, service } = route;
   const closed = { path, backends: [], maySleep: false };
   if (options.redirectTo !== undefined) return { ...closed, ...options };
   const users = auth === undefined ? undefined : usersOf(view, service.spec, auth);
   if (typeof users === 'string') return { ...closed, ...options, users: [] };
   const open = { path, ...options, ...(users && { users }), ...backendsOf(view, route) };
-  return isGuarded(route) ? { ...open, backends: [], guardedBackends: open.backends } : open;
+  return isGuarded(route, ofSite)
+    ? { ...open, backends: [], guardedBackends: open.backends }
+    : open;
 }
 
 export function siteOf(view: View, host: string, claims: readonly Route[]): Site {
   const { certificate } = view.get('domain', host) ?? {};
   const routes = claims
     .filter(({ takenBy }) => takenBy === undefined)
-    .map((route) => siteRouteOf(view, route));
+    .map((route) => siteRouteOf(view, route, claims));
   return {
     host,
     ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),

@@ -65,7 +65,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
     });
     const shared = [front, certificateState(view, host, routes, now)];
     const observed = (route: Route): readonly State[] =>
-      seen.map((proxy) => observedState(proxy, route));
+      seen.map((proxy) => observedState(proxy, route, routes));
     const shown = routes.map((route) => {
       const own = routeState(view, host, route, now);
       const unreached = observed(route).filter((_, i) => seen[i]?.check?.path === route.path);
@@ -130,13 +130,15 @@ function frontState(view: View, proxies: readonly Proxy[], now: number): State {
 function observedState(
   { nodeName, isOld, check }: Proxy & { readonly check: SiteCheck | undefined },
   route: Route,
+  ofSite: readonly Route[],
 ): State {
   const proxy = `the proxy on ${nodeName}`;
-  if (isOld && isGuarded(route))
+  if (isOld && isGuarded(route, ofSite))
     return failing(
       `${proxy} responds with 503, because its node is too old for the route’s options`,
     );
-  if (isOld) return { status: 'unchecked', reason: `upgrade all managers and ${nodeName}` };
+  if (isOld)
+    return { status: 'unchecked', reason: `${nodeName} or a manager is too old to check it` };
   if (check === undefined) return pending(`${proxy} has not checked it yet`);
   const concerns = check.path === undefined || check.path === route.path;
   return check.error && concerns ? failing(`${proxy} ${check.error}`) : ok;

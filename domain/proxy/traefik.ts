@@ -35,6 +35,7 @@ const sharedMiddlewares = {
   // The pauses add up to a minute. The option `timeout` is no alternative: it can end a request with an empty 200.
   wait: { retry: { attempts: 84, initialInterval: '500ms' } },
   bound: { inFlightReq: { amount: heldRequestsMax } },
+  forbid: { ipAllowList: { sourceRange: ['255.255.255.255'] } },
   compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
 };
 
@@ -47,13 +48,28 @@ interface Http {
   readonly middlewares: Named;
 }
 
-/** Applications may ignore the case of a path, decode its slashes or drop its parameters, so a restricted route covers those spellings. */
-function pathRule({ path, allow, users }: SiteRoute): string {
+/** What some applications take for a slash, and the parameters of a segment, which some drop. */
+const slash = '(/|\\\\|%2f|%5c)';
+const parameters = '((;|%3b)[^/]*)?';
+
+const isRestricted = ({ allow, users }: SiteRoute): boolean => (allow ?? users) !== undefined;
+
+/** A restricted route also covers the spellings of its path that an application may accept. */
+function pathRule(route: SiteRoute): string {
+  const { path } = route;
   if (path === '') return '';
-  return (allow ?? users)
-    ? ` && PathRegexp(\`(?i)^${path.replaceAll('.', '\\.').replaceAll('/', '(/|%2f)+')}([/;]|%2f|$)\`)`
-    : ` && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`;
+  if (!isRestricted(route)) return ` && (Path(\`${path}\`) || PathPrefix(\`${path}/\`))`;
+  const spellings = path.replaceAll('.', '\\.').replaceAll('/', `(${parameters}${slash})+`);
+  return ` && PathRegexp(\`(?i)^${spellings}${parameters}(${slash}|$)\`)`;
 }
+
+/** Traefik resolves `/x/../admin`, but not `/x/..%2Fadmin`. A site with restrictions refuses such paths. */
+const dotSegments = (host: string): object => ({
+  rule: `Host(\`${host}\`) && PathRegexp(\`(?i)${slash}\\.\\.?${parameters}(${slash}|$)\`)`,
+  priority: priorities.own,
+  middlewares: ['forbid'],
+  service: 'noop@internal',
+});
 
 function serviceOf(host: string, route: SiteRoute): object {
   const { scheme = 'http', backends, guardedBackends = backends, isHeld, isSticky } = route;
@@ -106,7 +122,7 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   // Traefik replaces these headers in the requests of other clients
   const has = (header: string, value: string): string =>
     `${rule} && HeaderRegexp(\`X-Forwarded-${header}\`, \`${value}\`)`;
-  const plain = { entryPoints: ['http'], rule: has('Proto', '(?i)^(https|wss)$') };
+  const plain = { entryPoints: ['http'], rule: has('Proto', '(?i)^(https|wss)(,|$)') };
   http.routers[`${name}-plain`] = { ...forwarded, ...plain };
   if (allow) http.routers[`${name}-forwarded`] = { ...forwarded, rule: has('For', '.'), tls: {} };
 }
@@ -164,9 +180,12 @@ export function traefikConfig(
     services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }) },
     middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
   };
-  for (const { host, routes } of sites)
-    for (const [i, route] of routes.entries())
-      addRoute(http, `${host.replaceAll('.', '_')}-${i}`, host, route, front);
+  for (const { host, routes } of sites) {
+    const name = host.replaceAll('.', '_');
+    if (routes.length > 1 && routes.some(isRestricted))
+      Object.assign(http.routers, onBoth(`${name}-dots`, dotSegments(host)));
+    for (const [i, route] of routes.entries()) addRoute(http, `${name}-${i}`, host, route, front);
+  }
   const keys = new Map(sites.flatMap(({ tls }) => (tls ? [[tls.chainPem, tls.keyPem]] : [])));
   const certificates = Array.from(keys, ([certFile, keyFile]) => ({ certFile, keyFile }));
   return JSON.stringify({

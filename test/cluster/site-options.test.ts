@@ -66,6 +66,7 @@ beforeAll(async () => {
       { host: 'tls.example.org', scheme: 'https', port: '3000' },
       { SERVER: 'https', CERT, KEY },
     ),
+    open: siteApp({ host: 'open.example.org' }),
     grpc: siteApp({ host: 'grpc.example.org', scheme: 'h2c' }, { SERVER: 'h2c' }),
   };
   output = await swarm.mustDeploy('shop', { services });
@@ -112,6 +113,17 @@ test('restrictions cover other spellings of a path, and ignore forged headers', 
     '/admin%2Fx',
   ])
     expect([path, await statusOf('shop', path)]).toEqual([path, 401]);
+  for (const path of [
+    '/.%2Fadmin',
+    '/x/..%2Fadmin',
+    '/x/%2e%2e%2fadmin',
+    '/x/..;/admin',
+    '/x/..%5Cadmin',
+  ])
+    expect([path, await statusOf('shop', path)]).toEqual([path, 403]);
+  for (const path of ['/;x/admin', '/%5Cadmin', '/%2F/admin'])
+    expect([path, await statusOf('shop', path)]).toEqual([path, 401]);
+  expect(await statusOf('shop', '/files/a%2F.b')).toBe(200);
   expect(await statusOf('shop', '/administration')).toBe(200);
   expect(await statusOf('shop', '/admin', { authorization: `Basic ${btoa('ann:wrong')}` })).toBe(
     401,
@@ -195,8 +207,8 @@ test('a proxy node of 60a07b41 serves open routes, and refuses restricted ones',
     await enable('--constraint=node.platform.os==linux');
     const there = (path: string) => visit({ ...swarm.at('shop', path), host: worker.ip });
     expect((await swarm.untilStatus('shop', 'error')).Error).toContain('its node is too old');
-    expect(await there('/')).toMatch(/^200 web/);
-    for (const path of ['/admin', '/office']) expect(await there(path)).toMatch(/^503/);
+    expect(await visit({ ...swarm.at('open'), host: worker.ip })).toMatch(/^200 web/);
+    for (const path of ['/admin', '/ADMIN', '/office']) expect(await there(path)).toMatch(/^503/);
   } finally {
     await old.signal('SIGTERM');
   }
