@@ -53,7 +53,7 @@ export async function enable(options: ProxyOptions): Promise<string> {
   const { healthPath, accessLog, readTimeout, writeTimeout, idleTimeout } = options;
   const trustedProxies = options.trustedProxy
     ?.flatMap((list) => list.split(','))
-    .filter((word) => word !== 'none');
+    .filter((word, _, all) => word !== 'none' || all.length > 1);
   const newer = { trustedProxies, healthPath, accessLog, readTimeout, writeTimeout, idleTimeout };
   // a daemon of an earlier version would ignore them
   if (Object.values(newer).some((value) => value !== undefined) && !(await stateAt(options)))

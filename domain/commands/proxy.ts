@@ -123,6 +123,7 @@ function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
   const { TaskTemplate: task } = spec;
   const { image: Image, constraints: Constraints } = body;
   return {
+    ...defaultProxySpec,
     ...spec,
     Labels: {
       ...spec.Labels,

@@ -22,9 +22,6 @@ const timeout = (kind: string): string => `transport.respondingtimeouts.${kind}t
 const namesOf = (option: string): readonly string[] =>
   ['https', 'http'].map((entryPoint) => `--entrypoints.${entryPoint}.${option}`);
 
-/** Traefik's own default of one minute cuts uploads. */
-const readTimeoutDefault = '600s';
-
 /** Names are case-insensitive, and a value may be the next argument. */
 function find(args: readonly string[], name: string): { at: number; count: number; value: string } {
   const at = args.findLastIndex((arg) => arg.split('=')[0]?.toLowerCase() === name);
@@ -40,6 +37,12 @@ function withArgument(args: readonly string[], name: string, value: string): rea
   return at < 0 ? [...args, ...given] : args.toSpliced(at, count, ...given);
 }
 
+/** `docker service update --args` replaces all arguments, and a proxy of an earlier version lacks the newer ones. */
+const missingIn = (args: readonly string[]): readonly string[] =>
+  (defaultProxySpec.TaskTemplate.ContainerSpec.Args ?? []).filter(
+    (arg) => find(args, arg.replace(/=.*/, '')).at < 0,
+  );
+
 function seconds(kind: string, text: string): string {
   const ms = durationWithin(text, 0, 7 * 86_400_000);
   if (ms === undefined)
@@ -50,12 +53,10 @@ function seconds(kind: string, text: string): string {
 /** Throws for invalid settings. */
 export function withSettings(before: readonly string[], given: StaticSettings): readonly string[] {
   const { trustedProxies, accessLog } = given;
-  let args = before;
+  let args = [...before, ...missingIn(before)] as readonly string[];
   const set = (option: string, value: string): void => {
     for (const name of namesOf(option)) args = withArgument(args, name, value);
   };
-  for (const name of namesOf(timeout('read')))
-    if (find(args, name).at < 0) args = withArgument(args, name, readTimeoutDefault);
   for (const kind of ['read', 'write', 'idle'] as const) {
     const text = given[`${kind}Timeout`];
     if (text !== undefined) set(timeout(kind), seconds(kind, text));
@@ -97,9 +98,12 @@ export function outdatedIn({ TaskTemplate }: ServiceSpec): { Message: string; Re
       Message: `runs ${Image.replace(/@.*/, '')}, which is older than this release’s ${newest}`,
       Remedy: `Run "natswarm proxy enable --image ${newest}".`,
     });
-  if (namesOf(timeout('read')).every((name) => find(Args, name).at < 0))
+  const [missing] = missingIn(Args);
+  if (missing !== undefined)
     found.push({
-      Message: 'cuts uploads after 60 s',
+      Message: missing.includes('readtimeout')
+        ? 'cuts uploads after 60 s'
+        : `lacks the argument ${missing}`,
       Remedy: 'Run "natswarm proxy enable", which replaces the proxy’s tasks.',
     });
   return found;

@@ -47,6 +47,9 @@ export const defaultProxySpec: ServiceSpec = {
         '--entrypoints.http.address=:80',
         '--entrypoints.https.address=:443',
         '--entrypoints.traefik.address=127.0.0.1:8080',
+        // Traefik's own limit of one minute cuts uploads
+        '--entrypoints.https.transport.respondingtimeouts.readtimeout=600s',
+        '--entrypoints.http.transport.respondingtimeouts.readtimeout=600s',
         `--providers.file.filename=${proxyFiles.dir}/${proxyFiles.name}`,
         '--providers.providersthrottleduration=10ms',
         // the route of the health check is in that file, so a healthy proxy has loaded it
@@ -74,6 +77,13 @@ export const defaultProxySpec: ServiceSpec = {
     Parallelism: 1,
     Order: 'start-first',
     FailureAction: 'rollback',
+    MaxFailureRatio: 0,
+    Monitor: 5 * second,
+  },
+  RollbackConfig: {
+    Parallelism: 1,
+    Order: 'start-first',
+    FailureAction: 'pause',
     MaxFailureRatio: 0,
     Monitor: 5 * second,
   },

@@ -13,10 +13,13 @@ test('a user’s arguments survive, in any spelling, until a flag replaces them'
     '2h',
     '--accessLog.format=json',
   ];
+  const { Args: usual = [] } = defaultProxySpec.TaskTemplate.ContainerSpec;
   const kept = withSettings(own, {});
-  expect(kept).toEqual([...own, `${read.replace('https', 'http')}=600s`]);
+  // the arguments that the proxy needs are restored
+  expect(kept).toEqual([...own, ...usual.filter((arg) => !arg.startsWith(read))]);
   expect(withSettings(kept, {})).toEqual(kept);
-  expect(withSettings(kept, { readTimeout: '0', accessLog: false })).toEqual([
+  const changed = withSettings(kept, { readTimeout: '0', accessLog: false });
+  expect(changed.filter((arg) => !usual.includes(arg))).toEqual([
     '--log.level=DEBUG',
     `${read}=0s`,
     `${read.replace('https', 'http')}=0s`,
