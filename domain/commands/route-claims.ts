@@ -6,11 +6,18 @@ import { limits } from '../limits.ts';
 import type { Client } from '../model/client.ts';
 import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
+import { orderFor } from '../proxy/certificates.ts';
 import { type Route, routeSecretOf, routesOf } from '../proxy/routes.ts';
 import { usersOf } from '../proxy/users.ts';
 import { sameData } from '../same-data.ts';
 import { invalid } from '../spec/faults.ts';
-import { hasRouteOptions, type HttpRoute, httpLabels, httpRoutesOf } from '../spec/http-labels.ts';
+import {
+  hasRouteOptions,
+  type HttpRoute,
+  httpLabels,
+  httpRoutesOf,
+  routeLabel,
+} from '../spec/http-labels.ts';
 import { isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import type { CommandContext } from './command.ts';
@@ -67,6 +74,9 @@ export function claimRoutes(
       if (isLate) lateClaims.push({ route: host + path, at: now });
       checkCertificate(spec, claim, own, others);
     }
+    for (const id of new Set(own.map(({ secretId }) => secretId)))
+      if (client && id && !old.some(({ secretId }) => secretId === id))
+        checkOverlap(view, client, id, all);
     const count = [...all.values()].flat().length - old.length + own.length;
     if (count > limits.routesMax)
       throw new Fault('ResourceExhausted', `a swarm can have at most ${limits.routesMax} routes`);
@@ -77,9 +87,9 @@ export function claimRoutes(
 function checkSecrets(view: View, spec: ServiceSpec, claim: Claim, had: Claim | undefined): void {
   const { secret, secretId, auth } = claim;
   if (secret !== had?.secret && secret !== undefined && secretId === undefined)
-    throw invalid(`label ${httpLabels.certificate}: secret ${secret} not found`);
+    throw invalid(`label ${routeLabel(claim.name, 'certificate')}: secret ${secret} not found`);
   const users = auth === undefined || auth === had?.auth ? [] : usersOf(view, spec, auth);
-  if (typeof users === 'string') throw invalid(`label ${httpLabels.auth}: ${users}`);
+  if (typeof users === 'string') throw invalid(`label ${routeLabel(claim.name, 'auth')}: ${users}`);
 }
 
 const isOfStack = ({ Labels }: ServiceSpec, { service }: Route): boolean =>
@@ -133,8 +143,40 @@ function checkRight(
     ...(secretId === undefined || secretId === had?.secretId ? [] : byLength.slice(0, 1)),
   ];
   if (concerned.every(({ service }) => mayRouteTo(client, service.spec))) return;
-  throw new Fault(
-    'PermissionDenied',
-    `client ${client.spec.Name} may not ${had ? `change the certificate of ${host}` : `claim ${host}${path}`}: another service has that domain`,
-  );
+  throw denied(client, had ? `change the certificate of ${host}` : `claim ${host}${path}`);
 }
+
+/** Traefik may serve a certificate for every hostname in it. Wildcards yield to a domain's own certificate. */
+function checkOverlap(
+  view: View,
+  client: Client,
+  secretId: string,
+  all: ReadonlyMap<string, readonly Route[]>,
+): void {
+  const pem = atob(view.get('secret', secretId)?.spec.Data ?? '');
+  const body = /-----BEGIN CERTIFICATE-----([^-]+)/g;
+  // in DER, each name follows its length
+  const der = Array.from(pem.matchAll(body), ([, text = '']) => decoded(text))
+    .join()
+    .toLowerCase();
+  for (const [host, routes] of all) {
+    const isNamed = der.includes(String.fromCharCode(host.length).toLowerCase() + host);
+    if (!isNamed || orderFor(view, host, routes)?.source === secretId) continue;
+    if (!routes.every(({ service }) => mayRouteTo(client, service.spec)))
+      throw denied(client, `use a certificate that also names ${host}`);
+  }
+}
+
+function decoded(base64: string): string {
+  try {
+    return atob(base64);
+  } catch {
+    return '';
+  }
+}
+
+const denied = ({ spec }: Client, action: string): Fault =>
+  new Fault(
+    'PermissionDenied',
+    `client ${spec.Name} may not ${action}: another service has that domain`,
+  );

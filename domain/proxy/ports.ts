@@ -8,7 +8,7 @@ import { specDifference } from '../orchestrate/dirty.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
-import { exposedIn, httpLabels, httpRoutesOf } from '../spec/http-labels.ts';
+import { exposedIn, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
@@ -80,7 +80,7 @@ export function listeningText(route: ServiceRoute, task: Task): string {
   const { open = [], unreachable = [] } = task.sockets ?? {};
   const port = portOf(route, task);
   const places = [...open.map((one) => `0.0.0.0:${one}`), ...unreachable];
-  const label = httpLabels.port.replace('port', route.name ? `${route.name}.port` : 'port');
+  const label = routeLabel(route.name, 'port');
   const remedies = [
     ...(unreachable.length > 0 ? ['make it listen on 0.0.0.0'] : []),
     ...(places.length > 0 && !places.some((one) => one.endsWith(`:${port}`))

@@ -21,7 +21,7 @@ function usersIn({ spec: { Name, Data } }: Dependency): Users {
   const isUser = (line: string): boolean => line !== '' && !line.startsWith('#');
   const wrong = lines.findIndex((line) => isUser(line) && !userForm.test(line));
   if (wrong >= 0)
-    return `line ${wrong + 1} of secret ${Name} is not NAME:HASH; create it with "htpasswd -nB NAME"`;
+    return `line ${wrong + 1} of secret ${Name} must be NAME:HASH as "htpasswd -nB NAME" prints it, with single $ signs and a name of ASCII letters, digits and "._@+-"`;
   const users = lines.filter(isUser);
   return users.length > 0 && users.length <= usersMax
     ? users

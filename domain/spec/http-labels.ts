@@ -49,6 +49,18 @@ const namedForm = /^natswarm\.http\.([a-z\d][a-z\d_-]{0,31})\.(?!expose$)([a-z-]
 const notInherited: readonly Option[] = ['path', 'stripPrefix', 'redirectFrom', 'certificate'];
 const yearS = 31_536_000;
 
+/** @param name of the route; '' for the main one */
+export const routeLabel = (name: string, option: Option): string =>
+  httpLabels[option].replace(prefix, name ? `${prefix}${name}.` : prefix);
+
+/** The labels of the route that a label is meant for. */
+export function labelsBeside(label: string): readonly string[] | undefined {
+  const name = namedForm.exec(label.toLowerCase())?.[1];
+  return name
+    ? (Object.keys(httpLabels) as Option[]).map((one) => routeLabel(name, one))
+    : undefined;
+}
+
 /** `natswarm.http.auth` for `natswarm.http.admin.auth`. */
 export const withoutRouteName = (label: string): string => label.replace(namedForm, `${prefix}$2`);
 
@@ -115,7 +127,7 @@ const forms = {
 /** A route, and the redirect to it. */
 function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
   const read = <T>(option: Option, [parse, expected]: Form<T>, unset?: string): T | undefined => {
-    const own = httpLabels[option].replace(prefix, name ? `${prefix}${name}.` : prefix);
+    const own = routeLabel(name, option);
     const isOwn = Object.hasOwn(labels, own) || notInherited.includes(option);
     const label = isOwn ? own : httpLabels[option];
     const text = labelOf(labels, label);

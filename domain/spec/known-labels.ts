@@ -9,7 +9,7 @@ import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from '.
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
-import { httpLabels, withoutRouteName } from './http-labels.ts';
+import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { publishLabels } from './publish-labels.ts';
@@ -76,7 +76,9 @@ export function checkLabelNames(holder: Holder, labels: Labels, before: Labels =
     const right = holders.find((one) => (knownLabels[one] as readonly string[]).includes(plain));
     if (right !== undefined) throw invalid(`label ${name} is the ${right}'s${hints[right]}`);
     const hint =
-      own.length > 0 ? meant(plain, own) : `: a ${holder} has none that begin with natswarm`;
+      own.length > 0
+        ? meant(name, labelsBeside(name) ?? own)
+        : `: a ${holder} has none that begin with natswarm`;
     throw invalid(`unknown label ${name}${hint}`);
   }
 }

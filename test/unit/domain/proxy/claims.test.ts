@@ -65,6 +65,11 @@ test.each(['stack:blog', 'service:blog_web'])(
       'may not claim',
     );
     expect(asClient({ certificate: 'tls' })).toThrow('may not change the certificate of a.example');
+    const der = btoa(`\x82\x09A.example\x82\x09b.example`);
+    secret(world, 'both', `-----BEGIN CERTIFICATE-----\n${der}\n-----END CERTIFICATE-----`);
+    expect(asClient({ 'x.host': 'b.example', 'x.certificate': 'both' })).toThrow(
+      'also names a.example',
+    );
     asClient({ port: '81', 'x.path': '/blog/feed' })();
     asClient({ 'x.host': 'b.example', 'x.certificate': 'tls' })();
     expect(ownerOf(world, 'b.example')).toBe('blog_web');

@@ -96,7 +96,7 @@ test('a named route inherits restrictions unless it lifts them', () => {
   const many = Object.fromEntries(range(0, 20).map((n) => [`r${n}.path`, `/${n}`]));
   expect(() => checkHttpLabels(http({ host, ...many }))).toThrow('at most 20 routes');
   expect(() => publish(withProxy(), 'web', { host, 'api.alow': '::1' })).toThrow(
-    'natswarm.http.allow',
+    'natswarm.http.api.allow',
   );
 });
 
