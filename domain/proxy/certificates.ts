@@ -73,10 +73,14 @@ export function planCertificates(
     .filter(({ host, secret }) => !running.has(host) && (canValidate || secret))
     .map((order) => ({ order, at: Math.min(dueTime(view, order), now + hour) }))
     .sort((a, b) => a.at - b.at);
-  const orders = queue
-    .filter(({ at }) => at <= now)
-    .slice(0, limits.certificateOrdersMax - running.size)
-    .map(({ order }) => order);
+  const due = queue.filter(({ at }) => at <= now).map(({ order }) => order);
+  // reading a secret takes no time, so it does not wait for the CA
+  const orders = [
+    ...due.filter(({ secret }) => secret).slice(0, limits.certificateOrdersMax),
+    ...due
+      .filter(({ secret }) => !secret)
+      .slice(0, Math.max(0, limits.certificateOrdersMax - running.size)),
+  ];
   const unused = [...view.list('domain')].filter(({ id }) => !routes.has(id) && !running.has(id));
   return {
     orders,

@@ -116,3 +116,13 @@ test('concurrent orders and unused certificates are bounded', () => {
   ordersIn(world, day, issued(day));
   expect(world.store.count('domain')).toBe(0);
 });
+
+test('a certificate from a secret does not wait for the CA’s orders', () => {
+  const world = site();
+  world.send('secret.create', { spec: { Name: 'tls', Data: 'MA==' } });
+  publish(world, 'own', { host: 'z.example', certificate: 'tls' });
+  const running = new Set(range(0, limits.certificateOrdersMax).map(String));
+  expect(planCertificates(world.store, running, world.now).orders).toMatchObject([
+    { host: 'z.example' },
+  ]);
+});
