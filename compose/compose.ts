@@ -2,6 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Outcome, runProcess } from '../lib/process.ts';
 import { dockerAt } from './stack-deploy.ts';
+import { routeSecretsIn, withRouteSecrets } from './route-secrets.ts';
 import { type ComposeProject, variablesOf } from './stack-file.ts';
 
 export interface ComposeOptions {
@@ -68,7 +69,12 @@ export async function readProject(
   const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print]);
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
-  const project = JSON.parse(stdout) as ComposeProject;
+  let project = JSON.parse(stdout) as ComposeProject;
+  if (routeSecretsIn(project).length > 0) {
+    const all = await run(compose, [...common, ...chosen, '--all-resources', ...print]);
+    const { secrets } = all.code === 0 ? (JSON.parse(all.stdout) as ComposeProject) : project;
+    project = withRouteSecrets(project, secrets);
+  }
   const variables = variablesOf(project);
   if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
   // Compose does not print these values, but it fills them into any file of the same folder

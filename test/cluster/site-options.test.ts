@@ -149,6 +149,25 @@ test('without its secret, a route refuses everyone', async () => {
   await swarm.untilStatus('shop', 'ok');
 });
 
+test('a deploy creates the secrets that only labels name', async () => {
+  const file = `${swarm.hosts.dir}/staff`;
+  writeFileSync(file, `bob:${await shellIn(swarm.hosts.dir, 'openssl passwd -apr1 secret')}\n`);
+  const web = siteApp({
+    host: 'staff.example.org',
+    auth: 'users',
+    'b.path': '/b',
+    'b.auth': 'named',
+  });
+  const secrets = { users: { file }, named: { file, name: 'staff_v2' } };
+  await swarm.mustDeploy('staff', { services: { web }, secrets });
+  const bob = { authorization: `Basic ${btoa('bob:secret')}` };
+  for (const path of ['/', '/b'])
+    expect([await statusOf('staff', path, bob), await statusOf('staff', path, ann)]).toEqual([
+      200, 401,
+    ]);
+  await manager.mustDocker('service', 'rm', 'staff_web');
+});
+
 test('a CA that is redirected to HTTPS gets the response to its challenge', async () => {
   const path = '/.well-known/acme-challenge/abc';
   for (const site of ['shop', 'www', 'new'])

@@ -1,0 +1,43 @@
+/** Routes name secrets in labels, where Docker Compose does not look for them. */
+import { httpLabels, withoutRouteName } from '../domain/spec/http-labels.ts';
+import { mapped } from './kept-fields.ts';
+import type { ComposeProject } from './stack-file.ts';
+
+type Labels = Readonly<Record<string, string>>;
+
+const namesSecret = (label: string): boolean =>
+  [httpLabels.auth, httpLabels.certificate].some((one) => one === withoutRouteName(label));
+
+export const routeSecretsIn = ({ services = {} }: ComposeProject): readonly string[] =>
+  Object.values(services)
+    .flatMap(({ labels, deploy }) => Object.entries({ ...labels, ...deploy?.labels }))
+    .flatMap(([label, key]) => (namesSecret(label) ? key.trim() : []));
+
+/**
+ * Adds the secrets that routes name by their keys, and puts a `name` of their own into the labels.
+ * @param declared all secrets of the files, used or not
+ */
+export function withRouteSecrets(
+  project: ComposeProject,
+  declared: ComposeProject['secrets'] = {},
+): ComposeProject {
+  const keys = routeSecretsIn(project);
+  const used = Object.entries(declared).filter(([key]) => keys.includes(key));
+  const names = new Map(used.filter(([key, { name }]) => name !== `${project.name}_${key}`));
+  const renamed = <Holder extends { readonly labels?: Labels }>(holder: Holder): Holder => ({
+    ...holder,
+    ...(holder.labels && {
+      labels: mapped(holder.labels, (key, label) =>
+        namesSecret(label) ? (names.get(key.trim())?.name ?? key) : key,
+      ),
+    }),
+  });
+  return {
+    ...project,
+    secrets: { ...project.secrets, ...Object.fromEntries(used) },
+    services: mapped(project.services ?? {}, (service) => ({
+      ...renamed(service),
+      ...(service.deploy && { deploy: renamed(service.deploy) }),
+    })),
+  };
+}
