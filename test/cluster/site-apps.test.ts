@@ -3,6 +3,7 @@
 import type { RequestOptions } from 'node:https';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Host } from '../support/hosts.ts';
+import { resultsAtRate } from '../support/https.ts';
 import { patient } from '../support/patience.ts';
 import {
   browserAt,
@@ -10,7 +11,6 @@ import {
   importApps,
   postJson,
   realApp,
-  resultsOfLoad,
   withHeaders,
 } from '../support/real-apps.ts';
 import { SiteSwarm } from '../support/sites.ts';
@@ -43,9 +43,7 @@ async function updateTenTimes(service: string): Promise<void> {
 
 /** The distinct results of 50 requests/s during the updates. */
 async function resultsOf(target: RequestOptions, updates: Promise<void>): Promise<string[]> {
-  const results = await resultsOfLoad(target, 50, updates);
-  await updates;
-  return results;
+  return Object.keys(await resultsAtRate(target, 50, () => updates));
 }
 
 /** Types a command into ttyd's page, and waits for its output. */

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Random } from '../sim/world/random.ts';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
-import { resultsAtRate, visit } from '../support/https.ts';
+import { appService, resultsAtRate, visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { containerOf, said } from '../support/swarm-hosts.ts';
@@ -160,6 +160,43 @@ test('one deploy moves a domain, and a volume moves, without a failed request', 
   await manager.mustDocker('stack', 'rm', 'move');
 }, 300_000);
 
+test('a renamed service, and docker stack deploy, move a domain without a failed request', async () => {
+  const project = (name: string) => ({
+    services: { [name]: siteApp(hostOf('ren'), { NAME: name }) },
+  });
+  await swarm.mustDeploy('ren', project('a'));
+  const results = await resultsAtRate(swarm.at('ren'), 20, async () => {
+    await swarm.mustDeploy('ren', project('b'), '--prune');
+    // as `docker stack deploy` does when it writes the former owner first
+    await update('--label-rm=natswarm.http.host', 'ren_b');
+    await manager.mustDocker(...appService('c', '--label=natswarm.http.host=ren.example.org'));
+    await swarm.untilStatus('ren', 'ok');
+    await until(async () => (await visit(swarm.at('ren'))).startsWith('200 c'), 10_000, 'c');
+  });
+  expect(Object.keys(results).sort()).toEqual(['200 a', '200 b', '200 c']);
+  await manager.mustDocker('service', 'rm', 'ren_b', 'c');
+}, 180_000);
+
+test('a sidecar serves a route through its own update and its owner’s', async () => {
+  const project = (NAME: string, owner: string) => ({
+    services: {
+      vpn: siteApp(hostOf('side'), { PORT: '1194', NAME: owner }),
+      app: siteApp(
+        {},
+        { NAME, DELAY: '1000', GRACEFUL: '1' },
+        { network_mode: 'service:vpn', expose: undefined },
+      ),
+    },
+  });
+  await swarm.mustDeploy('side', project('one', 'a'));
+  const results = await resultsAtRate(swarm.at('side'), 20, async () => {
+    await swarm.mustDeploy('side', project('two', 'a'));
+    await swarm.mustDeploy('side', project('two', 'b'));
+  });
+  expect(Object.keys(results).sort()).toEqual(['200 one', '200 two']);
+  await manager.mustDocker('stack', 'rm', 'side');
+}, 180_000);
+
 test('a domain that gets an overlapping certificate shows an error', async () => {
   const services: Record<string, object> = {};
   for (const [site, names, days] of [
@@ -179,19 +216,19 @@ test('a domain that gets an overlapping certificate shows an error', async () =>
   await manager.mustDocker('stack', 'rm', 'certs');
 }, 120_000);
 
-test('checks neither keep a service awake nor wake it, and a request waits for a slow start', async () => {
+test('checks neither keep a service awake nor wake it, and a request waits for a start that outlasts the idle time', async () => {
   const labels = {
     'natswarm.scale.min': '0',
     'natswarm.scale.max': '1',
-    'natswarm.scale.idle': '40s',
+    'natswarm.scale.idle': '35s',
   };
-  const web = siteApp(hostOf('nap'), { DELAY: '12000' }, { deploy: { labels } });
+  const web = siteApp(hostOf('nap'), { DELAY: '48000' }, { deploy: { labels } });
   await swarm.mustDeploy('nap', { services: { web } });
   await swarm.untilStatus('nap', 'sleeping', 120_000);
   // longer than the time between two checks
   await sleep(35_000);
   expect((await swarm.domain('nap'))?.Status).toBe('sleeping');
-  expect(await visit(swarm.at('nap'), 60_000)).toMatch(/^200 web/);
+  expect(await visit(swarm.at('nap'), 90_000)).toMatch(/^200 web/);
   await manager.mustDocker('stack', 'rm', 'nap');
 }, 300_000);
 

@@ -6,6 +6,7 @@ import { Agent, request, type RequestOptions } from 'node:https';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
 import { BASH, SLEEP } from './engine.ts';
 import type { Host } from './hosts.ts';
 import { must } from './hosts/processes.ts';
@@ -98,26 +99,35 @@ export async function resultsDuring(
   return [...results].sort();
 }
 
-/** Starts requests at a fixed rate while the work runs, however long each takes. Returns how often each result occurred. */
+/**
+ * Starts requests while the work runs, however long each takes, and returns how often each result occurred. A late timer catches
+ * up, so the rate holds on a busy machine.
+ */
 export async function resultsAtRate(
-  target: RequestOptions,
+  { ca, ...target }: RequestOptions,
   perS: number,
   work: () => Promise<unknown>,
 ): Promise<Record<string, number>> {
-  const counts: Record<string, number> = {};
-  const agent = new Agent({ keepAlive: true });
-  const visits: Promise<unknown>[] = [];
-  const send = async (): Promise<void> => {
-    const result = (await visit({ ...target, agent }, 90_000)).replace(/ \/.*/s, '');
-    counts[result] = (counts[result] ?? 0) + 1;
-  };
-  const timer = setInterval(() => visits.push(send()), 1_000 / perS);
+  // Connections for 10 s of held requests. Without a bound, TLS handshakes starve a process that has fallen behind.
+  const pool = { keepAlive: true, maxSockets: 10 * perS, maxFreeSockets: 10 * perS };
+  const agent = new Agent({ ...pool, secureContext: createSecureContext({ ca }) });
+  const visits: Promise<string>[] = [];
+  const startedAt = performance.now();
+  const timer = setInterval(() => {
+    const due = ((performance.now() - startedAt) * perS) / 1_000;
+    while (visits.length < due) visits.push(visit({ ...target, agent }, 90_000));
+  }, 1_000 / perS);
   try {
     await work();
   } finally {
     clearInterval(timer);
     await Promise.all(visits);
     agent.destroy();
+  }
+  const counts: Record<string, number> = {};
+  for (const whole of await Promise.all(visits)) {
+    const result = whole.replace(/ \/.*/s, '');
+    counts[result] = (counts[result] ?? 0) + 1;
   }
   return counts;
 }

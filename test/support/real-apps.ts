@@ -1,16 +1,14 @@
 // Next.js, Gitea and ttyd from deploy/test-tools.sh: their images, their Compose services, and their clients.
 
 import type { IncomingMessage } from 'node:http';
-import { Agent, request, type RequestOptions } from 'node:https';
+import { request, type RequestOptions } from 'node:https';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createSecureContext } from 'node:tls';
 import { type Browser, chromium } from 'playwright-core';
 import { BASH, SLEEP } from './engine.ts';
 import type { Host } from './hosts.ts';
 import { must } from './hosts/processes.ts';
-import { visit } from './https.ts';
 import { projectRoot } from './project-files.ts';
 
 const tools = dirname(process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin');
@@ -83,31 +81,6 @@ export async function postJson(target: RequestOptions, body: object): Promise<st
       .end(JSON.stringify(body));
   });
   return `${response.statusCode} ${await text(response)}`;
-}
-
-/**
- * Starts requests until the work has settled, and returns the distinct results. The default method is POST, which no proxy
- * repeats. A late timer catches up, so the rate holds on a busy machine.
- */
-export async function resultsOfLoad(
-  { ca, ...target }: RequestOptions,
-  perS: number,
-  work: Promise<unknown>,
-): Promise<string[]> {
-  // Connections for 10 s of held requests. Without a bound, TLS handshakes starve a process that has fallen behind.
-  const pool = { keepAlive: true, maxSockets: 10 * perS, maxFreeSockets: 10 * perS };
-  const agent = new Agent({ ...pool, secureContext: createSecureContext({ ca }) });
-  const visits: Promise<string>[] = [];
-  const startedAt = performance.now();
-  const timer = setInterval(() => {
-    const due = ((performance.now() - startedAt) * perS) / 1_000;
-    while (visits.length < due) visits.push(visit({ ...target, agent }, 90_000));
-  }, 1_000 / perS);
-  await Promise.allSettled([work]);
-  clearInterval(timer);
-  const results = await Promise.all(visits);
-  agent.destroy();
-  return [...new Set(results)];
 }
 
 /** Resolves with the status of a WebSocket handshake with ttyd, or with the error's text. */

@@ -2,9 +2,10 @@
 //
 //   NAME, PORT, BIND   its name and its listener; BIND=hostname listens on $HOSTNAME, as Next.js does
 //   DELAY              ms before it listens
+//   GRACEFUL           it finishes its requests before it exits
 //   SERVER             https (with CERT and KEY), h2c, or tcp for a server of another protocol
 const { NAME, PORT = '3000', BIND = '0.0.0.0', DELAY = '0', SERVER = 'http' } = process.env;
-const { HOSTNAME, CERT: cert, KEY: key } = process.env;
+const { HOSTNAME, CERT: cert, KEY: key, GRACEFUL } = process.env;
 const load = (name) => process.getBuiltinModule(name);
 
 function respond(request, response) {
@@ -32,5 +33,6 @@ const servers = {
   h2c: () => load('http2').createServer(respond),
   tcp: () => load('net').createServer((socket) => socket.on('error', () => {}).end('-ERR\r\n')),
 };
-process.on('SIGTERM', () => process.exit());
-setTimeout(() => servers[SERVER]().listen(PORT, BIND === 'hostname' ? HOSTNAME : BIND), DELAY);
+const server = servers[SERVER]();
+process.on('SIGTERM', () => (GRACEFUL ? server.close(() => process.exit()) : process.exit()));
+setTimeout(() => server.listen(PORT, BIND === 'hostname' ? HOSTNAME : BIND), DELAY);
