@@ -76,7 +76,7 @@ export async function siteReport(api: StackApi, limitMs: number): Promise<readon
 function linesOf(domain: ApiDomain): readonly string[] {
   const { ID, Routes, Error: error, Pending } = domain;
   return Routes.map(({ Service, Path, RedirectTo, Status = error || Pending ? 'error' : 'ok' }) =>
-    ['ok', 'sleeping', 'unchecked'].includes(Status)
+    ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
       ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
       : `Warning: ${ID}: ${reasonOf(domain)}`,
   );

@@ -87,24 +87,28 @@ export class SiteProbe {
   }
 
   async #faultOf({ host, tls, routes }: Site): Promise<Pick<CheckedSite, 'error' | 'path'>> {
+    const error = await this.#wrongCertificate(host, tls?.chainPem ?? '');
+    if (error !== undefined) return { error };
     for (const route of routes) {
-      const error = await this.#unreached(host, route);
-      if (error !== undefined) return { error, path: route.path };
+      const unreached = await this.#unreached(host, route);
+      if (unreached !== undefined) return { error: unreached, path: route.path };
     }
+    return {};
+  }
+
+  async #wrongCertificate(host: string, chainPem: string): Promise<string | undefined> {
     try {
       const socket = await this.#secured(https, host);
       const { raw, valid_to: end, subjectaltname: names = '' } = socket.getPeerCertificate();
       socket.end();
-      if (new X509Certificate(tls?.chainPem ?? '').raw.equals(raw)) return {};
+      if (new X509Certificate(chainPem).raw.equals(raw)) return undefined;
       const other = names
         .replaceAll('DNS:', '')
         .replaceAll(/[^\w.*, -]/g, '')
         .slice(0, 80);
-      return {
-        error: `serves another certificate, for ${other}, which expires on ${new Date(end).toISOString().slice(0, 10)}; use the same secret for these domains, or certificates that do not overlap`,
-      };
+      return `serves another certificate, for ${other}, which expires on ${new Date(end).toISOString().slice(0, 10)}; use the same secret for these domains, or certificates that do not overlap`;
     } catch (error) {
-      return { error: `fails the TLS handshake (${reasonOf(error)})` };
+      return `fails the TLS handshake (${reasonOf(error)})`;
     }
   }
 

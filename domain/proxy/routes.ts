@@ -58,3 +58,18 @@ export const routeSecretOf = (
   [`${stackOf(Labels) ?? ''}_${name}`, name].flatMap((one) => [
     ...view.where('secret', 'name', one.toLowerCase()),
   ])[0];
+
+/** A route for one of its hostnames. */
+export interface Claim extends HttpRoute {
+  readonly host: string;
+  /** The hostname and the path. */
+  readonly key: string;
+  /** The version of the secret with its certificate. */
+  readonly secretId: string | undefined;
+}
+
+export const claimsOf = (view: View, spec: ServiceSpec): readonly Claim[] =>
+  (httpRoutesOf(spec.Labels) ?? []).flatMap((route) => {
+    const secretId = route.secret && routeSecretOf(view, spec, route.secret)?.id;
+    return route.hosts.map((host) => ({ ...route, host, key: host + route.path, secretId }));
+  });

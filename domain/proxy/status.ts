@@ -140,8 +140,12 @@ function observedState(
   if (isOld)
     return { status: 'unchecked', reason: `${nodeName} or a manager is too old to check it` };
   if (check === undefined) return pending(`${proxy} has not checked it yet`);
-  const concerns = check.path === undefined || check.path === route.path;
-  return check.error && concerns ? failing(`${proxy} ${check.error}`) : ok;
+  if (check.error === undefined) return ok;
+  if (check.path === undefined || check.path === route.path)
+    return failing(`${proxy} ${check.error}`);
+  // a check ends at its first fault
+  const isBefore = ofSite.indexOf(route) < ofSite.findIndex(({ path }) => path === check.path);
+  return isBefore ? ok : { status: 'unchecked' };
 }
 
 function routeState(view: View, host: string, route: Route, now: number): State {

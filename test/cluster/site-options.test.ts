@@ -150,7 +150,7 @@ test('without its secret, a route refuses everyone', async () => {
 });
 
 test('a deploy creates the secrets that only labels name', async () => {
-  const file = `${swarm.hosts.dir}/staff`;
+  const file = `${swarm.hosts.dir}/staff.txt`;
   writeFileSync(file, `bob:${await shellIn(swarm.hosts.dir, 'openssl passwd -apr1 secret')}\n`);
   const web = siteApp({
     host: 'staff.example.org',

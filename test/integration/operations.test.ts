@@ -102,6 +102,35 @@ test('rebalance and image push work on the bus and over HTTP, and older permissi
     await expect(admin.request(name)).rejects.toMatchObject({ code: 'Unimplemented' });
 });
 
+test('the proxy’s state is for administrators', async () => {
+  const state = { Enabled: false, Account: { State: 'unknown' }, Outdated: [] };
+  expect([await bus('proxy.get', {}), await http('proxy.get', {})]).toEqual([state, state]);
+  const reader = await programs.letIn('viewer', 'read');
+  await expect(reader.proxy().get()).rejects.toMatchObject({ code: 'PermissionDenied' });
+});
+
+test('a client that is limited to a stack claims no path of another’s domain', async () => {
+  // the proxy has no node, and its CA no listener
+  const settings = { directory: 'https://127.0.0.1:1/', constraints: ['node.id==none'] };
+  await bus('proxy.enable', { email: 'ops@shop.example', ...settings });
+  const spec = (stack: string, path: string) => ({
+    Name: `${stack}_web`,
+    Labels: {
+      'com.docker.stack.namespace': stack,
+      'natswarm.http.host': 'shop.example',
+      'natswarm.http.path': path,
+    },
+    Mode: { Replicated: { Replicas: 0 } },
+    TaskTemplate: { ContainerSpec: { Image: SLEEP } },
+  });
+  await bus('service.create', { spec: spec('shop', '/') });
+  const limited = await programs.letIn('blog', 'stack:blog');
+  await expect(limited.call('service.create', { spec: spec('blog', '/login') })).rejects.toThrow(
+    'may not claim shop.example/login',
+  );
+  expect(await http('proxy.list', {})).toMatchObject([{ Routes: [{ Service: 'shop_web' }] }]);
+});
+
 test('unknown fields are warned about or refused, on the bus and over HTTP', async () => {
   const warning = 'the unknown field "why" was ignored';
   expect(await admin.ask('service.scale', { id: 'web', replicas: 1, why: 1 })).toMatchObject({

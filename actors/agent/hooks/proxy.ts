@@ -124,11 +124,7 @@ export class ProxyHook implements TaskHook {
     // no response: no change, or no leader
     const reply = await within(scope, request).then(sitesReplyFrom, () => undefined);
     if (reply?.ok !== true) {
-      const sites =
-        this.#config &&
-        this.#withRemoved(this.#config.sites.filter(({ host }) => this.#sites.has(host)));
-      if (this.#config && sites && !sameData(sites, this.#config.sites))
-        await this.#apply({ ...this.#config, sites });
+      if (this.#config) await this.#expireRemoved(this.#config);
       return pause(clock, reply ? pollMs.wait : pollMs.pause, scope);
     }
     const { feed, version, changed, hosts, gateway, thumbprint, front = { trusted: [] } } = reply;
@@ -140,6 +136,11 @@ export class ProxyHook implements TaskHook {
     this.#sites = new Map(sites.map((site) => [site.host, site]));
     await this.#apply({ sites: this.#withRemoved(sites), front, gateway, thumbprint });
     await pause(clock, pollMs.pause + sites.length * pollMs.pausePerSite, scope);
+  }
+
+  async #expireRemoved(config: ProxyConfig): Promise<void> {
+    const sites = this.#withRemoved(config.sites.filter(({ host }) => this.#sites.has(host)));
+    if (!sameData(sites, config.sites)) await this.#apply({ ...config, sites });
   }
 
   #withRemoved(sites: readonly Site[]): readonly Site[] {

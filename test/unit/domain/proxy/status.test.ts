@@ -59,6 +59,13 @@ test('a wrong certificate is an error of the site, but no dead route', () => {
   ]);
 });
 
+test('the routes after a failed one are not ok', () => {
+  const world = site();
+  world.request('web', { Labels: http({ host, 'a.path': '/a', 'b.path': '/b' }) });
+  check(world, { error: 'cannot connect', path: '/a' });
+  expect(domainOf(world)?.Routes.map(({ Status }) => Status)).toEqual(['ok', 'error', 'unchecked']);
+});
+
 test('a service without replicas is neither ok nor a problem', () => {
   const world = site();
   world.request('web', replicas(0));

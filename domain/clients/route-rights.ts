@@ -1,0 +1,82 @@
+/** A client that is limited to some services stays off the domains of others. */
+import { Fault } from '../errors.ts';
+import type { Client } from '../model/client.ts';
+import { orderFor } from '../proxy/certificates.ts';
+import type { Claim, Route } from '../proxy/routes.ts';
+import type { View } from '../store/view.ts';
+import { mayRouteTo } from './rights.ts';
+
+/**
+ * Throws `PermissionDenied`. The service keeps the routes and certificates that it had.
+ * @param sender of the command; only `client NAME` is limited
+ */
+export function checkRouteRights(
+  view: View,
+  sender: string | undefined,
+  { own, old }: Readonly<Record<'own' | 'old', readonly Claim[]>>,
+  all: ReadonlyMap<string, readonly Route[]>,
+): void {
+  const name = /^client (.+)/.exec(sender?.toLowerCase() ?? '')?.[1];
+  const [client] = view.where('client', 'name', name ?? '');
+  if (client === undefined) return;
+  for (const claim of own) {
+    const had = old.find(({ key }) => key === claim.key);
+    checkClaim(client, claim, had, all.get(claim.host) ?? []);
+  }
+  for (const id of new Set(own.map(({ secretId }) => secretId)))
+    if (id && !old.some(({ secretId }) => secretId === id)) checkOverlap(view, client, id, all);
+}
+
+/** A path belongs to the route that gets its requests now, and a domain to the route with the shortest path. */
+function checkClaim(
+  client: Client,
+  { host, path, secretId }: Claim,
+  had: Claim | undefined,
+  routes: readonly Route[],
+): void {
+  const byLength = routes
+    .filter(({ takenBy }) => takenBy === undefined)
+    .toSorted((a, b) => a.path.length - b.path.length);
+  const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
+  const concerned = [
+    ...(had ? [] : covering ? [covering] : byLength),
+    ...(secretId === undefined || secretId === had?.secretId ? [] : byLength.slice(0, 1)),
+  ];
+  if (concerned.every(({ service }) => mayRouteTo(client, service.spec))) return;
+  throw denied(client, had ? `change the certificate of ${host}` : `claim ${host}${path}`);
+}
+
+/** Traefik may serve a certificate for every hostname in it. Wildcards yield to a domain's own certificate. */
+function checkOverlap(
+  view: View,
+  client: Client,
+  secretId: string,
+  all: ReadonlyMap<string, readonly Route[]>,
+): void {
+  const pem = atob(view.get('secret', secretId)?.spec.Data ?? '');
+  const body = /-----BEGIN CERTIFICATE-----([^-]+)/g;
+  // in DER, each name follows its length
+  const der = Array.from(pem.matchAll(body), ([, text = '']) => decoded(text))
+    .join()
+    .toLowerCase();
+  for (const [host, routes] of all) {
+    const isNamed = der.includes(String.fromCharCode(host.length).toLowerCase() + host);
+    if (!isNamed || orderFor(view, host, routes)?.source === secretId) continue;
+    if (!routes.every(({ service }) => mayRouteTo(client, service.spec)))
+      throw denied(client, `use a certificate that also names ${host}`);
+  }
+}
+
+function decoded(base64: string): string {
+  try {
+    return atob(base64);
+  } catch {
+    return '';
+  }
+}
+
+const denied = ({ spec }: Client, action: string): Fault =>
+  new Fault(
+    'PermissionDenied',
+    `client ${spec.Name} may not ${action}: another service has that domain`,
+  );
