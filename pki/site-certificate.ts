@@ -26,6 +26,9 @@ export function readSiteCertificate(host: string, pem: string, now: number): Ord
     return {
       certificate: {
         chainPem,
+        names:
+          `${leaf.subjectAltName}, ${leaf.subject}`.toLowerCase().match(/(?<=dns:|cn=)[\w*.-]+/g) ??
+          [],
         keyPem: privateKeyToPem(key),
         notBefore,
         notAfter,

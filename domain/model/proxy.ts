@@ -35,6 +35,8 @@ export interface AcmeAccount {
 export interface SiteCertificate {
   readonly chainPem: string;
   readonly keyPem: string;
+  /** Its hostnames and wildcards. Earlier versions did not record them. */
+  readonly names?: readonly string[];
   /** Unix time, ms. */
   readonly notBefore: number;
   readonly notAfter: number;

@@ -1,5 +1,6 @@
 /** What the leader tells the proxies. */
 import { takesClients } from '../assign/node-state.ts';
+import { entryIn } from '../maps.ts';
 import type { Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
@@ -30,21 +31,36 @@ function siteRouteOf(view: View, route: Route, ofSite: readonly Route[]): SiteRo
     : open;
 }
 
-export function siteOf(view: View, host: string, claims: readonly Route[]): Site {
-  const { certificate } = view.get('domain', host) ?? {};
-  const routes = claims
-    .filter(({ takenBy }) => takenBy === undefined)
-    .map((route) => siteRouteOf(view, route, claims));
-  return {
-    host,
-    ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),
-    routes,
-    digest: textDigest(JSON.stringify([certificate?.source, certificate?.notAfter, routes])),
-  };
+/** For each name, the sources of the served certificates that have it. */
+function sourcesByName(view: View, hosts: Iterable<string>): ReadonlyMap<string, Set<string>> {
+  const all = new Map<string, Set<string>>();
+  for (const host of hosts) {
+    const { names = [], source = '' } = view.get('domain', host)?.certificate ?? {};
+    for (const name of names) entryIn(all, name, () => new Set()).add(source);
+  }
+  return all;
 }
 
-export const sitesOf = (view: View): readonly Site[] =>
-  Array.from(routesOf(view), ([host, routes]) => siteOf(view, host, routes));
+export function sitesOf(view: View, all = routesOf(view)): readonly Site[] {
+  const sources = sourcesByName(view, all.keys());
+  return Array.from(all, ([host, claims]) => {
+    const { certificate } = view.get('domain', host) ?? {};
+    const routes = claims
+      .filter(({ takenBy }) => takenBy === undefined)
+      .map((route) => siteRouteOf(view, route, claims));
+    // the proxy may serve any certificate that names the host, so a new one needs a new check
+    const candidates = [host, host.replace(/^[^.]+/, '*')]
+      .flatMap((name) => [...(sources.get(name) ?? [])])
+      .sort();
+    const checked = [certificate?.source, certificate?.notAfter, candidates, routes];
+    return {
+      host,
+      ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),
+      routes,
+      digest: textDigest(JSON.stringify(checked)),
+    };
+  });
+}
 
 /** Whether a change can affect `sitesOf`, or the settings of all sites. */
 export function affectsSites({ kind, before, after }: Applied): boolean {

@@ -1,5 +1,6 @@
 /** The one status of a site, for all commands, the dashboard and alerts. */
 import { copiesLevel, levelOf } from '../format/levels.ts';
+import { compareText } from '../ids.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { ApiDomain, SiteCheck } from '../model/proxy.ts';
@@ -15,7 +16,7 @@ import { servingProxies } from './checks.ts';
 import { expectedPorts, isListening, listeningText, portOf } from './ports.ts';
 import { type Route, routesOf } from './routes.ts';
 import { proxyServiceOf } from './service.ts';
-import { isGuarded, siteOf } from './sites.ts';
+import { isGuarded, sitesOf } from './sites.ts';
 import { usersOf } from './users.ts';
 
 export const proxyDisabled =
@@ -56,9 +57,11 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
     return { taskId: id, nodeName: nodeNameOf(node, 'hostname'), isOld: level < copiesLevel };
   });
   const front = frontState(view, proxies, now);
-  return Array.from(routesOf(view), ([host, routes]) => {
+  const all = routesOf(view);
+  const sites = sitesOf(view, all).toSorted((a, b) => compareText(a.host, b.host));
+  return sites.map(({ host, digest }) => {
+    const routes = all.get(host) ?? [];
     const { certificate, checks } = view.get('domain', host) ?? {};
-    const { digest } = siteOf(view, host, routes);
     const seen = proxies.map((proxy) => {
       const check = checks?.[proxy.taskId];
       return { ...proxy, check: check?.digest === digest ? check : undefined };
@@ -97,7 +100,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       RetryAt: retryAt === undefined ? undefined : new Date(retryAt).toISOString(),
       Pending: status === 'pending' || undefined,
     });
-  }).sort((a, b) => (a.ID < b.ID ? -1 : 1));
+  });
 }
 
 const secretNameIn = (routes: readonly Route[]): string | undefined =>

@@ -20,7 +20,11 @@ test('a user’s certificate is validated, and only its PEM blocks are kept', as
     '\r\n',
   );
   expect(read(saved)).toMatchObject({
-    certificate: { chainPem: own.cert + other.cert, keyPem: own.key },
+    certificate: {
+      chainPem: own.cert + other.cert,
+      keyPem: own.key,
+      names: ['*.example.org', 'own'],
+    },
   });
   expect([
     read(own.cert),

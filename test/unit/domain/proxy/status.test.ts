@@ -59,6 +59,20 @@ test('a wrong certificate is an error of the site, but no dead route', () => {
   ]);
 });
 
+test.each([
+  [host, 'pending'],
+  ['*.example', 'pending'],
+  ['c.example', 'ok'],
+])('after another domain gets a certificate for %s, the site is %s', (name, status) => {
+  const world = site();
+  check(world);
+  publish(world, 'other', { host: 'b.example' });
+  const names = ['b.example', name];
+  const certificate = { source: 's', chainPem: '', keyPem: '', notBefore: 0, notAfter: 1, names };
+  world.apply([{ op: 'put', kind: 'domain', object: { id: 'b.example', certificate } }]);
+  expect(domainOf(world)?.Status).toBe(status);
+});
+
 test('the routes after a failed one are not ok', () => {
   const world = site();
   world.request('web', { Labels: http({ host, 'a.path': '/a', 'b.path': '/b' }) });
