@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
+import { errorText } from '../domain/errors.ts';
 import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 import { failureOf, startProcess } from '../lib/process.ts';
 import { firstToEnd } from '../lib/scopes.ts';
@@ -64,7 +65,9 @@ export function dialerIn(
   const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
   const child = startProcess([...node, ...nameservers], { scope, stdio: [...stdio] });
-  const ended = child.ended.then((exit) => Promise.reject(new DialerError(failureOf(exit))));
+  const ended = child.ended
+    .then(failureOf, errorText)
+    .then((why) => Promise.reject(new DialerError(why)));
   const answers: ((socket: Socket | undefined, error?: string) => void)[] = [];
   const sockets: Socket[] = [];
   child.on('message', ({ id, error }: { id: number; error?: string }, socket?: Socket) => {
@@ -75,7 +78,8 @@ export function dialerIn(
   ended.catch(() => sockets.forEach((socket) => socket.destroy()));
   return (to, timeout) =>
     new Promise((resolve, reject) => {
-      child.send({ ...to, timeout, id: answers.length });
+      // its exit explains a broken channel
+      child.send({ ...to, timeout, id: answers.length }, () => undefined);
       answers.push((socket, error) => (socket ? resolve(socket) : reject(new Error(error))));
       ended.catch(reject);
     });

@@ -1,3 +1,4 @@
+import { readFile, statfs } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { type ApiContainer, filtered, type ApiNetwork } from '../domain/model/docker-api.ts';
@@ -86,12 +87,24 @@ export async function taskSandbox(
   const path = `/containers/${container.Id}/json`;
   const found = await get<InspectedContainer>(socketPath, path, signal);
   const mount = found.Mounts.find(({ Destination }) => Destination === '/etc/resolv.conf');
-  const { SandboxKey: namespace } = found.NetworkSettings;
   const exposed = Object.keys(found.Config.ExposedPorts ?? {}).flatMap(
     (port) => Number(/^(\d+)(\/tcp)?$/.exec(port)?.[1]) || [],
   );
   const resolvConf = mount?.Source ?? found.ResolvConfPath;
-  return namespace === '' ? undefined : { namespace, resolvConf, exposed };
+  if (found.NetworkSettings.SandboxKey === '') return undefined;
+  return { namespace: await namespaceOf(found), resolvConf, exposed };
+}
+
+const namespaceFileSystem = 0x6e_73_66_73;
+
+/** The engine's mounts do not reach the daemon's unit if the root is not a shared mount, as in system containers. */
+async function namespaceOf({ Id, State, NetworkSettings }: InspectedContainer): Promise<string> {
+  const { SandboxKey: file } = NetworkSettings;
+  const mounted = await statfs(file).catch(() => undefined);
+  if (mounted?.type === namespaceFileSystem) return file;
+  // the daemon may see other process IDs than the engine
+  const groups = await readFile(`/proc/${State.Pid}/cgroup`, 'utf8').catch(() => '');
+  return groups.includes(Id) ? `/proc/${State.Pid}/ns/net` : file;
 }
 
 function get<T>(socketPath: string, path: string, signal: AbortSignal): Promise<T> {

@@ -16,10 +16,10 @@ export const runIn = (namespace: string, command: readonly string[], input?: str
   run(['nsenter', `--net=${namespace}`, '--', ...command], input);
 
 const rulesText = (forwards: readonly string[]): string => `
-table ip natswarm
-flush table ip natswarm
-table ip natswarm {
-  chain listeners {
+table ip listeners
+flush table ip listeners
+table ip listeners {
+  chain forwards {
     type nat hook prerouting priority dstnat; policy accept;
     ${forwards.join('\n    ')}
   }
@@ -43,7 +43,9 @@ export class SocketReader {
   async read(): Promise<TaskSockets | undefined> {
     const find = () => taskSandbox(this.#engineSocket, this.#task.id);
     try {
-      const sandbox = (this.#sandbox ??= await find());
+      const sandbox = this.#sandbox ?? (await find());
+      // a process ID may be reused
+      if (!sandbox?.namespace.startsWith('/proc/')) this.#sandbox = sandbox;
       return sandbox && (await this.#readIn(sandbox));
     } catch (error) {
       if ((await find()) === undefined) return undefined;

@@ -3,7 +3,7 @@
 import type { RequestOptions } from 'node:https';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Host } from '../support/hosts.ts';
-import { resultsAtRate } from '../support/https.ts';
+import { resultsAtRate, withHeaders } from '../support/https.ts';
 import { patient } from '../support/patience.ts';
 import {
   browserAt,
@@ -11,7 +11,6 @@ import {
   importApps,
   postJson,
   realApp,
-  withHeaders,
 } from '../support/real-apps.ts';
 import { SiteSwarm } from '../support/sites.ts';
 import { mustRun } from '../support/volumes.ts';

@@ -126,7 +126,7 @@ test('after each change of a route, the status says what a request gets', async 
     expect([change, Status === 'ok']).toEqual([change, isServed]);
     seen.add(Status);
   }
-  expect([...seen].sort()).toEqual(['error', 'ok', 'stopped']);
+  expect(seen).toEqual(new Set(['error', 'ok', 'stopped']));
   await manager.mustDocker('stack', 'rm', 'mix');
 }, 300_000);
 

@@ -47,7 +47,7 @@ test('a user’s certificate is validated, and only its PEM blocks are kept', as
 
 test.each([
   ['pki-adapters-acme', 'newNonce'],
-  ['daemon-proxy-host', 'serversTransports'],
+  ['daemon-proxy-proxy-host', 'serversTransports'],
 ])('the daemon loads %s only on demand', (part, word) => {
   const has = (name: string): boolean =>
     readFileSync(join(projectRoot, `dist/cmd/part-${name}.js`), 'utf8').includes(word);

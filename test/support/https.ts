@@ -65,6 +65,11 @@ export function through(ip: string, url: string, rootFile: string): RequestOptio
   };
 }
 
+export const withHeaders = (
+  target: RequestOptions,
+  headers: Record<string, string>,
+): RequestOptions => ({ ...target, headers: Object.assign({}, target.headers, headers) });
+
 /** Resolves with the status and the body, or with the error's text. */
 export const visit = (options: RequestOptions, limitMs = 20_000): Promise<string> =>
   new Promise<IncomingMessage>((resolve, reject) => {

@@ -9,6 +9,7 @@ import { type Browser, chromium } from 'playwright-core';
 import { BASH, SLEEP } from './engine.ts';
 import type { Host } from './hosts.ts';
 import { must } from './hosts/processes.ts';
+import { withHeaders } from './https.ts';
 import { projectRoot } from './project-files.ts';
 
 const tools = dirname(process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin');
@@ -66,11 +67,6 @@ export const realApp = (name: keyof typeof apps, site: string, ...volumes: strin
   ],
   deploy: { placement: { constraints: ['node.role==worker'] } },
 });
-
-export const withHeaders = (
-  target: RequestOptions,
-  headers: Record<string, string>,
-): RequestOptions => ({ ...target, headers: { ...target.headers, ...headers } });
 
 /** Resolves with the status and the body. */
 export async function postJson(target: RequestOptions, body: object): Promise<string> {

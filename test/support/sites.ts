@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { SLEEP, until } from './engine.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
-import { loadTraefik, through, TRAEFIK } from './https.ts';
+import { loadTraefik, through, TRAEFIK, withHeaders } from './https.ts';
 import { Pebble } from './pebble.ts';
 import { projectRoot } from './project-files.ts';
 import { join as joinSwarm, swarmOfManagers } from './swarm-hosts.ts';
@@ -110,9 +110,7 @@ export class SiteSwarm {
   async get(site: string, path = '/', headers: Record<string, string> = {}): Promise<Visit> {
     const target = this.at(site, path);
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request({ ...target, headers: { ...target.headers, ...headers } }, resolve)
-        .on('error', reject)
-        .end();
+      request(withHeaders(target, headers), resolve).on('error', reject).end();
     });
     const text = String(await buffer(response));
     return { status: response.statusCode, headers: response.headers, text };
