@@ -31,6 +31,7 @@ const checksReport = v.object({
       host: shortText(253),
       digest: count,
       error: v.exactOptional(cutLine(250)),
+      isUnknown: v.exactOptional(v.boolean()),
       path: v.exactOptional(shortText(200)),
     }),
     limits.siteChecksPerMessage,

@@ -49,7 +49,16 @@ export async function checkProxy(
       return untilDone(scope, (own) =>
         Promise.race([ports.changes.next(own), pause(clock, waitMs, own)]),
       );
-    const results = await host.check(taskId, sites, scope);
+    const results = await host.check(taskId, sites, scope).catch((cause: unknown) => {
+      const error = `cannot be checked: ${shortErrorText(cause).slice(0, 200)}`;
+      return sites.map(({ host: name, digest = 0 }) => ({
+        host: name,
+        digest,
+        error,
+        isUnknown: true,
+      }));
+    });
+    if (scope.aborted) return;
     if (await isTaken(ports, taskId, schedule.confirmed(results)))
       schedule.done(results, clock.now());
     else await pause(clock, pauseMs.failure, scope);

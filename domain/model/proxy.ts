@@ -62,6 +62,8 @@ export interface SiteCheck {
   /** Of the site that was checked. */
   readonly digest: number;
   readonly error?: string;
+  /** The error is that the check could not run. */
+  readonly isUnknown?: boolean;
   /** The route that the error is about; absent if it concerns the whole site. */
   readonly path?: string;
 }

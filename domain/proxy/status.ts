@@ -144,6 +144,7 @@ function observedState(
     return { status: 'unchecked', reason: `${nodeName} or a manager is too old to check it` };
   if (check === undefined) return pending(`${proxy} has not checked it yet`);
   if (check.error === undefined) return ok;
+  if (check.isUnknown) return { status: 'unchecked', reason: `${proxy} ${check.error}` };
   if (check.path === undefined || check.path === route.path)
     return failing(`${proxy} ${check.error}`);
   // a check ends at its first fault

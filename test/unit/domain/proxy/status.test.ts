@@ -73,6 +73,12 @@ test.each([
   expect(domainOf(world)?.Status).toBe(status);
 });
 
+test('a check that could not run is neither ok nor an error', () => {
+  const world = site();
+  check(world, { error: 'cannot be checked', isUnknown: true });
+  expect([domainOf(world)?.Status, domainOf(world)?.Error]).toEqual(['unchecked', undefined]);
+});
+
 test('the routes after a failed one are not ok', () => {
   const world = site();
   world.request('web', { Labels: http({ host, 'a.path': '/a', 'b.path': '/b' }) });
