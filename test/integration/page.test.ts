@@ -35,10 +35,10 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
-  test('each domain’s expiry and last error, as text', async () => {
+  test('each domain’s status, expiry and last error, as text', async () => {
     const page = await opened('small');
     expect(await textOf(page, '.domains')).toMatch(
-      /shop.example.org .* valid until 2027-03-01 .* none yet .*404: <h1>Not Found<\/h1>/,
+      /shop.example.org .* ok certificate valid until 2027-03-01 .* error no certificate yet .*404: <h1>Not Found<\/h1>/,
     );
     await page.close();
   });

@@ -130,6 +130,7 @@ export function healthy(): Draft {
   const site = (ID: string, Service: string, Port: number): ApiDomain => ({
     ID,
     Routes: [{ Path: '/', Service, Port }],
+    Status: 'ok',
     ExpiresAt: new Date(noon + 64 * DAY).toISOString(),
   });
   const volume = (ID: string, user: string, Size: number): LocalVolume => {
