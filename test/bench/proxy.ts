@@ -12,7 +12,8 @@ import { mustRun } from '../support/volumes.ts';
 import { median } from './statistics.ts';
 import { cpuMs } from './swarm/cluster.ts';
 
-const rounds = 7;
+/** Many short rounds in changing order, because a machine's speed drifts. */
+const rounds = 31;
 const routes = 1_000;
 
 /**
@@ -47,18 +48,25 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     await startByHand(host);
     for (const port of [443, 8_443]) await untilStatus({ ...siteAt(host, 'shop'), port }, 200);
     const ratios: number[] = [];
-    for (const _ of range(0, rounds)) {
-      const [own, byHand] = [await requestsPerS(host, 443), await requestsPerS(host, 8_443)];
+    for (const round of range(0, rounds)) {
+      const rates = new Map<number, number>();
+      for (const port of round % 2 ? [443, 8_443] : [8_443, 443])
+        rates.set(port, await requestsPerS(host, port));
+      const [own = 0, byHand = 0] = [rates.get(443), rates.get(8_443)];
       progress(`${own} requests/s, by hand ${byHand}`);
       ratios.push(own / byHand);
     }
+    const throughput = {
+      throughputRatio: median(ratios),
+      lowestRatio: Math.min(...ratios),
+      highestRatio: Math.max(...ratios),
+    };
+    if (process.env['PROXY_STEPS'] === 'throughput') return throughput;
     const idleOne = await idlePercent(host, 30_000);
     progress(`creating ${routes} routes`);
     const changes = await changeTimes(host);
     return {
-      throughputRatio: median(ratios),
-      lowestRatio: Math.min(...ratios),
-      highestRatio: Math.max(...ratios),
+      ...throughput,
       changeMs: median(changes),
       slowestChangeMs: Math.max(...changes),
       idleOnePercent: idleOne,
@@ -125,7 +133,7 @@ async function requestsPerS({ ip }: Host, port: number): Promise<number> {
     'wrk',
     '-t1',
     '-c32',
-    '-d4s',
+    '-d2s',
     '-H',
     'Host: shop.example.org',
     `https://${ip}:${port}/`,
