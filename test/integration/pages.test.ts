@@ -153,7 +153,7 @@ async function refusesTheOthers(): Promise<void> {
 test('commands of the pages do what they are printed for, or are refused as they say', async () => {
   await writeFile(join(dir, 'FILE'), 'secret');
   await writeFile(join(dir, 'stack.yml'), 'services: { web: { image: "web:1" } }');
-  await writeFile(join(dir, 'site.yml'), programs('docs/https.md', 'yaml').join(''));
+  await writeFile(join(dir, 'site.yml'), programs('docs/https.md', 'yaml').at(-1) ?? '');
   await inside(
     'docker secret create password FILE; ip link add eth0 type bridge; ip link set eth0 up',
   );
