@@ -26,6 +26,7 @@ beforeAll(async () => {
     const body = url.startsWith('/containers/json')
       ? [{ Id: 'c1', NetworkSettings: { Networks: networksOf(url) } }]
       : {
+          Config: {},
           Mounts: [],
           ResolvConfPath: resolvConf,
           NetworkSettings: { SandboxKey: '/proc/self/ns/net' },
