@@ -1,9 +1,8 @@
 /** Routes name secrets in labels, where Docker Compose does not look for them. */
+import type { Labels } from '../domain/model/spec.ts';
 import { httpLabels, withoutRouteName } from '../domain/spec/http-labels.ts';
 import { mapped } from './kept-fields.ts';
 import type { ComposeProject } from './stack-file.ts';
-
-type Labels = Readonly<Record<string, string>>;
 
 const namesSecret = (label: string): boolean =>
   [httpLabels.auth, httpLabels.certificate].some((one) => one === withoutRouteName(label));

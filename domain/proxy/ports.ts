@@ -11,6 +11,7 @@ import { compact } from '../spec/compact.ts';
 import { exposedIn, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { sidecarsOf } from '../volumes/claims.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
@@ -121,8 +122,7 @@ export function socketsChanged(
   const dead = routes.find((route) => !isListening(route, task));
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs
-  const hasSidecars =
-    [...view.where('service', 'owner', service.spec.Name.toLowerCase())].length > 0;
+  const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
   const mustWait = dead !== undefined && isInRollout && !hasSidecars;
   const err = mustWait && (sockets.isSettled ? '' : stillStarting) + listeningText(dead, task);
   const status = err && task.status.state === 'starting' ? { ...task.status, err } : task.status;

@@ -67,13 +67,12 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       return { ...proxy, check: check?.digest === digest ? check : undefined };
     });
     const shared = [front, certificateState(view, host, routes, now)];
-    const observed = (route: Route): readonly State[] =>
-      seen.map((proxy) => observedState(proxy, route, routes));
     const shown = routes.map((route) => {
       const own = routeState(view, host, route, now);
-      const unreached = observed(route).filter((_, i) => seen[i]?.check?.path === route.path);
+      const observed = seen.map((proxy) => observedState(proxy, route, routes));
+      const unreached = observed.filter((_, i) => seen[i]?.check?.path === route.path);
       const fault = worstOf([own, ...unreached]);
-      return { route, fault, whole: worstOf([fault, ...shared, ...observed(route)]) };
+      return { route, fault, whole: worstOf([fault, ...shared, ...observed]) };
     });
     const { status, reason, retryAt } = worstOf([
       ...shared.filter((one) => one.status === 'error'),

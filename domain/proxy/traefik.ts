@@ -8,7 +8,7 @@ export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,25
 export const versionRoute = { host: 'version.natswarm.invalid', header: 'x-version' } as const;
 
 /** Of one route in one proxy. */
-export const heldRequestsMax = 1_000;
+const heldRequestsMax = 1_000;
 
 /**
  * Traefik retries only requests that it has not sent. With the short timeouts it avoids a lost node before any leader has noticed.
