@@ -20,6 +20,8 @@ import { mayFinish } from '../domain/spec/compose-labels.ts';
 import { keepsAnonymous } from '../domain/spec/volume-labels.ts';
 import { taskStateRank } from '../domain/task-state.ts';
 import type { Queue } from '../lib/async.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+import { untilDone } from '../lib/scopes.ts';
 import { tracer } from '../lib/tracer.ts';
 import { exitError } from '../actors/agent/task-status.ts';
 import { removeContainer } from './engine-containers.ts';
@@ -63,6 +65,7 @@ export interface Shared {
 
 /** Exit code after SIGKILL, for a container that was removed by force. */
 const killedExitCode = 137;
+const healthPollMs = 2_000;
 
 /** One container, with few calls: it is inspected again only when the event stream reports a change. */
 export class DockerController implements Controller {
@@ -283,10 +286,11 @@ export class DockerController implements Controller {
     decide: (facts: Facts | undefined) => T | undefined,
   ): Promise<T> {
     const { events } = this.#shared;
-    for (;;) {
+    for (let isStale = false; ; ) {
       const seen = this.#seen;
-      const isValid = seen !== undefined && events.isUnchanged(seen.facts.id, seen.at);
-      const facts = isValid ? seen.facts : await this.#look(scope);
+      const isValid: boolean =
+        !isStale && seen !== undefined && events.isUnchanged(seen.facts.id, seen.at);
+      const facts: Facts | undefined = isValid && seen ? seen.facts : await this.#look(scope);
       const answer = decide(facts);
       if (answer !== undefined) return answer;
       if (facts?.isRunning === true && facts.health === 'unhealthy') {
@@ -294,7 +298,13 @@ export class DockerController implements Controller {
         await this.#stop(scope);
       }
       const { facts: last, at } = this.#seen ?? { facts: { id: '' }, at: 0 };
-      await events.changed(last.id, at, scope);
+      // after a pause, no event reports that it has really become unhealthy
+      isStale = facts?.isRunning === true && facts.health === 'unknown';
+      if (isStale)
+        await untilDone(scope, (own) =>
+          Promise.race([events.changed(last.id, at, own), pause(systemClock, healthPollMs, own)]),
+        );
+      else await events.changed(last.id, at, scope);
     }
   }
 

@@ -13,7 +13,7 @@ const reconnect = { firstMs: 50, maxMs: 2_000 } as const;
 const filters = JSON.stringify({
   type: ['container'],
   label: [swarmLabels.task],
-  event: ['die', 'oom', 'health_status', 'destroy'],
+  event: ['die', 'oom', 'health_status', 'unpause', 'destroy'],
 });
 
 interface Waiter {

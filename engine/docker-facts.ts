@@ -21,7 +21,7 @@ export interface Facts {
   readonly isStarted: boolean;
   readonly isRunning: boolean;
   /** Absent without a health check. */
-  readonly health?: 'starting' | 'healthy' | 'unhealthy';
+  readonly health?: 'starting' | 'healthy' | 'unhealthy' | 'unknown';
   readonly isOutOfMemory: boolean;
   readonly ports: readonly PortConfig[];
   /** Paths of the anonymous volumes that its slot keeps. */
@@ -32,7 +32,7 @@ const never = '0001-01-01T00:00:00Z';
 
 export function factsOf(info: ContainerInspectInfo, task: Task): Facts {
   const { State: state } = info;
-  const health = state.Health?.Status;
+  const health = healthOf(info);
   const volumes = (keepsAnonymous(task.serviceLabels) ? info.Mounts : []).flatMap(
     ({ Name, Destination }) => (Name === anonymousVolumeName(task, Destination) ? Destination : []),
   );
@@ -43,10 +43,20 @@ export function factsOf(info: ContainerInspectInfo, task: Task): Facts {
     exitCode: state.ExitCode,
     isStarted: state.StartedAt !== never && state.StartedAt !== '',
     isRunning: state.Running,
-    ...(health === 'starting' || health === 'healthy' || health === 'unhealthy' ? { health } : {}),
+    ...(health && { health }),
     isOutOfMemory: state.OOMKilled,
     ports: boundPorts(info.NetworkSettings.Ports, hostPorts(task.endpoint)),
   };
+}
+
+const retriesDefault = 3;
+
+/** The engine calls a container unhealthy from a pause until its next successful check, although no check has failed. */
+function healthOf({ State, Config }: ContainerInspectInfo): Facts['health'] {
+  const { Status, FailingStreak = 0 } = State.Health ?? {};
+  if (Status === 'starting' || Status === 'healthy') return Status;
+  if (Status !== 'unhealthy') return undefined;
+  return FailingStreak < (Config.Healthcheck?.Retries || retriesDefault) ? 'unknown' : Status;
 }
 
 type EnginePorts = Readonly<Record<string, readonly { readonly HostPort: string }[] | null>>;
