@@ -66,7 +66,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   },
   {
     level: copiesLevel,
-    adds: 'missing and staged copies of local volumes, backup histories, labels for engine options, and options and checks of HTTPS routes',
+    adds: 'missing and staged copies of local volumes, backup histories, labels for engine options, options and checks of HTTPS routes, and recovery with paused and verified backups',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

@@ -1,7 +1,7 @@
 import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../model/spec.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { volumesSavedBy } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { kindRow, listIn } from './kind.ts';
@@ -22,8 +22,8 @@ export const serviceKind = kindRow<Service>()({
       ).flatMap(({ Target }) => Target ?? []),
     /** Sidecars, by the name of their owner. */
     owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
-    /** Backup jobs, by their volume. */
-    backup: ({ spec }) => backupPlanOf(spec.TaskTemplate)?.volume,
+    /** Backup jobs, by their volumes. */
+    backup: ({ spec }) => volumesSavedBy(spec.TaskTemplate),
     routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },

@@ -18,3 +18,15 @@ export function hasTransferEnded(
     throw new Error(`volume ${ID} is unchanged: ${LastTransfer.Error}`);
   return true;
 }
+
+/** The result of a verification that has passed; undefined while it runs. Throws if it has failed or was cancelled. */
+export function passedVerification(
+  { ID, Verification, LastVerification: last }: LocalVolume,
+  id: string,
+): LocalVolume['LastVerification'] {
+  if (Verification?.ID === id) return undefined;
+  if (last?.ID !== id) throw new Error(`the verification of volume ${ID} was cancelled`);
+  if (last.Error !== undefined)
+    throw new Error(`the backup of volume ${ID} has failed its test: ${last.Error}`);
+  return last;
+}

@@ -319,6 +319,10 @@ export interface BackupTerms {
   readonly mayBranch: boolean;
   /** The identity of the present data. The two permissions apply to no other. */
   readonly dataId?: string;
+  /** The last snapshot that has passed a verification. Retention keeps it. */
+  readonly verified?: string;
+  /** A verification is about to read the repository, so nothing is removed from it. */
+  readonly skipsRetention?: true;
 }
 
 export interface Task extends Stored {
@@ -363,6 +367,10 @@ export interface Task extends Stored {
   }[];
   /** For a backup: what the swarm knows about earlier ones. Leaders of earlier versions do not set it. */
   readonly backup?: BackupTerms;
+  /** The same for its further volumes, by their names. */
+  readonly otherBackups?: Readonly<Record<string, BackupTerms>>;
+  /** In assignments only: the swarm is a drill, so containers get no outbound access. */
+  readonly isDrill?: true;
   /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */
   readonly registryAuth?: string;
   readonly proxyRole?: 'proxy' | 'backend';

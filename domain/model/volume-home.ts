@@ -30,6 +30,37 @@ export interface VolumeHome extends Stored {
     readonly repository?: string | undefined;
     readonly warning?: string | undefined;
   };
+  /** Its label excluded it from recovery. That outlasts the service which had the label. */
+  readonly isExcluded?: true | undefined;
+  readonly verification?: Verification | undefined;
+}
+
+/** The tests of a volume's backups. */
+export interface Verification {
+  /** The one that waits or runs. */
+  readonly request?: VerifyRequest | undefined;
+  readonly last?: VerifyResult;
+  /** The ID of the last snapshot that has passed. */
+  readonly passed?: string | undefined;
+}
+
+export interface VerifyRequest {
+  readonly id: string;
+  /** In place of the volume's label. */
+  readonly check?: string | undefined;
+  readonly nodeId?: string | undefined;
+  /** The job that runs it, once a node and a snapshot are chosen. */
+  readonly jobId?: string | undefined;
+}
+
+export interface VerifyResult {
+  readonly id: string;
+  readonly at: number;
+  /** `restore`: the files were restored. `check`: the service also started on them, and passed the check command. */
+  readonly level?: 'restore' | 'check' | undefined;
+  readonly snapshot?: string | undefined;
+  readonly hostname?: string | undefined;
+  readonly error?: string | undefined;
 }
 
 /**
@@ -68,6 +99,8 @@ export interface VolumeCopy {
   readonly dataId?: string | undefined;
   /** A user has restored or imported this data, so it may begin a backup history beside others. */
   readonly isChosen?: true | undefined;
+  /** Its node was lost with the whole swarm. Its users wait under any policy, until it is restored or released. */
+  readonly isLost?: true | undefined;
   /** The slots that belong here, as `service.slot`. */
   readonly users: readonly string[];
   /** When it was known to exist, ms; absent until a task has started on it. */

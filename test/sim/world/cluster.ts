@@ -331,6 +331,7 @@ function changeText({ kind, id, before, after }: Applied): string {
       return `volume ${id} ${after.transfer?.step ?? ''} ${after.copies.map(({ nodeId, state }) => `${short(nodeId)} ${state}`).join()}`;
     case 'domain':
     case 'proxy':
+    case 'recovery':
     case 'registry':
     case 'actor':
     case 'cluster':
