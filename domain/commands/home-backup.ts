@@ -1,17 +1,23 @@
 import { daemonFault } from '../errors.ts';
 import { copiesLevel } from '../format/levels.ts';
-import type { ServiceSpec } from '../model/spec.ts';
-import { backupLabels, backupPlanOf } from '../spec/backup-labels.ts';
+import type { Service } from '../model/objects.ts';
+import { isManagedJob, isRecoveryOn, recoveryOf } from '../model/recovery.ts';
+import type { Mount, ServiceSpec } from '../model/spec.ts';
+import type { FieldsOf } from '../read-fields.ts';
+import { requireNoDrill } from '../recovery/drill.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
-import type { Context, View } from '../store/view.ts';
-import { backupJobOf, repositorySecret } from '../volumes/backup.ts';
-import { putHome } from '../volumes/copies.ts';
-import type { FieldsOf } from '../read-fields.ts';
+import type { View } from '../store/view.ts';
+import { listed } from '../troubles/trouble.ts';
+import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
+import { backupJobsOf, ownJobOf } from '../volumes/backup.ts';
+import { copyOn, homesOf, putHome } from '../volumes/copies.ts';
+import { volumeUses, writtenTogether } from '../volumes/mounts.ts';
 import { type Command, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';
-import { requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
-import { serviceCreate, serviceUpdate } from './service.ts';
+import { refuse, requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
+import { serviceCreate, serviceUpdate, withSpec } from './service.ts';
 
 const backupFields = {
   id: field.id,
@@ -21,15 +27,24 @@ const backupFields = {
 type Body = FieldsOf<typeof backupFields>;
 
 /**
- * Returns `{id}` of the job. Creates or changes the
- * volume's backup job; absent settings stay. Without `schedule`, it also runs the job now.
+ * Returns `{id}` of the job. Creates or changes the volume's own backup job; absent settings stay. Without `schedule`, it also runs the
+ * job now. Without any setting, it runs the job that recovery manages, unless the volume has its own.
  */
 export const homeBackup: Command = command('home.backup', backupFields, (view, ctx, body) => {
-  const { nodeId } = requireLiveCopy(view, body.id);
-  if (body.maxDowntime) requireStorageNode(view, nodeId, copiesLevel);
-  const history = body.newHistory ? [newHistory(view, body.id, ctx.now)] : [];
-  const job = backupJobOf(view, body.id);
-  const spec = withSettings(view, job?.spec ?? newJob(view, body.id, ctx), body);
+  requireNoDrill(view);
+  const { id: volume, newHistory: isNewHistory, ...settings } = body;
+  const { nodeId } = requireLiveCopy(view, volume);
+  const history = isNewHistory ? [newHistory(view, volume, ctx.now)] : [];
+  const job = ownJobOf(view, volume);
+  const managed = backupJobsOf(view, volume).find(isManagedJob);
+  if (managed && !job && !Object.values(settings).some(Boolean)) {
+    const run = withSpec(managed, forced(managed.spec), ctx.now);
+    return { changes: [...history, run], result: { id: managed.id } };
+  }
+  const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
+  const spec = withSettings(view, base, body, job);
+  if (body.maxDowntime || backupPlanOf(spec.TaskTemplate)?.method === 'pause')
+    requireStorageNode(view, nodeId, copiesLevel);
   if (job !== undefined) {
     const { changes } = serviceUpdate.decide(view, ctx, {
       id: job.id,
@@ -74,54 +89,37 @@ function newHistory(view: View, volume: string, now: number): Change {
   return putHome({ ...requireHome(view, volume), newHistoryAt: now });
 }
 
-function newJob(view: View, volume: string, ctx: Context): ServiceSpec {
-  const name = `${volume.replaceAll('.', '-').slice(0, 48)}-backup`;
-  return {
-    Name: view.serviceByName(name) ? `${name}-${ctx.newId().slice(0, 6)}` : name,
-    Labels: { [scheduleLabel]: never },
-    Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
-    TaskTemplate: {
-      // shown in lists, and never pulled
-      ContainerSpec: {
-        Image: 'natswarm.invalid/backup',
-        Mounts: [{ Type: 'volume', Source: volume, Target: '/volume', ReadOnly: true }],
-      },
-      RestartPolicy: { Condition: 'on-failure', MaxAttempts: 2, Delay: 60e9 },
-      ForceUpdate: 0,
-    },
-  };
-}
-
-function withSettings(view: View, spec: ServiceSpec, body: Body): ServiceSpec {
-  const { TaskTemplate: task } = spec;
-  const before = backupPlanOf(task);
-  const { schedule, command: dump, method } = body;
-  const secretName = body.secret || before?.secret;
-  if (!secretName || !(method || before))
+function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service): ServiceSpec {
+  const before = backupPlanOf(spec.TaskTemplate);
+  const ofRecovery = isRecoveryOn(view) ? recoveryOf(view)?.settings.secret : undefined;
+  const secret = body.secret || before?.secret || ofRecovery;
+  if (!secret)
     throw daemonFault(
       'InvalidArgument',
-      'the first backup of a volume needs a secret (--secret) and a method (--stop, --dump or --dump-tar)',
+      'the first backup of a volume needs a secret (--secret), or run "natswarm recovery enable"',
     );
-  const secret = repositorySecret(view, secretName);
-  const labels = Object.entries(backupLabels).flatMap(([name, label]) => {
-    const value = body[name as keyof typeof backupLabels];
-    return value ? [[label, value] as const] : [];
-  });
-  const ContainerSpec = {
-    ...task.ContainerSpec,
-    Labels: { ...task.ContainerSpec.Labels, ...Object.fromEntries(labels) },
-    Secrets: [
-      {
-        SecretID: secret.id,
-        SecretName: secret.name,
-        File: { Name: 'restic', UID: '0', GID: '0', Mode: 0o400 },
-      },
-    ],
-    ...((method || dump) && { Args: dump ? ['sh', '-c', dump] : [] }),
-  };
-  return {
-    ...spec,
-    Labels: { ...spec.Labels, ...(schedule && { [scheduleLabel]: schedule }) },
-    TaskTemplate: { ...task, ContainerSpec, ForceUpdate: task.ForceUpdate + (schedule ? 0 : 1) },
-  };
+  const method = body.method || (before ? '' : 'pause');
+  const mounts = mountsFor(view, body.id, (method || before?.method) === 'pause', job);
+  const next = withJobSettings(view, spec, { ...body, secret, method }, mounts);
+  return body.schedule ? next : forced(next);
+}
+
+/** A freeze also covers the other volumes that the same tasks write to, unless they have a job of their own. */
+function mountsFor(view: View, volume: string, isPause: boolean, job?: Service): readonly Mount[] {
+  const present = volumesSavedBy(job?.spec.TaskTemplate);
+  if (isPause) {
+    const { nodeId } = requireLiveCopy(view, volume);
+    const free = [...view.list('home')]
+      .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
+      .flatMap(({ id }) => (id === volume || (ownJobOf(view, id) ?? job) === job ? id : []));
+    const group = writtenTogether(free, volumeUses(view)).find((one) => one.includes(volume));
+    const kept = present.filter((name) => free.includes(name));
+    return [...new Set([...kept, volume, ...(group ?? [])])].map((name, i) => jobMount(name, i));
+  }
+  const others = present.filter((name) => name !== volume);
+  if (job && others.length > 0)
+    throw refuse(
+      `the job ${job.spec.Name} also backs up ${listed(others)} in the same freeze. To use another method, first run "docker service rm ${job.spec.Name}"`,
+    );
+  return job?.spec.TaskTemplate.ContainerSpec.Mounts ?? [jobMount(volume, 0)];
 }

@@ -1,5 +1,5 @@
 import { durationIn } from '../duration.ts';
-import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
+import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
 import { isVolumeName } from './volume-labels.ts';
@@ -13,65 +13,85 @@ export const backupLabels = {
   maxDowntime: 'natswarm.backup.max-downtime',
 } as const;
 
-/** `stop` copies the files while their users are stopped. The others store a command's output: a file, or a tar archive of the volume. */
-const methods = ['stop', 'dump', 'dump-tar'] as const;
+/**
+ * `pause` and `stop` copy the files while their users are frozen or stopped. The others store a command's output: a file, or a tar
+ * archive of the volume.
+ */
+export const backupMethods = ['pause', 'stop', 'dump', 'dump-tar'] as const;
+export type BackupMethod = (typeof backupMethods)[number];
+
+export const copiesFiles = (method: string | undefined): boolean =>
+  method === 'pause' || method === 'stop';
+
+export const defaultKeep = 'last=3,daily=7,weekly=4,monthly=6';
+export const keepForm = 'a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2';
+export const keepRulesIn = (text: string): readonly string[] => text.split(/\s*,\s*/);
+export const isKeepRule = (rule: string): boolean =>
+  /^(last|hourly|daily|weekly|monthly|yearly)=[1-9]\d{0,3}$/.test(rule);
 
 export interface BackupPlan {
+  /** The first of `volumes`. */
   readonly volume: string;
+  /** Several only for `pause`: they share one freeze. A label of its mount gives a volume its own retention. */
+  readonly volumes: readonly { readonly name: string; readonly keep: readonly string[] }[];
   readonly secret: string;
-  readonly method: (typeof methods)[number];
+  readonly method: BackupMethod;
   readonly command: readonly string[];
   /** The service in whose container the command runs; by default the only one with the volume. */
   readonly service: string | undefined;
   /** Such as `daily=7`. */
   readonly keep: readonly string[];
-  /** How long `stop` may keep the users stopped; 0 for no limit, undefined if it is invalid. */
+  /** How long the users may be frozen or stopped; 0 for no limit, undefined if it is invalid. */
   readonly maxDowntimeMs: number | undefined;
 }
 
 export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined {
   const { Labels: labels, Mounts, Secrets, Args: command = [] } = spec?.ContainerSpec ?? {};
-  const method = labels && methods.find((one) => one === labels[backupLabels.method]);
+  const method = labels && backupMethods.find((one) => one === labels[backupLabels.method]);
   if (labels === undefined || method === undefined) return undefined;
+  const keep = labelOf(labels, backupLabels.keep) ?? defaultKeep;
+  const keepOf = (own: Labels = {}) => keepRulesIn(labelOf(own, backupLabels.keep) ?? keep);
+  const limit = labelOf(labels, backupLabels.maxDowntime) ?? (method === 'pause' ? '30s' : '0s');
   return {
     volume: Mounts?.[0]?.Source ?? '',
+    volumes: (Mounts ?? []).map(({ Source: name = '', VolumeOptions }) => ({
+      name,
+      keep: keepOf(method === 'pause' ? VolumeOptions?.Labels : undefined),
+    })),
     secret: Secrets?.[0]?.SecretName ?? '',
     method,
     command,
     service: labelOf(labels, backupLabels.service),
-    keep: (labelOf(labels, backupLabels.keep) ?? 'last=3,daily=7,weekly=4,monthly=6').split(
-      /\s*,\s*/,
-    ),
-    maxDowntimeMs: durationIn(labelOf(labels, backupLabels.maxDowntime) ?? '0s'),
+    keep: keepRulesIn(keep),
+    maxDowntimeMs: durationIn(limit),
   };
 }
 
+/** The volumes that a backup job covers; none for other services. */
+export const volumesSavedBy = (spec: TaskSpec | undefined): readonly string[] =>
+  backupPlanOf(spec)?.volumes.map(({ name }) => name) ?? [];
+
 /** Returns whether the service is a backup. Throws for an invalid one. */
 export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean {
-  const { Labels: labels = {}, Mounts = [], Secrets = [] } = TaskTemplate.ContainerSpec;
+  const { Labels: labels = {}, Secrets = [] } = TaskTemplate.ContainerSpec;
   if (!Object.values(backupLabels).some((name) => Object.hasOwn(labels, name))) return false;
   const plan = backupPlanOf(TaskTemplate);
   if (plan === undefined)
-    throw invalid(`the method of a backup must be one of ${methods.join(', ')}`);
+    throw invalid(`the method of a backup must be one of ${backupMethods.join(', ')}`);
+  const names = volumesSavedBy(TaskTemplate);
   if (
     Mode.ReplicatedJob?.TotalCompletions !== 1 ||
-    Mounts.length !== 1 ||
+    names.length !== (plan.method === 'pause' ? new Set(names).size || 1 : 1) ||
     Secrets.length !== 1 ||
-    !isVolumeName(plan.volume)
+    !names.every(isVolumeName)
   )
     throw invalid(
       'a backup must be a replicated job with one task, one named volume and one secret',
     );
-  if ((plan.method === 'stop') !== (plan.command.length === 0))
-    throw invalid('a backup needs either the method stop or a dump command');
-  if (
-    !plan.keep.every((rule) =>
-      /^(last|hourly|daily|weekly|monthly|yearly)=[1-9]\d{0,3}$/.test(rule),
-    )
-  )
-    throw invalid(
-      'the retention of a backup must be a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2',
-    );
+  if (copiesFiles(plan.method) !== (plan.command.length === 0))
+    throw invalid('a backup needs either the method pause or stop, or a dump command');
+  if (![plan, ...plan.volumes].every(({ keep }) => keep.every(isKeepRule)))
+    throw invalid(`the retention of a backup must be ${keepForm}`);
   if (plan.maxDowntimeMs === undefined)
     throw invalid(
       'the maximum downtime of a backup must be a duration such as 90s or 5m, or 0s for no limit',

@@ -1,24 +1,47 @@
 import { daemonFault } from '../errors.ts';
 import { dataText } from '../model/dependency.ts';
 import type { BackupTerms, Service, Task } from '../model/objects.ts';
+import { isManagedJob, recoveryOf } from '../model/recovery.ts';
 import { endedItself } from '../orchestrate/slot.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
+import { never, scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { copyOn, type Home, homesOf } from './copies.ts';
 import { historyBegun } from './lifecycle.ts';
 
+/** At most a user's own job, and the one that recovery manages while the former has no schedule. */
+export const backupJobsOf = (view: View, volume: string): readonly Service[] => [
+  ...view.where('service', 'backup', volume),
+];
+
+export const ownJobOf = (view: View, volume: string): Service | undefined =>
+  backupJobsOf(view, volume).find((job) => !isManagedJob(job));
+
+export const hasSchedule = ({ spec }: Service): boolean =>
+  (scheduleOf(spec)?.pattern ?? never) !== never;
+
+/** The job that runs by itself, if there is one. */
+export const scheduledJobOf = (view: View, volume: string): Service | undefined =>
+  backupJobsOf(view, volume).find(hasSchedule);
+
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
-  [...view.where('service', 'backup', volume)][0];
+  scheduledJobOf(view, volume) ?? backupJobsOf(view, volume)[0];
+
+const backupTasksOf = (view: View, volume: string): readonly Task[] =>
+  backupJobsOf(view, volume).flatMap(({ id }) => [...view.tasksOfService(id)]);
 
 /** The task of a backup that runs, or waits for its start or its next attempt. */
 export const activeBackupOf = (view: View, volume: string): Task | undefined =>
-  [...view.tasksOfService(backupJobOf(view, volume)?.id ?? '')].find(
+  backupTasksOf(view, volume).find(
     ({ desired, status }) =>
       isWanted(desired) && (desired === 'ready' || !isTerminal(status.state)),
   );
+
+export const termsFor = ({ backup, otherBackups = {} }: Task, volume: string) =>
+  Object.hasOwn(otherBackups, volume) ? otherBackups[volume] : backup;
 
 /** The secret with restic's settings. Throws if it is missing or invalid. */
 export function repositorySecret(
@@ -32,9 +55,10 @@ export function repositorySecret(
   return { id: secret.id, name: secret.spec.Name, text };
 }
 
-/** The given secret, or else that of the volume's backup job. */
+/** The given secret, or else that of the volume's backup job, or else that of recovery. */
 export function secretOfBackups(view: View, volume: string, given: string): string {
-  const secret = given || backupPlanOf(backupJobOf(view, volume)?.spec.TaskTemplate)?.secret;
+  const ofJob = backupPlanOf(backupJobOf(view, volume)?.spec.TaskTemplate)?.secret;
+  const secret = given || ofJob || recoveryOf(view)?.settings.secret;
   if (secret) return secret;
   throw daemonFault(
     'FailedPrecondition',
@@ -65,7 +89,17 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
     home.lastBackupAt !== undefined &&
     (home.backup?.repository ?? repository) === repository;
   const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
-  return compact({ isRepositoryUsed, mayInherit, mayBranch: isChosen || isNew, dataId });
+  const isRead = volumesSavedBy(task.spec).some(
+    (name) => view.get('home', name)?.verification?.request,
+  );
+  return compact({
+    isRepositoryUsed,
+    mayInherit,
+    mayBranch: isChosen || isNew,
+    dataId,
+    verified: home.verification?.passed,
+    skipsRetention: isRead || undefined,
+  });
 }
 
 /** Records a backup task that has ended. The consent to a new history ends with it, whatever its result. */
@@ -77,7 +111,7 @@ export function backupEnded(view: View, home: Home, task: Task): Home {
 
 /** Why the latest attempt of the volume's backup has failed. */
 export function backupFailureOf(view: View, volume: string): string | undefined {
-  const ended = [...view.tasksOfService(backupJobOf(view, volume)?.id ?? '')].filter(endedItself);
+  const ended = backupTasksOf(view, volume).filter(endedItself);
   const { status } = ended.sort((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1) ?? {};
   return status?.state === 'complete' ? undefined : status?.err;
 }
@@ -91,7 +125,8 @@ function backedUp(view: View, home: Home, task: Task): Home {
   // an earlier version has recorded only the time
   if (at === lastBackupAt) return { ...home, backup: { ...backup, repository } };
   const copy = copyOn(home, task.nodeId);
-  const dataId = task.backup?.dataId ?? copy?.dataId;
+  const terms = termsFor(task, home.id);
+  const dataId = terms?.dataId ?? copy?.dataId;
   const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning } };
-  return copy && task.backup?.mayBranch && copy.dataId === dataId ? historyBegun(next, copy) : next;
+  return copy && terms?.mayBranch && copy.dataId === dataId ? historyBegun(next, copy) : next;
 }

@@ -148,7 +148,7 @@ export const volumeNamesOf = (task: Claimant): readonly string[] =>
   );
 
 /** '' for a template that gives each task or node another name, or that the task's node will reject. */
-function stableName(source: string, task: Claimant): string {
+export function stableName(source: string, task: Claimant): string {
   if (!isTemplate(source)) return source;
   try {
     const [one = '', other] = ['a', 'b'].map((id) =>

@@ -1,5 +1,6 @@
 import type { Service } from '../model/objects.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { listed } from '../troubles/trouble.ts';
@@ -79,11 +80,16 @@ const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
 export const serviceRemovalWarnings = (view: View, service: Service): Warned =>
   warned(() => {
     const { Name, TaskTemplate } = service.spec;
-    const { volume } = backupPlanOf(TaskTemplate) ?? {};
-    if (volume !== undefined) {
-      const remedy = `its snapshots are kept; run "natswarm volume backup ${volume}" with --secret and a method to resume`;
-      return [{ name: `volume ${volume}`, what: 'is no longer backed up', remedy }];
+    if (isManagedJob(service)) {
+      const remedy = 'to exclude a volume, give it the label natswarm.backup=none';
+      return [{ name: `backup job ${Name}`, what: 'is created again by recovery', remedy }];
     }
+    if (backupPlanOf(TaskTemplate))
+      return (isRecoveryOn(view) ? [] : volumesSavedBy(TaskTemplate)).map((volume) => ({
+        name: `volume ${volume}`,
+        what: 'is no longer backed up',
+        remedy: `its snapshots are kept; run "natswarm volume backup ${volume}" with --secret and a method to resume`,
+      }));
     const homes = [...view.list('home')].filter((home) => recordedUsers(home).includes(Name));
     if (homes.length === 0) return [];
     const leftovers = new Leftovers(view, service);
@@ -103,8 +109,9 @@ function dependsOn(home: Home, nodeId: string): boolean {
 const named = (noun: string, names: readonly string[]): string =>
   `${noun}${names.length > 1 ? 's' : ''} ${listed(names)}`;
 
-const jobsOf = (view: View, homes: readonly Home[]): readonly string[] =>
-  homes.flatMap(({ id }) => backupJobOf(view, id)?.spec.Name ?? []);
+const jobsOf = (view: View, homes: readonly Home[]): readonly string[] => [
+  ...new Set(homes.flatMap(({ id }) => backupJobOf(view, id)?.spec.Name ?? [])),
+];
 
 /** Sentences on what the swarm would lose with this node; '' if nothing. */
 export function nodeLossNote(view: View, nodeId: string): string {
@@ -136,7 +143,7 @@ export function swarmLossNote(view: View): string {
 
 /** Explains the backup jobs among the users of a secret; '' if there are none. */
 export function backupSecretNote(users: readonly Service[]): string {
-  const volumes = users.flatMap(({ spec }) => backupPlanOf(spec.TaskTemplate)?.volume ?? []);
+  const volumes = users.flatMap(({ spec }) => volumesSavedBy(spec.TaskTemplate));
   const [job, other] = users.filter(({ spec }) => backupPlanOf(spec.TaskTemplate));
   if (job === undefined) return '';
   return `The backups of ${named('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${other ? 'JOB' : job.spec.Name}" first.`;

@@ -8,7 +8,7 @@ import { slotNameOf, type VolumeClaim } from './claims.ts';
 import { copyOn, type Home } from './copies.ts';
 
 /** What the leader expects of a task's volumes. The task's node compares it with the disk. */
-export type Expectations = Pick<Task, 'localVolumes' | 'backup'>;
+export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'>;
 
 /** A volume that a user has removed together with its service may start empty, with a warning. */
 export const isRequired = (
@@ -33,9 +33,12 @@ export function expectationsOf(
       dataId: copy.dataId,
     });
   });
-  const saved = backupPlanOf(task.spec) && needs[0]?.home;
+  const [first, ...others] = (backupPlanOf(task.spec) ? needs : []).map(
+    ({ name, home }) => [name, backupTermsOf(view, home, task, nodeId)] as const,
+  );
   return {
     ...(localVolumes.length > 0 && { localVolumes }),
-    ...(saved && { backup: backupTermsOf(view, saved, task, nodeId) }),
+    ...(first && { backup: first[1] }),
+    ...(others.length > 0 && { otherBackups: Object.fromEntries(others) }),
   };
 }

@@ -30,7 +30,7 @@ import {
   hostOfNode,
 } from './copies.ts';
 import { isRequired } from './expectations.ts';
-import { homeProblem } from './outage.ts';
+import { homeProblem, waysToReplace } from './outage.ts';
 
 /** A task cannot be placed yet. */
 export interface Wait {
@@ -149,6 +149,8 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   const live = copiesIn(home, 'live');
   if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
     return { err: `waiting for the ${transfer.source.kind} of volume ${id}` };
+  if (homesOf(home).some(({ isLost }) => isLost))
+    return { err: `volume ${id} was lost with its node: ${waysToReplace(view, id)}` };
   for (const { nodeId, users } of live) {
     if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(slotNameOf(task)))) continue;
     const others = tasksUsing(view, id, nodeId);

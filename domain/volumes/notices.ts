@@ -1,6 +1,7 @@
 import type { Node, Service } from '../model/objects.ts';
+import { isManagedJob } from '../model/recovery.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { lastBackupOf } from './backup.ts';
@@ -146,7 +147,8 @@ export class Leftovers {
     const { method, service } = backupPlanOf(job.spec.TaskTemplate) ?? {};
     const isLeftOver = this.#isLeftOver(home);
     const redeploy = 'deploy the service again';
-    if (method === 'stop')
+    if (isManagedJob(job)) return [];
+    if (copiesFiles(method))
       return isLeftOver
         ? [jobNotice(job, `is kept and still backs up the unused volume ${home.id}`, redeploy)]
         : [];

@@ -130,18 +130,23 @@ function kindOf(snapshot: Snapshot): string {
   return tagOf(snapshot, 'method') === 'dump' ? 'dump' : 'files';
 }
 
-/** What to forget after the backup `run`: the expired snapshots of its history, and the remains of that history's failed runs. */
+/** What to forget after the backup `run`: the expired snapshots of its history, and the remains of that history's failed runs. The snapshot `verified` stays. */
 export function expiredSnapshots(
   stored: readonly StoredSnapshot[],
   run: string,
   keep: readonly string[],
+  verified?: string,
 ): readonly string[] {
   const all = completeSnapshots(stored);
   const latest = all.find((one) => tagOf(one, 'run') === run);
   if (latest === undefined) return [];
   const own = all.filter(({ history }) => history === latest.history);
   const groups = [...groupBy(own, kindOf).values()];
-  const kept = [latest, ...groups.flatMap((group) => retained(group, keep))];
+  const kept = [
+    latest,
+    ...own.filter(({ id }) => id === verified),
+    ...groups.flatMap((group) => retained(group, keep)),
+  ];
   const needed = new Set(kept.map(({ id }) => id));
   const byId = new Map(stored.map((one) => [one.id, one]));
   for (const { id, parts } of kept)
@@ -171,4 +176,29 @@ export function chooseSnapshot(
   const chosen = matches.findLast(({ history }) => history === dataId) ?? matches.at(-1);
   if (chosen !== undefined) return chosen;
   throw new Error(`volume ${volume} has no complete backup${id && ` ${id}: ${see}`}`);
+}
+
+/** The snapshots that can replace a volume's files: those of the history `dataId`, or else all. */
+export function restorable<T extends { readonly history: string; readonly method: string }>(
+  snapshots: readonly T[],
+  dataId: string | undefined,
+): readonly T[] {
+  const files = snapshots.filter(({ method }) => method !== 'dump');
+  const own = files.filter(({ history }) => history === dataId);
+  return own.length > 0 ? own : files;
+}
+
+/**
+ * The latest snapshot of each volume of one job. A run that has failed between two commits leaves them at different moments, and a
+ * database whose log is in a volume of its own would not survive that. The latest run that all have is chosen then.
+ * @param lists the snapshots of each volume, the oldest first
+ */
+export function latestTogether<T extends { readonly run?: string | undefined }>(
+  lists: readonly (readonly T[])[],
+): readonly (T | undefined)[] {
+  const filled = lists.filter((list) => list.length > 0);
+  const common = filled
+    .map((list) => list.at(-1)?.run)
+    .find((run) => run && filled.every((list) => list.some((one) => one.run === run)));
+  return lists.map((list) => list.findLast(({ run }) => common === undefined || run === common));
 }

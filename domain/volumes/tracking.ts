@@ -66,10 +66,9 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
       stopped.push(
         ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
       );
-    else if (isTerminal(task.status.state)) {
-      const home = homes.get(backup.volume);
-      if (home) homes.set(backupEnded(view, home, task));
-    }
+    else if (isTerminal(task.status.state))
+      for (const home of backup.volumes.flatMap(({ name }) => homes.get(name) ?? []))
+        homes.set(backupEnded(view, home, task));
   }
   return [...homes.changes(), ...evictions(stopped)];
 }

@@ -1,0 +1,86 @@
+import type { Mount, SecretReference, ServiceSpec } from '../model/spec.ts';
+import { backupLabels } from '../spec/backup-labels.ts';
+import { never, scheduleLabel } from '../spec/schedule-labels.ts';
+import type { View } from '../store/view.ts';
+import { repositorySecret } from './backup.ts';
+
+/** The specs of backup jobs. */
+
+/** An absent or empty setting stays as it is. */
+export type JobSettings = {
+  readonly [Name in keyof typeof backupLabels | 'schedule' | 'command']?: string | undefined;
+} & { readonly secret: string };
+
+/** Shown in lists, and never pulled. */
+export const noImage = 'natswarm.invalid/backup';
+
+/** @param taken the lower-case names of further jobs of the same decision */
+export function jobName(
+  view: View,
+  volume: string,
+  purpose: string,
+  newId: () => string,
+  taken: ReadonlySet<string> = new Set(),
+): string {
+  const name = `${volume.replaceAll('.', '-').slice(0, 48)}-${purpose}`;
+  const isTaken = view.serviceByName(name) !== undefined || taken.has(name.toLowerCase());
+  return isTaken ? `${name}-${newId().slice(0, 6)}` : name;
+}
+
+export const emptyJob = (Name: string): ServiceSpec => ({
+  Name,
+  Labels: { [scheduleLabel]: never },
+  Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
+  TaskTemplate: {
+    ContainerSpec: { Image: noImage },
+    RestartPolicy: { Condition: 'on-failure', MaxAttempts: 2, Delay: 60e9 },
+    ForceUpdate: 0,
+  },
+});
+
+/** @param keep the volume's own retention */
+export const jobMount = (Source: string, index: number, keep?: string): Mount => ({
+  Type: 'volume',
+  Source,
+  Target: index === 0 ? '/volume' : `/volume-${index + 1}`,
+  ReadOnly: true,
+  ...(keep && { VolumeOptions: { Labels: { [backupLabels.keep]: keep } } }),
+});
+
+export function secretReference(view: View, name: string, file: string): SecretReference {
+  const secret = repositorySecret(view, name);
+  const File = { Name: file, UID: '0', GID: '0', Mode: 0o400 };
+  return { SecretID: secret.id, SecretName: secret.name, File };
+}
+
+export function withJobSettings(
+  view: View,
+  spec: ServiceSpec,
+  settings: JobSettings,
+  Mounts: readonly Mount[],
+): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  const { schedule, command, method, secret } = settings;
+  const labels = Object.entries(backupLabels).flatMap(([name, label]) => {
+    const value = settings[name as keyof typeof backupLabels];
+    return value ? [[label, value] as const] : [];
+  });
+  const ContainerSpec = {
+    ...task.ContainerSpec,
+    Labels: { ...task.ContainerSpec.Labels, ...Object.fromEntries(labels) },
+    Mounts,
+    Secrets: [secretReference(view, secret, 'restic')],
+    ...((method || command) && { Args: command ? ['sh', '-c', command] : [] }),
+  };
+  return {
+    ...spec,
+    Labels: { ...spec.Labels, ...(schedule && { [scheduleLabel]: schedule }) },
+    TaskTemplate: { ...task, ContainerSpec },
+  };
+}
+
+/** An update to this spec runs the job now. */
+export const forced = (spec: ServiceSpec): ServiceSpec => ({
+  ...spec,
+  TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 },
+});

@@ -1,0 +1,88 @@
+import { limits } from '../limits.ts';
+import { entryIn } from '../maps.ts';
+import { isGlobal } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
+import type { Mount } from '../model/spec.ts';
+import { listIn } from '../kinds/kind.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { isTemplate } from '../spec/template/template.ts';
+import { anonymousVolumeName, keepsAnonymous } from '../spec/volume-labels.ts';
+import type { View } from '../store/view.ts';
+import { type Claimant, firstSlotOf, localMountsOf, slotNameOf, stableName } from './claims.ts';
+
+/** A slot's mount of a local volume. */
+export interface VolumeUse {
+  readonly service: Service;
+  readonly slot: Claimant;
+  readonly mount: Mount;
+}
+export type VolumeUses = ReadonlyMap<string, readonly VolumeUse[]>;
+
+/** Who mounts each volume, by the volume's name. Costs a pass over all services. */
+export function volumeUses(view: View): VolumeUses {
+  const uses = new Map<string, VolumeUse[]>();
+  for (const service of view.list('service')) {
+    const { TaskTemplate, Mode } = service.spec;
+    if (isGlobal(service) || backupPlanOf(TaskTemplate)) continue;
+    const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
+    const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
+    const slots = isPerSlot ? Math.min(Mode.Replicated?.Replicas || 1, limits.volumeUsersMax) : 1;
+    const first = firstSlotOf(service);
+    for (let i = 0; i < slots; i++) {
+      const slot = { ...first, slot: first.slot + i };
+      for (const mount of mounts) {
+        const { Source, Target = '' } = mount;
+        const name = Source ? stableName(Source, slot) : anonymousVolumeName(slot, Target);
+        entryIn(uses, name, () => []).push({ service, slot, mount });
+      }
+    }
+  }
+  return uses;
+}
+
+export const mountsOf = ({ spec }: Pick<Service, 'spec'>): readonly Mount[] =>
+  listIn<Mount>(spec.TaskTemplate?.ContainerSpec?.Mounts);
+
+/** The anonymous volumes that its slots keep. Those of the image are known only from tasks. */
+function keptMountsOf(view: View, service: Service): readonly Mount[] {
+  if (!keepsAnonymous(service.spec.Labels)) return [];
+  const given = mountsOf(service).filter(({ Type, Source }) => Type === 'volume' && !Source);
+  const tasks = [...view.tasksOfService(service.id)];
+  const paths = new Set(tasks.flatMap(({ status }) => status.container?.volumes ?? []));
+  return [...paths].map((Target) => ({
+    ...given.find((mount) => mount.Target?.replace(/\/$/, '') === Target),
+    Type: 'volume',
+    Target,
+  }));
+}
+
+/** Divides volumes into the groups that have to be copied at one moment, because the same tasks write to them. */
+export function writtenTogether(
+  names: readonly string[],
+  uses: VolumeUses,
+): readonly (readonly string[])[] {
+  const writersOf = (name: string): readonly string[] =>
+    (uses.get(name) ?? []).flatMap(({ slot, mount }) => (mount.ReadOnly ? [] : slotNameOf(slot)));
+  return connected(names, writersOf);
+}
+
+/** The sorted groups of names that are tied to each other by common keys, also indirectly. */
+export function connected(
+  names: readonly string[],
+  keysOf: (name: string) => readonly string[],
+): readonly (readonly string[])[] {
+  const byKey = new Map<string, string[]>();
+  for (const name of names)
+    for (const key of keysOf(name)) entryIn(byKey, key, () => []).push(name);
+  const open = new Set(names.toSorted());
+  const groups: string[][] = [];
+  for (const first of open) {
+    const group = new Set([first]);
+    for (const name of group) {
+      open.delete(name);
+      for (const other of keysOf(name).flatMap((key) => byKey.get(key) ?? [])) group.add(other);
+    }
+    groups.push([...group].sort());
+  }
+  return groups;
+}
