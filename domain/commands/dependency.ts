@@ -3,6 +3,7 @@ import { dependenciesLevel, pluginsLevel } from '../format/levels.ts';
 import type { Dependency, DependencyKind } from '../model/dependency.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { specsInUse } from '../orchestrate/release.ts';
+import { recoveryUsing } from '../recovery/repository.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
@@ -59,6 +60,10 @@ export const removeOf = (kind: DependencyKind): Command =>
       const refusal = `${kind} '${spec.Name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${names}`;
       throw invalid(withNote(refusal, kind === 'secret' ? backupSecretNote(users) : ''));
     }
+    if (kind === 'secret' && found.replacedBy === undefined && recoveryUsing(view, spec.Name))
+      throw invalid(
+        `secret '${spec.Name}' is in use by recovery: first run "natswarm recovery disable"`,
+      );
     return { changes: versions.map(({ id }) => ({ op: 'delete', kind, id })), result: {} };
   });
 

@@ -1,9 +1,10 @@
 import { versionsLevel } from '../format/levels.ts';
-import type { Dependency, DependencyKind } from '../model/dependency.ts';
+import { dataText, type Dependency, type DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
 import { isGated } from '../orchestrate/release.ts';
+import { fileWarning, recoveryUsing } from '../recovery/repository.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -55,6 +56,8 @@ export const renewOf = (kind: DependencyKind): Command =>
       const updates = users.map((service) =>
         withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
       );
+      const warnings =
+        kind === 'secret' && restore === '' ? recoveryWarnings(view, Name, Data) : {};
       const old = versions.filter((version) => version.id !== id);
       return {
         changes: [
@@ -62,10 +65,21 @@ export const renewOf = (kind: DependencyKind): Command =>
           ...updates,
           ...retire(view, kind, old, id, new Set(users), body.keep ? known : undefined),
         ],
-        result: { id, services: users.map(({ spec }) => spec.Name) },
+        result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
       };
     },
   );
+
+/** Throws if the secret is that of recovery, and its new content would end the backups. */
+function recoveryWarnings(
+  view: View,
+  name: string,
+  data: string,
+): { warnings?: readonly string[] } {
+  const recovery = recoveryUsing(view, name);
+  const warning = recovery && fileWarning(recovery, dataText(data));
+  return warning ? { warnings: [warning] } : {};
+}
 
 /** Keeps older versions, without their name, while a service can roll back to them or a task has them. */
 function retire(

@@ -20,7 +20,8 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { uncheckedPortWarnings } from '../network/host-listeners.ts';
 import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
-import { checkBackupLabels } from '../spec/backup-labels.ts';
+import { checkVolumeSettings } from '../recovery/volume-labels.ts';
+import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
 import { checkComposeLabels } from '../spec/compose-labels.ts';
 import { checkEngineLabels } from '../spec/engine-labels.ts';
 import { envSecretsOf } from '../spec/env-secrets.ts';
@@ -82,6 +83,8 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
       homesLevel,
       'labels for volumes, backups, sidecars, restarts and single ports',
     );
+  if (backupPlanOf(spec.TaskTemplate)?.method === 'pause')
+    requireFeature(view, copiesLevel, 'backups with the method pause');
   if (checkEngineLabels(spec))
     requireFeature(view, copiesLevel, 'labels for security options, host ports and shared volumes');
   if (envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels).size > 0)
@@ -130,6 +133,7 @@ export const serviceCreate: Command = command(
     checkFeatures(view, spec);
     checkSchedule(spec, ctx.now, ctx.nextRun);
     checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+    checkVolumeSettings(view, ctx, spec);
     if (isTaken(spec.Name))
       throw new Fault(
         'AlreadyExists',
@@ -254,6 +258,7 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
   checkFeatures(view, spec);
   checkSchedule(spec, ctx.now, ctx.nextRun);
   checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+  checkVolumeSettings(view, ctx, spec, service.spec);
   checkFixed(service, spec);
   const next = rollback
     ? rolledBack(view, service, spec, ctx)

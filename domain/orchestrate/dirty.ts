@@ -1,6 +1,7 @@
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { EndpointSpec, TaskSpec } from '../model/spec.ts';
+import { withoutBackupLabels } from '../recovery/volume-labels.ts';
 import { sameData } from '../same-data.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
@@ -31,7 +32,12 @@ export function specDifference(
 const remainder = (spec: TaskSpec): object => ({
   ...spec,
   Placement: undefined,
-  ContainerSpec: { ...spec.ContainerSpec, PullOptions: undefined },
+  ContainerSpec: {
+    ...spec.ContainerSpec,
+    PullOptions: undefined,
+    // a new backup schedule is no reason to restart a database
+    Mounts: spec.ContainerSpec.Mounts?.map(withoutBackupLabels),
+  },
 });
 
 const endpoint = (spec: EndpointSpec | undefined): object => ({

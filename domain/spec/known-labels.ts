@@ -1,6 +1,8 @@
 /** The labels with settings. Misspelled ones are refused, because a nightly job without its schedule would run at once. */
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { meant, nearest } from '../nearest.ts';
+import { volumeBackupLabels } from '../recovery/volume-labels.ts';
+import { satisfiesLabel } from '../schedule/constraint.ts';
 import { accessLabels } from './access-labels.ts';
 import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
@@ -45,7 +47,8 @@ export const knownLabels = {
     ...Object.values(backupLabels),
   ],
   cluster: [...clusterLabels, volumeLabels.policy],
-  node: [zoneLabel],
+  node: [zoneLabel, satisfiesLabel],
+  volume: Object.values(volumeBackupLabels),
   network: [],
 } as const satisfies Readonly<Record<string, readonly (keyof typeof labelDescriptions)[]>>;
 type Holder = keyof typeof knownLabels;
@@ -57,6 +60,7 @@ const hints: Readonly<Record<Holder, string>> = {
   container: ': --container-label, in a stack file "labels" of the service instead of "deploy"',
   cluster: '',
   node: '',
+  volume: ': --mount volume-label, in a Compose file "labels" in the top-level "volumes"',
   network: '',
 };
 

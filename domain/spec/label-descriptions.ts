@@ -182,22 +182,52 @@ export const labelDescriptions = {
       'Lets other services name this one in `natswarm.volumes.from`. Requires `natswarm.volumes.anonymous=keep`.',
   },
   'natswarm.backup': {
-    value: '`stop`, `dump` or `dump-tar`',
+    value: '`pause`, `stop`, `dump` or `dump-tar`; for a volume also `none`',
     description:
-      'Makes a job a [volume backup](volumes.md#back-up-and-restore) that uses this method.',
+      "The [backup method](recovery.md#methods). On a job's container, it makes the job a backup. A volume's default is `pause`; `none` excludes it.",
+  },
+  'natswarm.backup.command': {
+    value: 'shell command',
+    description: 'Prints the dump, for the methods `dump` and `dump-tar`.',
+  },
+  'natswarm.backup.schedule': {
+    value: 'cron expression, in UTC',
+    description: 'When the volume is backed up.',
   },
   'natswarm.backup.keep': {
     value: 'default `last=3,daily=7,weekly=4,monthly=6`',
     description: 'Backup retention policy.',
   },
   'natswarm.backup.max-downtime': {
-    value: 'duration; default `0s`, no limit',
+    value: 'duration; default `30s` for `pause`, and `0s`, no limit, for `stop`',
     description:
-      'A `stop` backup fails, and its services resume, when they have been stopped for this long.',
+      'A backup fails, and its services resume, when they have been frozen or stopped for this long.',
   },
   'natswarm.backup.service': {
-    value: 'full service name',
-    description: "Service whose container runs the backup's dump command.",
+    value: 'service name; on a job, with the prefix of its stack',
+    description: 'Service that runs the dump or check command, if several mount the volume.',
+  },
+  'natswarm.backup.check': {
+    value: 'shell command, or JSON array',
+    description:
+      'Must succeed on a restored copy for a [verification](recovery.md#test-backups) to pass.',
+  },
+  'natswarm.backup.check.timeout': {
+    value: 'duration up to `24h`; default `2m`',
+    description: 'How long the check command is repeated while the service starts.',
+  },
+  'natswarm.backup.verify.schedule': {
+    value: 'cron expression, in UTC, or `never`',
+    description: "When the volume's backup is tested.",
+  },
+  'natswarm.backup.verify.constraint': {
+    value: 'placement constraint',
+    description: 'Restricts the nodes that receive a copy for a test.',
+  },
+  'natswarm.satisfies': {
+    value: 'constraints without spaces, separated by commas',
+    description:
+      'Placement constraints that the node meets in place of a lost one. A [restore](recovery.md#restore-the-swarm) sets it; a joining node cannot.',
   },
   'natswarm.http.host': {
     value: 'hostnames, separated by commas',

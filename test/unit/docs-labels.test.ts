@@ -36,6 +36,13 @@ Set these with \`docker service create --container-label\` or \`docker service u
 
 ${table(knownLabels.container)}
 
+## Volume labels
+
+Set these under \`labels\` in a Compose file's top-level \`volumes\`, or with \`--mount volume-label=KEY=VALUE\`. They apply while
+[recovery](recovery.md) is enabled. Changing them restarts no task.
+
+${table(knownLabels.volume)}
+
 ## Node labels
 
 Set these with \`docker node update --label-add\`, or with the daemon's \`--label\` option before the node joins.

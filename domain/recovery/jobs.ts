@@ -1,0 +1,167 @@
+import { withSpec } from '../commands/service.ts';
+import { durationIn } from '../duration.ts';
+import { groupBy } from '../maps.ts';
+import type { Service } from '../model/objects.ts';
+import {
+  isManagedJob,
+  isRecoveryOn,
+  managedLabel,
+  type Recovery,
+  recoveryId,
+  recoveryOf,
+} from '../model/recovery.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
+import { sameData } from '../same-data.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
+import type { NextRun } from '../spec/schedule-labels.ts';
+import { convertServiceSpec } from '../spec/service.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { Context, View } from '../store/view.ts';
+import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
+import { backupJobsOf, hasSchedule, scheduledJobOf } from '../volumes/backup.ts';
+import { isOrphanedVolume, volumePolicyOf } from '../volumes/claims.ts';
+import { homesOf, putHome } from '../volumes/copies.ts';
+import { writtenTogether } from '../volumes/mounts.ts';
+import { repositoryProblem } from './repository.ts';
+import { excluded } from './volume-labels.ts';
+import { VolumeLabels } from './volume-settings.ts';
+
+/** The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. */
+
+const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
+  const { use, settings } = labels.of(home.id);
+  return use ? settings.method === excluded : home.isExcluded === true;
+};
+
+/** Whether a task has ever had data in it. */
+export const hasData = (home: VolumeHome): boolean =>
+  !home.isShared && homesOf(home).some(({ confirmedAt }) => confirmedAt !== undefined);
+
+/** Why recovery gives a volume with data no job. */
+export function exemptionOf(
+  view: View,
+  home: VolumeHome,
+  labels: VolumeLabels,
+): string | undefined {
+  if (isExcluded(home, labels)) return 'it is excluded by its label';
+  if (homesOf(home).length > 1) return 'it is split: several nodes have their own data';
+  if (isOrphanedVolume(view, home)) return 'it is an anonymous volume of a removed service';
+  const uses = labels.uses.get(home.id) ?? [];
+  const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
+  return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;
+}
+
+const managedJobOf = (view: View, volume: string): Service | undefined =>
+  backupJobsOf(view, volume).find(isManagedJob);
+
+function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[])[] {
+  const homes = [...view.list('home')].filter(
+    (home) =>
+      hasData(home) &&
+      exemptionOf(view, home, labels) === undefined &&
+      backupJobsOf(view, home.id).every((job) => isManagedJob(job) || !hasSchedule(job)),
+  );
+  const alike = groupBy(homes, (home) => {
+    const { method = 'pause', schedule = '' } = labels.of(home.id).settings;
+    const { state, nodeId, isLost } = homesOf(home)[0] ?? {};
+    // a volume that is gone must not keep the others from their backup
+    return method === 'pause' && state === 'live' && !isLost ? `${nodeId} ${schedule}` : home.id;
+  });
+  return [...alike.values()].flatMap((some) =>
+    writtenTogether(
+      some.map(({ id }) => id),
+      labels.uses,
+    ),
+  );
+}
+
+function specOf(
+  view: View,
+  { settings: defaults }: Recovery,
+  volumes: readonly string[],
+  labels: VolumeLabels,
+  { Name, TaskTemplate: { ForceUpdate } }: ServiceSpec,
+): ServiceSpec {
+  const { settings, use } = labels.of(volumes[0] ?? '');
+  const { method = 'pause', schedule = defaults.schedule, command } = settings;
+  const keepOf = (name: string): string => {
+    const own = labels.of(name);
+    const before = backupPlanOf(managedJobOf(view, name)?.spec.TaskTemplate)?.volumes;
+    // the removal of a stack must not shorten the retention that its labels had set
+    const kept = own.use ? undefined : before?.find((one) => one.name === name)?.keep.join();
+    return own.settings.keep ?? kept ?? defaults.keep;
+  };
+  const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
+  const [maxDowntime] = volumes
+    .flatMap((name) => labels.of(name).settings.maxDowntime ?? [])
+    .sort((a, b) => limitOf(b) - limitOf(a));
+  const isPause = method === 'pause';
+  const own = isPause
+    ? {}
+    : { keep: keepOf(volumes[0] ?? ''), service: command && use?.service.spec.Name };
+  const empty = emptyJob(Name);
+  const spec = withJobSettings(
+    view,
+    {
+      ...empty,
+      Labels: { [managedLabel]: 'managed' },
+      TaskTemplate: { ...empty.TaskTemplate, ForceUpdate },
+    },
+    { secret: defaults.secret, method, schedule, command, maxDowntime, ...own },
+    volumes.map((name, i) => jobMount(name, i, isPause ? keepOf(name) : undefined)),
+  );
+  return convertServiceSpec(spec, { apiVersion: '', newName: () => Name });
+}
+
+/** Whether a user's request still has to start this job. */
+const isRequested = ({ request }: Recovery, spec: ServiceSpec, executedAt = 0): boolean =>
+  request !== undefined &&
+  executedAt < request.at &&
+  (request.mayStop || backupPlanOf(spec.TaskTemplate)?.method !== 'stop');
+
+/** Creates, changes and removes the managed jobs, and starts all scheduled jobs when a user has requested that. */
+export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): readonly Change[] {
+  const recovery = recoveryOf(view);
+  if (recovery === undefined) return [];
+  const surplus = new Set([...view.list('service')].filter(isManagedJob));
+  const removals = (): readonly Change[] =>
+    [...surplus].map(({ id }) => ({ op: 'delete', kind: 'service', id }));
+  if (recovery.enabledAt === undefined) return removals();
+  if (!isRecoveryOn(view)) return [];
+  const handled = recovery.request ? [patchOf('recovery', recoveryId, { request: undefined })] : [];
+  if (repositoryProblem(view, recovery) !== undefined) return handled;
+  const labels = new VolumeLabels(view, ctx.now, nextRun);
+  const changes: Change[] = [...view.list('home')]
+    .filter((home) => isExcluded(home, labels) !== (home.isExcluded === true))
+    .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
+  const names = new Set<string>();
+  for (const volumes of groupsOf(view, labels)) {
+    const job = volumes
+      .map((name) => managedJobOf(view, name))
+      .find((one) => one && surplus.delete(one));
+    const base = job?.spec ?? emptyJob(jobName(view, volumes[0] ?? '', 'backup', ctx.newId, names));
+    names.add(base.Name.toLowerCase());
+    const spec = specOf(view, recovery, volumes, labels, base);
+    const isDue = isRequested(recovery, spec, job?.executedAt);
+    if (job === undefined) {
+      const run = isDue ? { runVersion: 1, executedAt: ctx.now } : { runVersion: 0 };
+      changes.push({
+        op: 'put',
+        kind: 'service',
+        object: { id: ctx.newId(), spec, specVersion: 1, ...run },
+      });
+    } else if (isDue || !sameData(spec, job.spec))
+      changes.push(withSpec(job, isDue ? forced(spec) : spec, ctx.now));
+  }
+  return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...handled];
+}
+
+const ownRuns = (view: View, recovery: Recovery, now: number): readonly Change[] =>
+  [...view.list('service')]
+    .filter((job) => {
+      const [volume = ''] = volumesSavedBy(job.spec.TaskTemplate);
+      const isOwn = !isManagedJob(job) && scheduledJobOf(view, volume) === job;
+      return isOwn && isRequested(recovery, job.spec, job.executedAt);
+    })
+    .map((job) => withSpec(job, forced(job.spec), now));

@@ -1,0 +1,72 @@
+import { errorText } from '../errors.ts';
+import { type Recovery, recoveryOf } from '../model/recovery.ts';
+import { textDigest } from '../network/table-digest.ts';
+import { resticSettings } from '../spec/restic-settings.ts';
+import type { View } from '../store/view.ts';
+import { repositorySecret } from '../volumes/backup.ts';
+
+/** The repositories of the state and the images. They lie beside those of the volumes, whose names cannot begin with `_`. */
+
+export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKey'> {
+  /** The text of the secret. */
+  readonly settings: string;
+}
+
+/** The arguments of a `Repository`. */
+type Place = readonly [settings: string, name: string];
+
+/** Workers receive the secret, so the state, which contains the CA's key, has another password. The last line of a name counts. */
+export const stateRepository = ({ settings, stateKey, repositoryId }: RecoveryAccess): Place => [
+  `${settings}\nRESTIC_PASSWORD=${stateKey}\n`,
+  `_state-${repositoryId}`,
+];
+
+export const imageRepository = ({ settings, repositoryId }: RecoveryAccess): Place => [
+  settings,
+  `_images-${repositoryId}`,
+];
+
+/** Throws if the secret is missing or invalid. */
+export const accessOf = (view: View, recovery: Recovery): RecoveryAccess => ({
+  repositoryId: recovery.repositoryId,
+  stateKey: recovery.stateKey,
+  settings: repositorySecret(view, recovery.settings.secret).text,
+});
+
+export function repositoryProblem(view: View, recovery: Recovery): string | undefined {
+  try {
+    accessOf(view, recovery);
+    return undefined;
+  } catch (error) {
+    return errorText(error);
+  }
+}
+
+export function recoveryUsing(view: View, secret: string): Recovery | undefined {
+  const recovery = recoveryOf(view);
+  const isUsed = recovery?.settings.secret.toLowerCase() === secret.toLowerCase();
+  return isUsed && recovery.enabledAt !== undefined ? recovery : undefined;
+}
+
+/** Changes with the location and the credentials of the storage. The password is left out, because a restore finds it in the state. */
+export function storageDigest(settings: string): number {
+  const { readings, roots } = resticSettings(settings, '');
+  const variables = Object.entries(readings[0]).filter(
+    ([name]) => !/^RESTIC_(PASSWORD|COMPRESSION|PACK_SIZE)$/.test(name),
+  );
+  return textDigest(JSON.stringify([variables.map(String).sort(), roots]));
+}
+
+/** These settings, with the password of newer ones. */
+export const withPasswordOf = (settings: string, newer: string): string =>
+  [settings, ...(newer.match(/^\s*(?:export )?RESTIC_PASSWORD ?=.*$/gm) ?? []), ''].join('\n');
+
+/** Says so if the last recovery file would not open the repositories with these settings. */
+export function fileWarning({ exported }: Recovery, settings: string): string | undefined {
+  if (exported === storageDigest(settings)) return undefined;
+  const what =
+    exported === undefined
+      ? 'no recovery file was written yet'
+      : 'the recovery file is outdated, because the storage location or credentials have changed';
+  return `${what}: run "natswarm recovery enable --output FILE", and keep the file outside of the swarm`;
+}

@@ -1,0 +1,55 @@
+import { stackOf } from '../clients/rights.ts';
+import { compareText } from '../ids.ts';
+import { entryIn } from '../maps.ts';
+import type { NextRun } from '../spec/schedule-labels.ts';
+import type { View } from '../store/view.ts';
+import { type VolumeUse, type VolumeUses, volumeUses } from '../volumes/mounts.ts';
+import {
+  hasBackupLabels,
+  labelsOfMount,
+  readVolumeLabels,
+  type VolumeSettings,
+} from './volume-labels.ts';
+
+export interface VolumeChoices {
+  readonly settings: VolumeSettings;
+  readonly problems: readonly string[];
+  /** The service in which dumps and checks run; undefined if none mounts the volume. */
+  readonly use: VolumeUse | undefined;
+}
+
+/** What the labels of all volumes say at one moment. */
+export class VolumeLabels {
+  readonly uses: VolumeUses;
+  readonly #now: number;
+  readonly #nextRun: NextRun;
+  readonly #read = new Map<string, VolumeChoices>();
+
+  constructor(view: View, now: number, nextRun: NextRun) {
+    this.uses = volumeUses(view);
+    this.#now = now;
+    this.#nextRun = nextRun;
+  }
+
+  of(volume: string): VolumeChoices {
+    return entryIn(this.#read, volume, () => this.#choices(volume));
+  }
+
+  /** Compose gives each mount of a volume the same labels. Otherwise a mount with labels comes first, and then a writable one. */
+  #choices(volume: string): VolumeChoices {
+    const rank = ({ mount }: VolumeUse): number =>
+      (hasBackupLabels(mount) ? 0 : 2) + (mount.ReadOnly ? 1 : 0);
+    const uses = (this.uses.get(volume) ?? []).toSorted(
+      (a, b) => rank(a) - rank(b) || compareText(a.service.spec.Name, b.service.spec.Name),
+    );
+    const [first] = uses;
+    const labels = first ? labelsOfMount(first.mount) : {};
+    const { settings, problems } = readVolumeLabels(labels, this.#now, this.#nextRun);
+    const { service: word } = settings;
+    if (word === undefined) return { settings, problems, use: first };
+    const names = [word, `${stackOf(first?.service.spec.Labels)}_${word}`];
+    const named = uses.find(({ service }) => names.includes(service.spec.Name));
+    const missing = named ? [] : [`the service ${word} in its labels does not mount it`];
+    return { settings, problems: [...problems, ...missing], use: named ?? first };
+  }
+}
