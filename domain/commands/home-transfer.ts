@@ -1,8 +1,10 @@
 import { daemonFault } from '../errors.ts';
 import { copiesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { isRestoring } from '../model/recovery.ts';
 import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
 import { isDown } from '../network/table.ts';
+import { verificationEnded } from '../recovery/verification.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
@@ -116,7 +118,8 @@ function replaceData(
   const change = beginTransfer(view, home, { id, source, to, mayOverwrite });
   const isOld = stagingLevel(view, to) < copiesLevel;
   const warnings = [
-    ...requireRehoming(view, home, to, ctx.now),
+    // during a recovery, the nodes are paused and lack their labels
+    ...(isRestoring(view) ? [] : requireRehoming(view, home, to, ctx.now)),
     ...(isOld && mayOverwrite
       ? ['the replaced files are not kept, because the target or a manager runs an older natswarm']
       : []),
@@ -146,12 +149,14 @@ export const homeRestore = onVolume(
   },
 );
 
-/** Cancels the volume's transfer, or else the present run of its backup. */
+/** Cancels the volume's transfer, or else its verification, or else the present run of its backup. */
 export const homeCancel: Command = command('home.cancel', { id: field.id }, (view, _ctx, body) => {
-  const { id, transfer } = requireHome(view, body.id);
+  const home = requireHome(view, body.id);
+  const { id, transfer } = home;
   if (transfer && isPastReturn(view, transfer))
     throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
   if (transfer) return { changes: transferFailed(view, transfer.id, 'cancelled'), result: {} };
+  if (home.verification?.request) return { changes: verificationEnded(view, home), result: {} };
   const task = activeBackupOf(view, id);
   if (task === undefined) throw refuse(`volume ${id} is not being transferred or backed up`);
   const fields = { desired: 'shutdown', isCancelled: true } as const;

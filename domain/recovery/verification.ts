@@ -1,0 +1,160 @@
+import type { DiskSpace } from '../disk-room.ts';
+import { copiesLevel, levelOf } from '../format/levels.ts';
+import { limits } from '../limits.ts';
+import type { Node } from '../model/objects.ts';
+import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
+import type { VerifyResult, VolumeHome } from '../model/volume-home.ts';
+import { isHere } from '../network/table.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { isWaiting } from '../schedule/waiting.ts';
+import { compact } from '../spec/compact.ts';
+import { never, type NextRun } from '../spec/schedule-labels.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal } from '../task-state.ts';
+import { activeBackupOf, lastBackupOf, scheduledJobOf } from '../volumes/backup.ts';
+import { homesOf, hostOfNode, putHome } from '../volumes/copies.ts';
+import { constraintsAllow } from '../volumes/homes.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+import { conditionOf } from '../volumes/notices.ts';
+import { verifyPlanOf } from './verify-plan.ts';
+import type { VolumeChoices, VolumeLabels } from './volume-settings.ts';
+
+/* A verification is requested, gets a job on a node, and ends with a result. From the request on, backups remove no snapshots. */
+
+export const withVerification = (home: VolumeHome, fields: VolumeHome['verification']): Change =>
+  putHome({ ...home, verification: compact({ ...home.verification, ...fields }) });
+
+const jobRemoval = (view: View, { verification }: VolumeHome): readonly Change[] => {
+  const { id } = view.service(verification?.request?.jobId ?? '') ?? {};
+  return id === undefined ? [] : [{ op: 'delete', kind: 'service', id }];
+};
+
+/** @param result without one, it is cancelled */
+export function verificationEnded(
+  view: View,
+  home: VolumeHome,
+  result?: Omit<VerifyResult, 'id'>,
+): readonly Change[] {
+  const { id = '' } = home.verification?.request ?? {};
+  const error = result?.error?.slice(0, limits.statusTextLengthMax);
+  const fields = result && {
+    last: compact({ ...result, id, error }),
+    ...(error === undefined && { passed: result.snapshot }),
+  };
+  return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];
+}
+
+/** The node of the running verification. */
+export function verifierOf(view: View, { verification }: VolumeHome): string | undefined {
+  const job = view.service(verification?.request?.jobId ?? '');
+  return job?.spec.TaskTemplate.Placement?.Constraints?.[0]?.slice('node.id=='.length);
+}
+
+/** How long a job may wait for its node to accept it, ms. */
+const waitLimitMs = 120_000;
+
+/** Records the end of a verification's job. One whose node has gone says nothing about the backup, and begins again. */
+export function followVerification(view: View, home: VolumeHome, now: number): readonly Change[] {
+  const { request } = home.verification ?? {};
+  if (request?.jobId === undefined) return [];
+  const job = view.service(request.jobId);
+  const [task] = view.tasksOfService(request.jobId);
+  const { state = 'new', err } = task?.status ?? {};
+  const hasEnded = ['complete', 'failed', 'rejected'].includes(state);
+  const nodeId = verifierOf(view, home) ?? '';
+  if (job === undefined || (!hasEnded && (isTerminal(state) || !isAble(view.node(nodeId)))))
+    return [
+      ...jobRemoval(view, home),
+      withVerification(home, { request: compact({ ...request, jobId: undefined }) }),
+    ];
+  const isStuck = task !== undefined && isWaiting(task) && now - job.meta.createdAt > waitLimitMs;
+  if (!hasEnded && !isStuck) return [];
+  const { copies = [], check } = verifyPlanOf(job.spec.TaskTemplate) ?? {};
+  return verificationEnded(view, home, {
+    at: now,
+    level: check ? 'check' : 'restore',
+    snapshot: copies[0]?.snapshot,
+    hostname: hostOfNode(view, nodeId),
+    error: state === 'complete' ? undefined : (err ?? `its task is ${state}`),
+  });
+}
+
+/** A backup that began before the request may still remove snapshots. */
+export function mayBeginVerification(view: View, { id, verification }: VolumeHome): boolean {
+  const backup = activeBackupOf(view, id);
+  const isRemoving = isHere(backup) && backup.desired !== 'ready' && !backup.backup?.skipsRetention;
+  return verification?.request !== undefined && !verification.request.jobId && !isRemoving;
+}
+
+/** The volume whose scheduled verification comes next, and when. They run one at a time. A failed one is repeated with the next backup. */
+export function nextVerification(
+  view: View,
+  labels: VolumeLabels,
+  nextRun: NextRun,
+): { readonly home: VolumeHome; readonly at: number } | undefined {
+  const { enabledAt = 0, settings, restore } = recoveryOf(view) ?? {};
+  const homes = [...view.list('home')];
+  if (!settings || !isRecoveryOn(view) || homes.some(({ verification }) => verification?.request))
+    return undefined;
+  const due = homes.flatMap((home) => {
+    const backupAt = lastBackupOf(home);
+    const pattern = labels.of(home.id).settings.verifySchedule ?? settings.verifySchedule;
+    if (backupAt === undefined || pattern === never || !scheduledJobOf(view, home.id)) return [];
+    const { at: lastAt = 0, error } = home.verification?.last ?? {};
+    if (error !== undefined && backupAt > lastAt) return { home, at: backupAt };
+    const since = Math.max(lastAt, enabledAt, home.meta.createdAt, restore?.finishedAt ?? 0);
+    const at = nextRun({ pattern, timezone: 'UTC' }, since);
+    return at === undefined ? [] : { home, at };
+  });
+  return due.sort((a, b) => a.at - b.at)[0];
+}
+
+export const isAble = (node: Node | undefined): boolean =>
+  conditionOf(node) === undefined &&
+  node?.status.state === 'ready' &&
+  levelOf(node.description) >= copiesLevel;
+
+/** Whether a copy fits, and leaves a tenth of the disk or 1 GB. */
+export const hasRoom = ({ free, size }: DiskSpace, bytes: number): boolean =>
+  free - bytes * 1.05 >= Math.min(size / 10, 1e9);
+
+/** Each node that is tried receives the secret, and may need a minute to report that it cannot reach the repository. */
+const otherNodesMax = 2;
+
+/**
+ * The nodes to try, in order: others that the service could run on, any others, and the home. Only the home is sure to have the files
+ * that a check's container binds.
+ */
+export function verifiersOf(
+  view: View,
+  home: VolumeHome,
+  { settings, use }: VolumeChoices,
+  hasCheck: boolean,
+  spaces: ReadonlyMap<string, DiskSpace>,
+): readonly string[] {
+  const { nodeId: chosen } = home.verification?.request ?? {};
+  if (chosen !== undefined) return spaces.has(chosen) ? [chosen] : [];
+  const constraints = parseConstraints(
+    settings.verifyConstraint ? [settings.verifyConstraint] : [],
+  );
+  const own = view.node(homesOf(home)[0]?.nodeId ?? '');
+  const needsHome =
+    hasCheck &&
+    use &&
+    mountsOf(use.service).some(({ Type, ReadOnly }) => Type === 'bind' && ReadOnly);
+  const architectureOf = (node: Node | undefined) => node?.description?.platform.architecture;
+  const suits = (node: Node): number => Number(!use || constraintsAllow(use.slot, node));
+  const freeOn = ({ id }: Node): number => spaces.get(id)?.free ?? 0;
+  const nodes = [...view.list('node')].filter(
+    (node) => spaces.has(node.id) && nodeMatches(constraints, node),
+  );
+  const others = nodes
+    .filter(
+      (node) => node !== own && (!hasCheck || !own || architectureOf(node) === architectureOf(own)),
+    )
+    .sort((a, b) => suits(b) - suits(a) || freeOn(b) - freeOn(a))
+    .slice(0, otherNodesMax);
+  const atHome = nodes.filter((node) => node === own);
+  return (needsHome ? [...atHome, ...others] : [...others, ...atHome]).map(({ id }) => id);
+}
