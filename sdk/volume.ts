@@ -1,6 +1,7 @@
 import {
   hasTransferEnded,
   type LocalVolume,
+  passedVerification,
   type VolumeSnapshot,
 } from '../domain/model/api-volume.ts';
 import { pause, systemClock } from '../lib/clock.ts';
@@ -44,12 +45,23 @@ export class Volume {
     return (await this.#call('volume.backup', { ...options, id: this.name })).ID;
   }
 
+  /** Tests the latest backup in a scratch volume, and resolves with the result. Rejects if the test fails. */
+  async verify(
+    options: OptionsOf<'volume.verify'> = {},
+  ): Promise<NonNullable<LocalVolume['LastVerification']>> {
+    const { ID } = await this.#call('volume.verify', { ...options, id: this.name });
+    for (const { signal } = new AbortController(); ; await pause(systemClock, pollMs, signal)) {
+      const result = passedVerification(await this.get(), ID);
+      if (result !== undefined) return result;
+    }
+  }
+
   /** Lists the backups in the volume's repository, the oldest first. */
   snapshots(options: OptionsOf<'volume.snapshots'> = {}): Promise<readonly VolumeSnapshot[]> {
     return this.#call('volume.snapshots', { ...options, id: this.name });
   }
 
-  /** Cancels the volume's transfer, or the present run of its backup. */
+  /** Cancels the volume's transfer or verification, or the present run of its backup. */
   async cancel(): Promise<void> {
     await this.#call('volume.cancel', { id: this.name });
   }

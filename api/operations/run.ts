@@ -9,6 +9,7 @@ import { imageHandlers } from './image.ts';
 import { objectHandlers } from './objects.ts';
 import { proxyHandlers } from './proxy.ts';
 import { rebalance } from './rebalance.ts';
+import { recoveryHandlers } from './recovery.ts';
 import { registryHandlers } from './registry.ts';
 import { serviceHandlers } from './service.ts';
 import { volumeHandlers } from './volume.ts';
@@ -19,6 +20,7 @@ export const handlers: Handlers = {
   ...serviceHandlers,
   'service.rebalance': rebalance,
   ...volumeHandlers,
+  ...recoveryHandlers,
   ...proxyHandlers,
   ...imageHandlers,
   ...registryHandlers,

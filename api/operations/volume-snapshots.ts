@@ -54,12 +54,13 @@ export const listSnapshots: Handler<'volume.snapshots'> = async (
   const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
   const current = isHeir ? found.at(-1)?.history : dataId;
   return found.map(
-    ({ id, at, method, history, bytes }): VolumeSnapshot =>
+    ({ id, at, method, history, run, bytes }): VolumeSnapshot =>
       compact({
         ID: id,
         Time: goTime(at),
         Method: method,
         History: history,
+        Run: run,
         Current: history === current,
         Size: bytes,
       }),

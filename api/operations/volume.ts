@@ -60,6 +60,7 @@ export const volumeHandlers: Handlers = {
   'volume.release': change('release'),
   'volume.prune': change('prune'),
   'volume.backup': change('backup'),
+  'volume.verify': change('verify'),
   'volume.snapshots': listSnapshots,
   async 'volume.notices'({ swarm, wallNow }) {
     const view = await swarm.read();

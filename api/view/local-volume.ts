@@ -1,16 +1,19 @@
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import type { VolumeHome } from '../../domain/model/volume-home.ts';
+import { testOf } from '../../domain/recovery/status.ts';
+import { verifierOf } from '../../domain/recovery/verification.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import type { View } from '../../domain/store/view.ts';
 import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
-import { hostOfCopy, hostOfNode, isNodeUp } from '../../domain/volumes/copies.ts';
+import { hostOfCopy, hostOfNode, isHome, isNodeUp } from '../../domain/volumes/copies.ts';
 import { awaitsSource } from '../../domain/volumes/erasure.ts';
 import { volumeWarnings } from '../../domain/volumes/warnings.ts';
 import { goTime } from './meta.ts';
 
 export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
-  const { id, copies, transfer, lastTransfer } = home;
+  const { id, copies, transfer, lastTransfer, verification: { request, last } = {} } = home;
+  const verifier = verifierOf(view, home);
   const lastBackupAt = lastBackupOf(home);
   // nobody needs to know of a spare that is about to go, and holds nothing of value
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
@@ -24,6 +27,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
         Available: isNodeUp(view, copy.nodeId),
         State:
           copy.isPruned && !awaitsSource(view, home, copy) ? ('deleting' as const) : copy.state,
+        Lost: isHome(copy) ? copy.isLost : undefined,
         Size: copy.bytes,
         Users: [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))],
         Error: copy.error,
@@ -33,6 +37,9 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
     BackupJob: backupJobOf(view, id)?.spec.Name,
     LastBackupAt: lastBackupAt === undefined ? undefined : goTime(lastBackupAt),
     BackupError: backupFailureOf(view, id),
+    Verification:
+      request && compact({ ID: request.id, Node: verifier && hostOfNode(view, verifier) }),
+    LastVerification: last && { ID: last.id, ...testOf(last) },
     Transfer:
       transfer &&
       compact({

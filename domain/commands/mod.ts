@@ -13,6 +13,7 @@ import * as network from './network.ts';
 import { renewOf } from './new-version.ts';
 import * as node from './node.ts';
 import * as proxy from './proxy.ts';
+import * as recovery from './recovery.ts';
 import * as registry from './registry.ts';
 import * as service from './service.ts';
 import * as volume from './volume.ts';
@@ -31,6 +32,7 @@ const modules: readonly object[] = [
   network,
   node,
   proxy,
+  recovery,
   registry,
   service,
   volume,

@@ -5,12 +5,14 @@ import type { Definition } from './definition.ts';
 import { imageOperations } from './image.ts';
 import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
+import { recoveryOperations } from './recovery.ts';
 import { volumeOperations } from './volume.ts';
 
 /** natswarm's operations, by the end of their subject (docs/internals/contributing.md#an-operation). */
 export const operations = {
   ...objectOperations,
   ...volumeOperations,
+  ...recoveryOperations,
   ...proxyOperations,
   ...imageOperations,
   ...clientOperations,

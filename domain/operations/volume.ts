@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { copiesLevel } from '../format/levels.ts';
 import {
   changed,
   type Definitions,
@@ -11,6 +12,7 @@ import {
   takes,
   text,
 } from './definition.ts';
+import { backupTest } from './recovery.ts';
 
 const volumeCopy = v.object({
   NodeID: v.string(),
@@ -29,6 +31,8 @@ const volumeCopy = v.object({
     'staged',
     'deleting',
   ]),
+  /** It was lost with the whole swarm, and awaits its restore. */
+  Lost: v.exactOptional(v.boolean()),
   /** Bytes on disk; absent until it is measured. */
   Size: v.exactOptional(v.number()),
   /** Names of services. */
@@ -48,6 +52,9 @@ const volume = v.object({
   LastBackupAt: v.exactOptional(v.string()),
   /** Why the latest attempt has failed. */
   BackupError: v.exactOptional(v.string()),
+  /** The verification that waits or runs. It has a node once it runs. */
+  Verification: v.exactOptional(v.object({ ID: v.string(), Node: v.exactOptional(v.string()) })),
+  LastVerification: v.exactOptional(v.object({ ID: v.string(), ...backupTest.entries })),
   Transfer: v.exactOptional(
     v.object({
       ID: v.string(),
@@ -74,6 +81,8 @@ const snapshot = v.object({
   Method: v.string(),
   /** The identity of the data. Retention applies to each history separately. */
   History: v.string(),
+  /** The same for the snapshots of volumes that shared a freeze. */
+  Run: v.exactOptional(v.string()),
   /** It is of the data that the volume holds now. */
   Current: v.boolean(),
   /** Bytes; absent for snapshots of restic before 0.17. */
@@ -132,7 +141,7 @@ export const volumeOperations = {
   },
   'volume.cancel': {
     ...change('cancel'),
-    summary: 'cancel the transfer of a volume, or the present run of its backup',
+    summary: 'cancel the transfer or verification of a volume, or the present run of its backup',
     effect: 'change',
     request: { id },
   },
@@ -166,13 +175,30 @@ export const volumeOperations = {
       id,
       secret,
       schedule: takes(text, 'a crontab pattern'),
-      method: takes(text, 'stop, dump or dump-tar'),
+      method: takes(text, 'pause (the default for a new job), stop, dump or dump-tar'),
       command: takes(text, 'the shell command that prints the dump'),
       service: takes(text, 'the service in whose container the dump runs'),
       keep: takes(text, 'the retention, such as daily=7,weekly=4'),
-      maxDowntime: takes(text, 'how long the method stop may keep services stopped, such as 90s'),
+      maxDowntime: takes(text, 'how long services may be frozen or stopped, such as 90s'),
       newHistory: takes(flag, 'begin a backup history beside the snapshots of other data'),
     },
+  },
+  'volume.verify': {
+    summary: 'begin to test the latest backup in a scratch volume; `ID` names the verification',
+    permission: 'admin',
+    effect: 'change',
+    isRoot: true,
+    feature: [copiesLevel, 'tests of backups'],
+    http: { route: 'POST /natswarm/volumes/{id}/verify' },
+    request: {
+      id,
+      check: takes(
+        text,
+        'a command for the service’s container on the copy; default: the volume’s label',
+      ),
+      node,
+    },
+    response: changed,
   },
   'volume.snapshots': {
     ...releasedFor('admin'),

@@ -8,6 +8,7 @@ import { jobTroubles } from './jobs.ts';
 import { nodeTroubles } from './nodes.ts';
 import { PlaceSearch } from './place-search.ts';
 import { portTroubles } from './ports.ts';
+import { recoveryTroubles } from './recovery.ts';
 import { serviceTroubles } from './services.ts';
 import { type Shortage, shortageTroubles } from './shortage.ts';
 import { type KnownState, type Trouble, troubleKinds } from './trouble.ts';
@@ -26,6 +27,7 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
       ...nodeTroubles(view, now),
       ...ofServices(view, now),
       ...volumeTroubles(view),
+      ...recoveryTroubles(view, now),
       ...domainTroubles(view, now),
       ...portTroubles(view),
     );
