@@ -30,6 +30,7 @@ import { openConnections, countedAddresses, countedMark } from './connections/co
 import { Devices } from './links/devices.ts';
 import { Encryption, type EncryptionOptions } from './links/encryption.ts';
 import { heldChain } from './connections/held.ts';
+import { Quarantine } from './firewall/quarantine.ts';
 import { HostPorts, type PublishedPorts } from './host-ports.ts';
 import { DeviceNames, macOf } from './links/names.ts';
 import type { DnsListener, Machine } from './ports.ts';
@@ -77,6 +78,7 @@ class Plane implements NodeNetplane {
   /** Attached tasks whose containers are known to publish no port. */
   readonly #withoutPorts = new Set<string>();
   readonly #checks: Checks;
+  readonly #quarantine: Quarantine;
   #hasLeft = false;
 
   constructor(options: NetplaneOptions) {
@@ -90,6 +92,11 @@ class Plane implements NodeNetplane {
       presences: this.#presences,
       hadNetworks: options.hadNetworks,
     };
+    this.#quarantine = new Quarantine(
+      options.machine,
+      this.#names.bridges,
+      join(options.resolvDir, 'drill'),
+    );
     this.#sleepers = new Sleepers({ ...common, onHeld: (chain) => this.#onHeld(chain) });
     this.#hostPorts = new HostPorts({ ...options, ...common });
     this.#traffic = new Traffic({
@@ -109,7 +116,7 @@ class Plane implements NodeNetplane {
     });
     this.#checks = new Checks({
       ...common,
-      isUsed: () => this.#presences.size > 0,
+      isUsed: () => this.#presences.size > 0 || this.#quarantine.isOn,
       isUnsettled: () => common.problems.needsCheck || this.#isWaiting,
       invalidate: () => this.#traffic.invalidate(),
       admit: async () =>
@@ -196,6 +203,8 @@ class Plane implements NodeNetplane {
     return { endpoints: Object.fromEntries(endpoints), resolvConf: file, nameserver };
   }
 
+  readonly quarantine = (): Promise<void> => this.#quarantine.begin();
+
   detach(taskId: string): void {
     const { resolvDir, report } = this.#options;
     this.#withoutPorts.delete(taskId);
@@ -250,6 +259,10 @@ class Plane implements NodeNetplane {
   async check(): Promise<void> {
     if (this.#hasLeft) return;
     this.#sleepers.check();
+    if (this.#quarantine.isOn)
+      await this.quarantine().catch((error: unknown) =>
+        this.#options.report('drill_not_isolated', { error }, 'warn'),
+      );
     await this.#devices.check();
     // after a flush: the engine's rules are restored when they are missing for the second time
     if (await this.#traffic.check()) await this.#devices.check();
@@ -263,6 +276,7 @@ class Plane implements NodeNetplane {
     await this.#devices.removeAll();
     this.#sleepers.stop();
     await this.#traffic.removeAll();
+    await this.#quarantine.end();
     this.#options.tables.dropAll();
     await rm(this.#options.resolvDir, { recursive: true, force: true });
   }

@@ -2,11 +2,13 @@ import { credentialsFor } from '../images/credentials.ts';
 import type { Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
 import { isProxyNetwork } from '../proxy/service.ts';
+import { isDrill } from '../recovery/drill.ts';
 import type { View } from '../store/view.ts';
 import { taskStateRank } from '../task-state.ts';
 
 /** Adds the fields that a task's node needs, and that are not stored with the task. */
-export function withNodeFields(view: View, task: Task): Task {
+export function withNodeFields(view: View, stored: Task): Task {
+  const task: Task = isDrill(view) ? { ...stored, isDrill: true } : stored;
   const mayPull = taskStateRank[task.status.state] < taskStateRank.running;
   const credentials = mayPull ? credentialsFor(view, task) : {};
   const isProxied = task.addresses?.some(({ networkId }) => isProxyNetwork(view, networkId));

@@ -15,6 +15,7 @@ import type { Platform, TaskSpec } from '../model/spec.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
 import { isProxyNetwork } from '../proxy/service.ts';
+import { drillRefusal, isDrill } from '../recovery/drill.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
@@ -49,6 +50,7 @@ export function filtersOf(
 ): readonly Filter[] {
   return [
     readable,
+    ...drill(task, view),
     readyFilter,
     ...resources(task),
     ...plugins(task.spec),
@@ -178,8 +180,20 @@ const tooOldFor = (feature: string, level: number): Filter =>
   );
 
 /** Older nodes would run these as ordinary containers. */
-const sidecarsAndBackups = (spec: TaskSpec): readonly Filter[] =>
-  ownerNameOf(spec) || backupPlanOf(spec) ? [tooOldFor('sidecars and backups', homesLevel)] : [];
+function sidecarsAndBackups(spec: TaskSpec): readonly Filter[] {
+  const method = backupPlanOf(spec)?.method;
+  if (method === 'pause') return [tooOldFor('backups with the method pause', copiesLevel)];
+  return ownerNameOf(spec) || method ? [tooOldFor('sidecars and backups', homesLevel)] : [];
+}
+
+/** Older nodes would not isolate the tasks of a drill. */
+function drill({ spec }: Task, view: View): readonly Filter[] {
+  if (!isDrill(view)) return [];
+  const refusal = drillRefusal(view, spec);
+  return [
+    refusal ? { accepts: () => false, explain: () => refusal } : tooOldFor('drills', copiesLevel),
+  ];
+}
 
 /** Older nodes would ignore these labels, and open a port on all addresses. */
 const engineOptions = (spec: TaskSpec): readonly Filter[] =>

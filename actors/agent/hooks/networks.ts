@@ -54,6 +54,10 @@ export class NetworksHook implements TaskHook {
     return { endpoints, files: [{ source, target: '/etc/resolv.conf', isDefault: true }] };
   }
 
+  async starting({ isDrill }: Task): Promise<void> {
+    if (isDrill) await this.#netplane.quarantine();
+  }
+
   async started(task: Task, scope: AbortSignal): Promise<void> {
     if (!hasAddresses(task)) return;
     this.#serving.set(task.id, true);

@@ -70,6 +70,8 @@ export interface Netplane {
     task: Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>,
     scope: AbortSignal,
   ): Promise<ContainerNetwork | undefined>;
+  /** Takes outbound access from all containers here, until the node leaves its swarm. */
+  quarantine(): Promise<void>;
   /** No container of the task is left here. */
   detach(taskId: string): void;
 }

@@ -63,6 +63,9 @@ export class SimNetplane implements Netplane {
     this.attached.delete(taskId);
   }
 
+  async quarantine(): Promise<void> {
+    throw new Error('drills are not simulated');
+  }
   /** The host lost its power: nothing is left of what was set up. */
   reset(): void {
     this.tables.clear();
@@ -76,6 +79,7 @@ export class SimNetplane implements Netplane {
       apply: (change) => process.guard(process.alive ? this.apply(change) : Promise.resolve()),
       forget: (networkId) => void (process.alive && this.forget(networkId)),
       attach: (task, scope) => process.guardWork(scope, (own) => this.attach(task, own)),
+      quarantine: () => this.quarantine(),
       detach: (taskId) => void (process.alive && this.detach(taskId)),
     };
   }

@@ -6,6 +6,7 @@ import {
 } from '../../../../domain/model/proxy.ts';
 import { type Order, orderEnded, planCertificates } from '../../../../domain/proxy/certificates.ts';
 import { affectsSites } from '../../../../domain/proxy/sites.ts';
+import { isDrill } from '../../../../domain/recovery/drill.ts';
 import { sameData } from '../../../../domain/same-data.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
 import { background } from '../../../../lib/report.ts';
@@ -42,7 +43,7 @@ export class Certificates implements ClusterReconciler {
 
   readonly plan = async (): Promise<PlanOutcome> => {
     const { view, propose, report, siteCertificates } = this.#ports;
-    if (view.count('proxy') === 0 || siteCertificates === undefined)
+    if (view.count('proxy') === 0 || siteCertificates === undefined || isDrill(view))
       return { gone: false, idle: true };
     const issuer = await siteCertificates().catch((error: unknown) => {
       report('plan_failed', { part: this.name, error }, 'warn');

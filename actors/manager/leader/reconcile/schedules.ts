@@ -1,6 +1,7 @@
 import type { Service } from '../../../../domain/model/objects.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { isActive } from '../../../../domain/orchestrate/update-state.ts';
+import { isDrill } from '../../../../domain/recovery/drill.ts';
 import { never, scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
 import { updateWindowsOf, windowAt } from '../../../../domain/spec/window-labels.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
@@ -43,6 +44,7 @@ function planSchedule(
 ): Plan {
   const service = view.service(id);
   if (service === undefined || !isOpen(service)) return { changes: [] };
+  if (needsRun(service) && isDrill(view)) return { changes: [] };
   // stored times may then come from a clock that was ahead
   const isSetBack = now - wallNow > setBackMsMin;
   const { wakeAt, ...plan } = (needsRun(service) ? planRun : planWindow)(
