@@ -4,6 +4,7 @@ import { isId } from '../ids.ts';
 import type { Cluster } from '../model/objects.ts';
 import type { NodeRole } from '../model/spec.ts';
 import { parseAddress } from '../schedule/address.ts';
+import { satisfiesLabel } from '../schedule/constraint.ts';
 import { nodesMax } from '../spec/cluster-labels.ts';
 import { availabilityFrom, nodeLabelsFrom } from '../spec/node.ts';
 import { patchNode } from '../store/changes.ts';
@@ -59,7 +60,8 @@ export const nodeJoin: Command = command(
     const key = keyFrom(body.key);
     const availability = availabilityFrom(body.availability || 'active');
     const addr = addressFrom(body.addr);
-    const Labels = nodeLabelsFrom(body.labels);
+    // with it, a node could claim the tasks that are meant for another one
+    const { [satisfiesLabel]: _, ...Labels } = nodeLabelsFrom(body.labels);
     const known = view.node(id);
     if (known !== undefined) {
       if (known.role !== role)

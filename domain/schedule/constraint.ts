@@ -30,8 +30,25 @@ function parseConstraint(text: string): Constraint {
   const value = text.slice(at + operator.length).trim();
   if (!keyPattern.test(key)) throw new Fault('Unknown', `key '${key}' is invalid`);
   if (!valuePattern.test(value)) throw new Fault('Unknown', `value '${value}' is invalid`);
-  return { key, operator, value, matches: matcher(key, operator, value) };
+  const own = matcher(key, operator, value);
+  const [same, equal] = [
+    constraintText({ key, operator, value }),
+    constraintText({ key, operator: '==', value }),
+  ];
+  const matches: Matcher = (node) => {
+    const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/\s*,\s*/);
+    return listed === undefined
+      ? own(node)
+      : listed.includes(same) || (own(node) && !listed.includes(equal));
+  };
+  return { key, operator, value, matches };
 }
+
+/** A node label: constraints that the node meets because it replaces a lost one. With `K==V`, it no longer meets `K!=V` unless that is listed too. */
+export const satisfiesLabel = 'natswarm.satisfies';
+
+export const constraintText = ({ key, operator, value }: Omit<Constraint, 'matches'>): string =>
+  `${key}${operator}${value}`.toLowerCase();
 
 /** Whether the node satisfies all of them. */
 export const nodeMatches = (constraints: readonly Constraint[], node: Node): boolean =>

@@ -1,0 +1,66 @@
+import { groupBy } from '../maps.ts';
+import type { Node } from '../model/objects.ts';
+import type { RestoreVolume } from '../model/swarm-restore.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
+import type { View } from '../store/view.ts';
+import { backupJobOf } from '../volumes/backup.ts';
+import { isOrphanedVolume } from '../volumes/claims.ts';
+import { homesOf } from '../volumes/copies.ts';
+import { latestTogether, restorable } from '../volumes/snapshots.ts';
+import { hasData } from './jobs.ts';
+import type { NewServer } from './node-map.ts';
+
+export interface FoundSnapshot {
+  readonly id: string;
+  readonly at: number;
+  readonly method: string;
+  readonly history: string;
+  readonly run: string | undefined;
+  readonly bytes: number;
+}
+
+/** The volumes whose data a restore looks for. */
+export const lostVolumes = (view: View): readonly VolumeHome[] =>
+  [...view.list('home')]
+    .filter((home) => homesOf(home).length > 0 && !isOrphanedVolume(view, home))
+    .filter((home) => hasData(home) || home.lastBackupAt !== undefined)
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+
+function problemOf(home: VolumeHome, found: readonly FoundSnapshot[] | string): string {
+  if (typeof found === 'string') return `its repository cannot be read: ${found}`;
+  if (homesOf(home).length > 1) return 'it was split over several nodes';
+  if (found.length > 0)
+    return `its backup is a dump: get it with "natswarm volume restore NEW --source ${home.id} --to NODE"`;
+  return home.isExcluded ? 'it was excluded from backups' : 'it has no backup';
+}
+
+/**
+ * Chooses a snapshot and a server for each volume.
+ * @param found each volume's snapshots, the oldest first, or why they are unknown
+ */
+export function restoreVolumes(
+  view: View,
+  map: ReadonlyMap<NewServer, readonly Node[]>,
+  found: ReadonlyMap<string, readonly FoundSnapshot[] | string>,
+): readonly RestoreVolume[] {
+  const servers = [...map];
+  const jobs = groupBy(lostVolumes(view), ({ id }) => backupJobOf(view, id)?.id ?? id);
+  return [...jobs.values()].flatMap((homes) => {
+    const lists = homes.map((home) => {
+      const [own = [], [copy, other]] = [found.get(home.id), homesOf(home)];
+      return typeof own === 'string' || other ? [] : restorable(own, copy?.dataId);
+    });
+    const chosen = latestTogether(lists);
+    return homes.map((home, i): RestoreVolume => {
+      const nodeId = homesOf(home)[0]?.nodeId;
+      // the node of a volume may have been removed before the backup
+      const [server] =
+        servers.find(([, nodes]) => nodes.some(({ id }) => id === nodeId)) ?? servers[0] ?? [];
+      const place = { name: home.id, destination: server?.destination ?? '' };
+      const { id, at = 0, bytes = 0 } = chosen[i] ?? {};
+      return id === undefined
+        ? { ...place, problem: problemOf(home, found.get(home.id) ?? []) }
+        : { ...place, snapshot: { id, at, bytes } };
+    });
+  });
+}

@@ -1,0 +1,128 @@
+import { type Objects, ofKinds } from '../kinds/table.ts';
+import { isGlobal, isJob, jobRunOf } from '../model/mode.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { Recovery, SavedImage } from '../model/recovery.ts';
+import type { SwarmRestore } from '../model/swarm-restore.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { compact } from '../spec/compact.ts';
+import { hasFinished } from '../spec/compose-labels.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import { homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { storageDigest } from './repository.ts';
+import { lostVolumes } from './restore-plan.ts';
+import { secretIdOf } from './state-runs.ts';
+import { verifyPlanOf } from './verify-plan.ts';
+
+export interface Restored {
+  readonly restore: SwarmRestore;
+  readonly images: readonly SavedImage[];
+  /** The content of recovery's secret from now on, as text and in base64. */
+  readonly settings: { readonly text: string; readonly data: string };
+}
+
+/**
+ * The state with which a swarm begins again after the loss of all its nodes. It knows none of them, so it never contacts one. Each
+ * volume waits for its data, and each service for new tasks. Work that was complete is not repeated.
+ */
+export function restoredState(view: View, restored: Restored): Objects {
+  const { restore, settings } = restored;
+  const all = ofKinds<Objects>((kind) => [...view.list(kind)]);
+  const services = all.service.filter(({ spec }) => !verifyPlanOf(spec.TaskTemplate));
+  const secret = all.recovery[0]?.settings.secret.toLowerCase();
+  return {
+    ...all,
+    node: [],
+    service: services.map((service) => restoredService(view, service, restore)),
+    task: services.flatMap((service) => keptTasks(view, service)),
+    home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
+    // their storage belongs to the real swarm, and a drill must not attach or delete it
+    volume: restore.isDrill ? [] : all.volume,
+    secret: all.secret.map((one) =>
+      one.spec.Name.toLowerCase() === secret
+        ? { ...one, spec: { ...one.spec, Data: settings.data } }
+        : one,
+    ),
+    recovery: all.recovery.map((recovery) => restoredRecovery(view, recovery, restored)),
+  };
+}
+
+/** A scheduled run that was interrupted is not repeated: the next one comes at its time. */
+function dropsRun(view: View, service: Service): boolean {
+  if (scheduleOf(service.spec) === undefined) return false;
+  const run = [...view.tasksOfService(service.id)].filter((task) => task.run === jobRunOf(service));
+  const done = run.filter(({ status }) => status.state === 'complete').length;
+  const isComplete = done >= (service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0);
+  return !isComplete || isGlobal(service) || backupPlanOf(service.spec.TaskTemplate) !== undefined;
+}
+
+function keptTasks(view: View, service: Service): readonly Task[] {
+  if (isGlobal(service) || dropsRun(view, service)) return [];
+  const tasks = [...view.tasksOfService(service.id)].filter(({ status }) =>
+    isTerminal(status.state),
+  );
+  if (!isJob(service)) return tasks.filter(hasFinished);
+  // a slot with a failed task and without its pending successor would count as failed for good
+  const isOpen = (slot: number): boolean =>
+    [...view.tasksOfService(service.id)].some(
+      (task) => task.slot === slot && isWanted(task.desired) && !isTerminal(task.status.state),
+    );
+  return tasks.filter(({ slot }) => !isOpen(slot));
+}
+
+function restoredService(view: View, service: Service, { isDrill }: SwarmRestore): Service {
+  const { spec } = service;
+  // the engine would send a drill's logs to the real collector
+  const TaskTemplate = isDrill
+    ? compact({ ...spec.TaskTemplate, LogDriver: undefined })
+    : spec.TaskTemplate;
+  return compact({
+    ...service,
+    spec: { ...spec, TaskTemplate },
+    nextRunAt: undefined,
+    moving: undefined,
+    ...(dropsRun(view, service) && { runVersion: 0 }),
+  });
+}
+
+function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {
+  const { snapshot } = volumes.find(({ name }) => name === home.id) ?? {};
+  const { verification } = home;
+  return compact({
+    ...home,
+    copies: homesOf(home).map((copy) => ({
+      ...copy,
+      hostname: hostOfCopy(view, copy),
+      isLost: true as const,
+    })),
+    transfer: undefined,
+    newHistoryAt: undefined,
+    verification: verification && compact({ ...verification, request: undefined }),
+    // the state may be older than the snapshot
+    lastBackupAt: snapshot?.at ?? home.lastBackupAt,
+  });
+}
+
+function restoredRecovery(
+  view: View,
+  recovery: Recovery,
+  { restore, images, settings }: Restored,
+): Recovery {
+  const { asOf: at } = restore;
+  return compact({
+    ...recovery,
+    restore,
+    exported: storageDigest(settings.text),
+    nextRunAt: undefined,
+    request: undefined,
+    imageRestore: undefined,
+    state: compact({
+      at,
+      secretId: secretIdOf(view, recovery),
+      repository: recovery.state?.repository,
+    }),
+    images: compact({ at, saved: images, test: recovery.images?.test }),
+  });
+}
