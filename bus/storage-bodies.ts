@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
+import { isImageReference } from '../domain/spec/image.ts';
 import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { leaderTerm } from './protocol.ts';
 import {
@@ -53,6 +54,17 @@ const job = v.variant('do', [
     isFinal: v.boolean(),
   }),
   v.object({ do: v.literal('restore'), target, source: volume, snapshot: id, settings, dataId }),
+  // the request's volume only names the job
+  v.object({
+    do: v.picklist(['save-image', 'load-image']),
+    target,
+    image: v.object({
+      reference: v.pipe(v.string(), v.check(isImageReference)),
+      key: v.pipe(v.string(), v.hexadecimal(), v.length(64)),
+    }),
+    repository: v.pipe(v.string(), v.regex(/^_images-\w{1,32}$/)),
+    settings,
+  }),
 ]);
 export type VolumeJob = Readonly<v.InferOutput<typeof job>>;
 
@@ -79,6 +91,7 @@ export type SnapshotsRequest = Readonly<Omit<v.InferOutput<typeof snapshots>, 'a
 const storageAsk = v.variant('ask', [
   // names no volume, so that a node does not learn which ones it could claim
   v.object({ ask: v.literal('list') }),
+  v.object({ ask: v.literal('space') }),
   v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
   snapshots,
   offer,
@@ -90,6 +103,7 @@ export const storageAskFrom = reader(storageAsk);
 
 export const storageReplies = {
   list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
+  space: v.object({ free: count, size: count }),
   measure: v.object({
     sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),
     contents: v.exactOptional(perVolume(contents)),
@@ -101,6 +115,7 @@ export const storageReplies = {
         at: countWithin(0, 8.64e15),
         method: cutLine(32),
         history: cutLine(32),
+        run: v.exactOptional(cutLine(64)),
         bytes: v.exactOptional(count),
       }),
       limits.snapshotsListedMax,

@@ -1,4 +1,5 @@
 import { setPriority } from 'node:os';
+import { join } from 'node:path';
 import type { Executor } from '../actors/agent/ports/executor.ts';
 import { createDockerExecutor } from '../engine/docker-executor.ts';
 import { dockerNetworks } from '../engine/docker-networks.ts';
@@ -6,9 +7,10 @@ import { SwarmNode } from '../actors/node/swarm-node.ts';
 import { errorText } from '../domain/errors.ts';
 import { aborted, systemClock } from '../lib/clock.ts';
 import { sharedScope } from '../lib/scopes.ts';
-import { BackupController } from '../storage/volumes/backup-controller.ts';
+import { StorageTasks } from '../storage/volumes/storage-tasks.ts';
+import { EngineClient } from '../engine/engine-client.ts';
 import { Registry } from '../supervisors/registry.ts';
-import type { Report } from '../lib/report.ts';
+import { background, type Report } from '../lib/report.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
 import { jointRestarts, trees } from '../supervisors/trees.ts';
 import type { Config } from './config.ts';
@@ -88,23 +90,8 @@ async function serve(
   const files = new NodeFiles(config.stateDir);
   await claimDirectory('state-dir', config.stateDir);
   await claimDirectory('run-dir', config.runDir);
-  const executor =
-    parts.executor ??
-    createDockerExecutor({
-      Backup: BackupController,
-      isShuttingDown,
-      socketPath: config.engineSocket,
-      scope,
-      isOffline: config.preferOfflineImage,
-      allowed: config.allowed,
-      registryRetryMs: config.registryRetryMs,
-      trackPull: pullTracker(config, files, actorLog(logger, { actor: 'engine' })),
-      pluginUses: storedList(files.path('plugins.json')),
-      report: actorLog(logger, { actor: 'engine' }),
-    });
-  const facts = await awaitEngine(config.engineSocket, executor, logger, scope);
-  if (facts === undefined) return;
-  refuseSwarmMode(facts, config);
+  const executor = await connectEngine(config, parts, files, logger, scope);
+  if (executor === undefined) return;
   const { registry = new Registry() } = parts;
   const report = actorLog(logger, { actor: 'daemon' });
   let escalate: (reason: unknown) => void = () => undefined;
@@ -147,6 +134,41 @@ async function serve(
   // first: what follows takes longer than clients of the other managers should wait
   await Promise.all([node.handOver(), closeApi()]);
   await supervisor.stopAll();
+}
+
+/** Resolves with undefined if the scope ends before the engine responds. */
+async function connectEngine(
+  config: Config,
+  parts: DaemonParts,
+  files: NodeFiles,
+  logger: Logger,
+  scope: AbortSignal,
+): Promise<Executor | undefined> {
+  const report = actorLog(logger, { actor: 'engine' });
+  const storageTasks = new StorageTasks(
+    new EngineClient(config.engineSocket),
+    storedList(join(config.runDir, 'frozen.json')),
+  );
+  const executor =
+    parts.executor ??
+    createDockerExecutor({
+      storageController: storageTasks.controller,
+      isShuttingDown,
+      socketPath: config.engineSocket,
+      scope,
+      isOffline: config.preferOfflineImage,
+      allowed: config.allowed,
+      registryRetryMs: config.registryRetryMs,
+      trackPull: pullTracker(config, files, report),
+      pluginUses: storedList(files.path('plugins.json')),
+      report,
+    });
+  const facts = await awaitEngine(config.engineSocket, executor, logger, scope);
+  if (facts === undefined) return undefined;
+  refuseSwarmMode(facts, config);
+  if (parts.executor === undefined)
+    background(storageTasks.cleanUp(scope), report, 'backup_leftovers_remain');
+  return executor;
 }
 
 function logSettings(config: Config, logger: Logger): void {

@@ -19,7 +19,6 @@ import { isAttachment } from '../domain/assign/attachment.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
-import { type BackupPlan, backupPlanOf } from '../domain/spec/backup-labels.ts';
 import { backoffMs, Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
@@ -47,6 +46,16 @@ import { InstalledPlugins, PluginController } from './plugin-controller.ts';
 const readyRetry = { firstMs: 50, maxMs: 1_000 } as const;
 const pingMs = 2_000;
 
+/** What the controller of a task that works on volumes may use. */
+export interface StorageTask {
+  readonly engine: EngineClient;
+  readonly task: Task;
+  readonly hooks: ControllerHooks;
+  /** Fetches the task's secrets and configs. */
+  readonly files: (scope: AbortSignal) => Promise<ContainerParts>;
+  readonly containerOf: (task: Task, hooks: ControllerHooks) => Controller;
+}
+
 export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly socketPath: string;
   /** Ends the event stream and all connections. */
@@ -60,13 +69,8 @@ export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown'> {
   readonly allowed?: readonly string[];
   /** Without it the plugins of services are forgotten with this executor. */
   readonly pluginUses?: PluginUses;
-  /** Runs the tasks of backup jobs. `files` fetches their secret. */
-  readonly Backup?: new (
-    engine: EngineClient,
-    plan: BackupPlan,
-    task: Task,
-    files: (scope: AbortSignal) => Promise<ContainerParts>,
-  ) => Controller;
+  /** Controls the tasks that back up and verify volumes; undefined for others. */
+  readonly storageController?: (parts: StorageTask) => Controller | undefined;
   /** For the log. Never receives credentials. */
   readonly report?: Report;
 }
@@ -80,7 +84,7 @@ class DockerExecutor implements Executor {
   readonly #client: EngineClient;
   readonly #shared: Shared;
   readonly #plugins: InstalledPlugins;
-  readonly #Backup: DockerExecutorOptions['Backup'];
+  readonly #storageController: DockerExecutorOptions['storageController'];
   /** As the engine last described itself. */
   #host: (ContainerHost & EngineTraits) | undefined;
 
@@ -88,7 +92,7 @@ class DockerExecutor implements Executor {
     this.#client = new EngineClient(options.socketPath, undefined, limits.engineConnectionsMax);
     options.scope.addEventListener('abort', () => this.#client.close(), { once: true });
     const { docker } = this.#client;
-    this.#Backup = options.Backup;
+    this.#storageController = options.storageController;
     const uses = options.pluginUses ?? { read: () => [], write: () => undefined };
     this.#plugins = new InstalledPlugins(this.#client, systemClock, uses);
     this.localNetworks = new DockerLocalNetworks(docker);
@@ -134,11 +138,14 @@ class DockerExecutor implements Executor {
     const { docker } = this.#client;
     const { localNetworks } = this;
     if (runsPlugin(task.spec)) return new PluginController(task, this.#plugins);
-    const backup = backupPlanOf(task.spec);
-    if (backup && this.#Backup)
-      return new this.#Backup(this.#client, backup, task, async (scope) =>
-        hooks.prepare(task, await this.#known(scope), scope),
-      );
+    const ofStorage = this.#storageController?.({
+      engine: this.#client,
+      task,
+      hooks,
+      files: async (scope) => hooks.prepare(task, await this.#known(scope), scope),
+      containerOf: (own, ownHooks) => new DockerController(own, this.#shared, ownHooks),
+    });
+    if (ofStorage) return ofStorage;
     return isAttachment(task)
       ? new AttachmentController(task, { docker, localNetworks, clock: systemClock }, hooks)
       : new DockerController(task, this.#shared, hooks, traceparent);

@@ -68,11 +68,12 @@ export const removeImage = (
 export const exportImage = (engine: Engine, id: string, signal: AbortSignal): Promise<Readable> =>
   engine.send({ path: `${pathOf(id)}/get`, isStream: true, signal }) as Promise<Readable>;
 
+/** Resolves with the engine's messages, which name what it has loaded. */
 export async function loadImage(
   engine: Pick<EngineClient, 'open'>,
   archive: Readable,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string> {
   const request = engine.open({ method: 'POST', path: '/images/load?quiet=1', signal });
   const [[response]] = await Promise.all([
     once(request, 'response') as Promise<[IncomingMessage]>,
@@ -80,6 +81,7 @@ export async function loadImage(
   ]);
   const result = await text(response);
   if (response.statusCode !== 200 || result.includes('"errorDetail"')) throw new Error(result);
+  return result;
 }
 
 /** Pulls without credentials. Resolves with the error that the engine reports after the pull has begun. */

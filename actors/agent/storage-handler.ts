@@ -66,6 +66,7 @@ export class StorageHandler {
         throw new Fault('InvalidArgument', 'not a request about local volumes');
       if (ask.ask === 'list') return { volumes: (await storage?.list()) ?? [] };
       if (storage === undefined) throw new Fault('FailedPrecondition', 'this node has no volumes');
+      if (ask.ask === 'space') return storage.space();
       if (ask.ask === 'measure') return this.#measure(storage, ask.volumes);
       if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
@@ -108,7 +109,14 @@ export class StorageHandler {
       });
     const snapshots = all.slice(-limits.snapshotsListedMax).map((one) => {
       const { id, at, history, bytes } = one;
-      return compact({ id, at, history, bytes, method: tagOf(one, 'method') ?? '' });
+      return compact({
+        id,
+        at,
+        history,
+        bytes,
+        method: tagOf(one, 'method') ?? '',
+        run: tagOf(one, 'run'),
+      });
     });
     return { snapshots };
   }

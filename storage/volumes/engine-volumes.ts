@@ -53,9 +53,9 @@ export async function requireSpace(dir: string, bytes: number): Promise<void> {
     );
 }
 
-/** The containers that mount the volume, running or not. */
-export const containersUsing = (engine: EngineClient, name: string) =>
-  listContainers(engine, { all: true, filters: { volume: [name] } });
+/** The containers that mount any of the volumes, running or not. */
+export const containersUsing = (engine: EngineClient, ...names: readonly string[]) =>
+  listContainers(engine, { all: true, filters: { volume: names } });
 
 export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
   !['created', 'exited', 'dead'].includes(State);

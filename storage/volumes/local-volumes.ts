@@ -6,6 +6,7 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
+import type { DiskSpace } from '../../domain/disk-room.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
@@ -18,6 +19,8 @@ import { engineRootDir } from '../../engine/engine-facts.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
+import { spaceOf } from '../disk-space.ts';
+import { runImageJob } from '../recovery/image-jobs.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import {
   directoryOf,
@@ -89,6 +92,10 @@ export class LocalVolumes implements VolumeStorage {
     return (await listVolumes(this.#engine))
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
       .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
+  }
+
+  async space(): Promise<DiskSpace> {
+    return spaceOf(join(await engineRootDir(this.#engine, this.#forever), 'volumes'));
   }
 
   async measure(name: string): Promise<Observation> {
@@ -192,6 +199,9 @@ export class LocalVolumes implements VolumeStorage {
       }
       case 'activate':
         return this.#activate(to, scope);
+      case 'save-image':
+      case 'load-image':
+        return runImageJob(this.#engine, job, scope);
       case 'remove':
         await eraseVolume(this.#engine, name, scope, job);
         await eraseVolume(this.#engine, to.spare, scope);

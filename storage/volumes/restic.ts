@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
+import type { JobRun } from '../../actors/agent/ports/storage.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Labels } from '../../domain/model/spec.ts';
@@ -16,6 +16,7 @@ import {
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
 import { launch, type Launched, type LaunchOptions, readOutput, withPrograms } from './programs.ts';
+import { followRestore, readable, snapshotIdOf } from './restic-output.ts';
 import {
   type Access,
   attributeRefused,
@@ -72,14 +73,25 @@ export interface SaveOptions {
   readonly mayBeIncomplete?: boolean;
 }
 
+/** restic on another machine. */
+export interface RemoteRestic {
+  readonly path: string;
+  readonly launch: typeof launch;
+}
+
+export const isAbsentRepository = (error: unknown): boolean =>
+  /does not exist|Is there a repository/.test(errorText(error));
+
 /** The restic repository of one volume. `open` comes first. */
 export class Repository {
   readonly #readings: ResticSettings['readings'];
   readonly #roots: string;
+  readonly #remote: RemoteRestic | undefined;
   #env: Labels;
 
   /** @param settings the text of the secret */
-  constructor(settings: string, volume: string) {
+  constructor(settings: string, volume: string, remote?: RemoteRestic) {
+    this.#remote = remote;
     const { readings, roots } = resticSettings(settings, volume);
     this.#readings = readings;
     this.#roots = roots;
@@ -193,7 +205,18 @@ export class Repository {
     );
   }
 
-  async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
+  /** Removes snapshots, and checks the repository. Resolves with a warning if they could not be removed. */
+  async expire(ids: readonly string[], scope: AbortSignal): Promise<string | undefined> {
+    const failure = await this.#forget(ids, scope).then(
+      () => undefined,
+      (error: unknown) => `expired snapshots were not removed: ${errorText(error)}`,
+    );
+    // a prune that succeeds has checked the same
+    if (failure !== undefined || ids.length === 0) await this.#check(scope);
+    return failure;
+  }
+
+  async #forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
     if (ids.length > 0)
       await this.#run(
         ['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)],
@@ -205,7 +228,7 @@ export class Repository {
   }
 
   /** restic uploads nothing that its index lists, so a new snapshot may rely on a file that the storage has lost. */
-  async check(scope: AbortSignal): Promise<void> {
+  async #check(scope: AbortSignal): Promise<void> {
     await this.#run(['check', '--no-lock'], scope).catch((error: unknown) => {
       throw new Error(
         `the repository does not pass its check, so the snapshot may not restore. If it is damaged, run "restic repair index" and "restic repair snapshots --forget", and back up again: ${errorText(error)}`,
@@ -224,26 +247,30 @@ export class Repository {
   async restore(
     id: string,
     cwd: string,
-    scope: AbortSignal,
+    { scope, onProgress }: JobRun,
     hasProtectedAttributes: boolean,
   ): Promise<void> {
     const help = await this.#run(['restore', '--help'], scope);
     // restic 0.14 lacks the flag
     const hasSparse = help.includes('--sparse');
     // versions before 0.18, which lack this flag, may skip a refused attribute silently
-    const needsAdmin = hasProtectedAttributes || !help.includes('--include-xattr');
-    await this.#run(
-      ['restore', '--no-lock', ...(hasSparse ? ['--sparse'] : []), id, '--target=.'],
-      scope,
-      {
+    const isRecent = help.includes('--include-xattr');
+    const needsAdmin = hasProtectedAttributes || !isRecent;
+    const flags = [
+      isRecent ? '--json' : '--quiet',
+      '--no-lock',
+      ...(hasSparse ? ['--sparse'] : []),
+    ];
+    await withPrograms(scope, async (own) => {
+      const restic = this.#launch(['restore', ...flags, id, '--target=.'], {
+        scope: own,
         cwd,
         giveUpOn: needsAdmin ? undefined : attributeRefused,
-        sandbox: {
-          capabilities: restoringFiles(needsAdmin),
-          ...this.#root('ro', 'rw'),
-        },
-      },
-    );
+        sandbox: { capabilities: restoringFiles(needsAdmin), ...this.#root('ro', 'rw') },
+      });
+      restic.stdin.end();
+      await Promise.all([followRestore(restic, onProgress), restic.done]);
+    });
   }
 
   /** What restic sees beside a volume. With SFTP that is everything, because the node's ssh configuration may name any file. */
@@ -267,13 +294,16 @@ export class Repository {
   }
 
   #launch(args: readonly string[], options: LaunchOptions): Launched {
-    const program = [...(this.#roots ? ['sh', '-c', withRoots] : []), resticPath()];
+    const program = [
+      ...(this.#roots ? ['sh', '-c', withRoots] : []),
+      this.#remote?.path ?? resticPath(),
+    ];
     const env = {
       ...this.#env,
       ROOTS: this.#roots,
-      RESTIC_PROGRESS_FPS: args[0] === 'backup' ? '2' : '',
+      RESTIC_PROGRESS_FPS: args[0] === '--quiet' ? '' : '2',
     };
-    const restic = launch([...program, '--no-cache', ...args], {
+    const restic = (this.#remote?.launch ?? launch)([...program, '--no-cache', ...args], {
       cwd: '/',
       sandbox: maintaining,
       ...options,
@@ -299,31 +329,3 @@ function resticPath(): string {
 
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */
 export const placeholder = async ({ stdin }: Launched): Promise<unknown> => stdin.write('\n');
-
-/** Leaves the message of restic's error output: without JSON, Go's stack trace and all retries but the last. */
-function readable(said: string): string {
-  const message = said
-    .replaceAll(
-      /\{"message_type":.*?"message":("(?:[^"\\]|\\.)*")[^{]*\}/g,
-      (_, text: string) => JSON.parse(text) as string,
-    )
-    .replaceAll(/ \S+ \S+\.(go|s):\d+/g, '')
-    .replace(/(?<=^restic failed: ).*retrying after \S+ /, '')
-    .replaceAll(/\s+/g, ' ');
-  return message.includes('unknown authority')
-    ? `${message}. Append the PEM certificate of the CA to the secret`
-    : message;
-}
-
-/** Reads the messages of `backup --json`. */
-async function snapshotIdOf({ stdout }: Launched, onProgress: () => void): Promise<string> {
-  let id = '';
-  let amount = '';
-  for await (const line of createInterface({ input: stdout })) {
-    id = /"snapshot_id":"(\w+)"/.exec(line)?.[1] ?? id;
-    const next = line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? amount;
-    if (next !== amount) onProgress();
-    amount = next;
-  }
-  return id;
-}

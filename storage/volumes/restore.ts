@@ -45,7 +45,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   let result: JobResult = {};
   if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
   else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
-  else await repository.restore(snapshot.id, spare.Mountpoint, scope, hasProtectedAttributes);
+  else await repository.restore(snapshot.id, spare.Mountpoint, restore, hasProtectedAttributes);
   await setOwner(spare.Mountpoint, tagOf(snapshot, 'root'));
   // the file of a dump is not the data that it was made of
   if (method !== 'dump' && isDataId(snapshot.history))

@@ -1,4 +1,5 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
+import type { DiskSpace } from '../../../domain/disk-room.ts';
 import type { Observation } from '../../../domain/model/volume-home.ts';
 import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';
@@ -16,6 +17,8 @@ export interface JobRun {
 export interface VolumeStorage {
   /** The named volumes, each with whether its data is outside of this node. */
   list(): Promise<readonly (readonly [name: string, isShared: boolean])[]>;
+  /** Of the disk on which new volumes are created. */
+  space(): Promise<DiskSpace>;
   /** Resolves soon, with an earlier size if necessary. The rest is current. */
   measure(volume: string): Promise<Observation>;
   /** The complete backups of a volume, the oldest first. `settings` is the text of the secret. */

@@ -50,6 +50,8 @@ export class SimVolumes implements VolumeStorage {
   readonly list: VolumeStorage['list'] = async () =>
     [...this.data.keys()].map((name) => [name, false]);
 
+  readonly space: VolumeStorage['space'] = async () => ({ free: this.isFull ? 0 : 1e9, size: 1e9 });
+
   readonly measure: VolumeStorage['measure'] = async (name) => {
     const text = this.data.get(name);
     if (text === undefined) return { size: 'missing' };
@@ -109,14 +111,17 @@ export class SimVolumes implements VolumeStorage {
         this.#erase(name);
         return {};
       case 'import':
-        throw new Error('imports are not simulated');
+      case 'save-image':
+      case 'load-image':
+        throw new Error(`${job.do} is not simulated`);
     }
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, measure, offer, snapshots } = this;
+    const { list, space, measure, offer, snapshots } = this;
     return {
       list,
+      space,
       measure,
       offer,
       snapshots,

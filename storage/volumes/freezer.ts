@@ -1,0 +1,139 @@
+import { once } from 'node:events';
+import type { StoredList } from '../../actors/agent/ports/agent.ts';
+import { ifAbsent } from '../../engine/docker-errors.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { inspectContainer } from '../../engine/engine-containers.ts';
+import { Queue, within } from '../../lib/async.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { failureOf, startProcess } from '../../lib/process.ts';
+import { containersUsing } from './engine-volumes.ts';
+import { withPrograms } from './programs.ts';
+
+const exitCodes = { released: 0, expired: 2, signalled: 3 } as const;
+
+/**
+ * Pauses containers until its input ends or its time is over, so a daemon that dies or hangs cannot leave them frozen. It alone pauses
+ * and unpauses, so the two never overtake each other. It leaves a container that someone else has paused (409), and waits ten minutes
+ * for an engine that restarts. Arguments: the engine's socket, the limit in ms or 0, and the containers.
+ */
+const watchdog = `
+const [socketPath, limitMs, ...ids] = process.argv.slice(1);
+const post = (id, verb) => new Promise((resolve) => {
+  const request = { socketPath, method: 'POST', path: '/containers/' + id + '/' + verb };
+  require('node:http').request(request, (response) => resolve(response.resume().statusCode)).on('error', () => resolve(0)).end();
+});
+const ended = new Promise((resolve) => {
+  process.stdin.on('close', () => resolve(${exitCodes.released})).resume();
+  if (Number(limitMs) > 0) setTimeout(resolve, Number(limitMs), ${exitCodes.expired});
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => resolve(${exitCodes.signalled}));
+});
+const thaw = async (id, pausing) => {
+  if ((await pausing) === 409) return;
+  for (let tries = 0; (await post(id, 'unpause')) === 0 && tries < 600; tries++) await new Promise((resolve) => setTimeout(resolve, 1000));
+};
+const pauses = ids.map((id) => post(id, 'pause'));
+Promise.all(pauses).then(() => process.stdout.on('error', () => {}).write('frozen'));
+ended.then((code) => Promise.all(ids.map((id, i) => thaw(id, pauses[i]))).then(() => process.exit(code)));`;
+
+/** How long a freeze waits for containers to become healthy, ms. */
+const startLimitMs = 300_000;
+
+/** Freezes the containers that write to volumes. A node has one freeze at a time, so that none is slowed down by another. */
+export class Freezer {
+  readonly #engine: EngineClient;
+  readonly #frozen: StoredList<{ readonly id: string }>;
+  readonly #turns = new Queue();
+
+  /** @param frozen outlives the daemon */
+  constructor(engine: EngineClient, frozen: StoredList<{ readonly id: string }>) {
+    this.#engine = engine;
+    this.#frozen = frozen;
+  }
+
+  /** Ends a freeze whose watchdog was killed. */
+  async thaw(): Promise<void> {
+    const frozen = this.#frozen.read();
+    // the engine refuses those that are not paused
+    await Promise.allSettled(
+      frozen.map(({ id }) => this.#engine.docker.getContainer(id).unpause()),
+    );
+    if (frozen.length > 0) this.#frozen.write([]);
+  }
+
+  /**
+   * Runs the work while nothing can write to the volumes. Rejects if that was not so until its end.
+   * @param limitMs 0 for none
+   */
+  async during<T>(
+    volumes: readonly string[],
+    limitMs: number,
+    scope: AbortSignal,
+    work: (scope: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    await this.#untilStarted(volumes, scope);
+    const why = `the backup needs a freeze of more than ${limitMs / 1_000} s. Use a dump (the method dump-tar), which needs no freeze, or raise the maximum downtime`;
+    return this.#turns.run(async () => {
+      const writers = await this.#writersOf(volumes);
+      const ids = writers.flatMap(({ Id, State }) => (State === 'running' ? Id : []));
+      this.#frozen.write(ids.map((id) => ({ id })));
+      const args = [this.#engine.socketPath, `${Math.min(limitMs, 2 ** 31 - 1)}`, ...ids];
+      const child = startProcess([process.execPath, '-e', watchdog, ...args], {
+        detached: true,
+        env: {},
+      });
+      const frozenWork = async (own: AbortSignal): Promise<T> => {
+        await within(own, Promise.race([once(child.stdout, 'data'), child.ended]));
+        const since = Date.now();
+        const result = await work(own);
+        await this.#requireStill(volumes, ids, since);
+        return result;
+      };
+      const [outcome] = await Promise.allSettled([
+        withPrograms(scope, frozenWork, { ms: limitMs || undefined, why }),
+      ]);
+      child.stdin.end();
+      const exit = await child.ended;
+      if (exit.signal === null) this.#frozen.write([]);
+      else await this.thaw();
+      if (exit.code === exitCodes.expired) throw new Error(why);
+      if (exit.code !== exitCodes.released)
+        throw new Error(`the freeze was interrupted: ${failureOf(exit)}`);
+      if (outcome.status === 'rejected') throw outcome.reason;
+      return outcome.value;
+    }, scope);
+  }
+
+  /** A pause would end the start period of a health check, and a slow start would then count as a failure. */
+  async #untilStarted(volumes: readonly string[], scope: AbortSignal): Promise<void> {
+    for (const end = systemClock.now() + startLimitMs; ; await pause(systemClock, 500, scope)) {
+      scope.throwIfAborted();
+      const writers = await this.#writersOf(volumes);
+      const starting = writers.find(({ Status }) => Status.includes('health: starting'));
+      if (starting === undefined) return;
+      if (systemClock.now() > end)
+        throw new Error(`container ${starting.Names[0]?.slice(1)} is not healthy yet`);
+    }
+  }
+
+  async #writersOf(volumes: readonly string[]): ReturnType<typeof containersUsing> {
+    return (await containersUsing(this.#engine, ...volumes)).filter(({ Mounts }) =>
+      Mounts.some(({ Name = '', RW }) => RW && volumes.includes(Name)),
+    );
+  }
+
+  /** An update or a user may have started a container, or unpaused one. The engine also does that to stop it. */
+  async #requireStill(
+    volumes: readonly string[],
+    frozen: readonly string[],
+    since: number,
+  ): Promise<void> {
+    const writers = (await this.#writersOf(volumes)).map(({ Id }) => Id);
+    for (const id of new Set([...frozen, ...writers])) {
+      const { Name = `/${id}`, State } =
+        (await inspectContainer(this.#engine, id).catch(ifAbsent)) ?? {};
+      const changedAt = State && Date.parse(State.Running ? State.StartedAt : State.FinishedAt);
+      if (State === undefined || (State.Running && !State.Paused) || Number(changedAt) >= since)
+        throw new Error(`container ${Name.slice(1)} ran during the freeze`);
+    }
+  }
+}

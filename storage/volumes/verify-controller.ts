@@ -1,0 +1,223 @@
+import { statSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import type {
+  ContainerExit,
+  ContainerRun,
+  Controller,
+  FoundContainer,
+} from '../../actors/agent/ports/executor.ts';
+import { type ContainerParts, noHooks } from '../../actors/agent/ports/hooks.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { ContainerStatus } from '../../domain/model/objects.ts';
+import type { Mount } from '../../domain/model/spec.ts';
+import {
+  outputMark,
+  type VerifyPlan,
+  verifySecretFile,
+} from '../../domain/recovery/verify-plan.ts';
+import type { StorageTask } from '../../engine/docker-executor.ts';
+import { framesOf } from '../../engine/docker-logs.ts';
+import {
+  createVolume,
+  findVolume,
+  listVolumes,
+  removeVolume,
+} from '../../engine/docker-volumes.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { execIn, inspectContainer, removeContainer } from '../../engine/engine-containers.ts';
+import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
+import { tailWith } from '../../lib/process.ts';
+import { noContainer } from './backup-controller.ts';
+import { containersUsing, plainVolume } from './engine-volumes.ts';
+import { withPrograms } from './programs.ts';
+import { restoreSnapshot } from './restore.ts';
+import { withAttributeRetry } from './sandbox.ts';
+
+/** Marks a scratch volume with the volume whose copy it is. No other volume is ever removed here. */
+const scratchLabel = 'natswarm.scratch-of';
+const imageLimit = { ms: 1_800_000, why: 'the image of the service has not arrived' } as const;
+const cleanupMs = 600_000;
+const outputLengthMax = 500;
+
+async function removeScratch(
+  engine: EngineClient,
+  name: string,
+  scope: AbortSignal,
+): Promise<void> {
+  if ((await findVolume(engine, name))?.Labels?.[scratchLabel] === undefined) return;
+  for (const { Id } of await containersUsing(engine, name))
+    await removeContainer(engine, Id, scope);
+  await removeVolume(engine, name);
+}
+
+export async function removeScratchVolumes(
+  engine: EngineClient,
+  scope: AbortSignal,
+): Promise<void> {
+  for (const { Name } of await listVolumes(engine, scratchLabel))
+    await removeScratch(engine, Name, scope);
+}
+
+/** A read-only mount does not protect a socket or a device. A path that this node lacks is left out. */
+function isHarmless({ Type, Source = '' }: Mount): boolean {
+  if (Type !== 'bind') return true;
+  const found = statSync(Source, { throwIfNoEntry: false });
+  const mayHoldSockets =
+    /^\/(?:var\/?)?$|^\/(?:(?:var\/)?run|dev|proc|sys|var\/lib\/docker)(?:\/|$)/.test(Source);
+  return found !== undefined && (found.isFile() || found.isDirectory()) && !mayHoldSockets;
+}
+
+/** Runs a verification as a task. All of it happens in `prepare`, which a restarted daemon repeats. */
+export class VerifyController implements Controller {
+  readonly #of: StorageTask;
+  readonly #plan: VerifyPlan;
+
+  constructor(parts: StorageTask, plan: VerifyPlan) {
+    this.#of = parts;
+    this.#plan = plan;
+  }
+
+  async find(): Promise<FoundContainer> {
+    return { kind: 'absent' };
+  }
+
+  async prepare(scope: AbortSignal): Promise<ContainerStatus> {
+    const { files = [], ...parts } = await this.#of.files(scope);
+    const secret = files.find(({ target }) => target === `/run/secrets/${verifySecretFile}`);
+    const settings = await readFile(secret?.source ?? '', 'utf8');
+    try {
+      for (const copy of this.#plan.copies) await this.#restore(copy, settings, scope);
+      const { check } = this.#plan;
+      const own = { ...parts, files: files.filter((file) => file !== secret) };
+      if (check) await this.#check(await this.#startService(own, scope), check, scope);
+    } finally {
+      await this.remove(timeoutSignal(cleanupMs));
+    }
+    return noContainer;
+  }
+
+  async start(): Promise<ContainerRun> {
+    return { container: noContainer, ports: [] };
+  }
+
+  async wait(): Promise<ContainerExit> {
+    return { container: noContainer };
+  }
+
+  /** `prepare` cleans up when its scope ends. */
+  async shutdown(): Promise<undefined> {}
+
+  async remove(scope: AbortSignal): Promise<void> {
+    for (const { scratch } of this.#plan.copies)
+      await removeScratch(this.#of.engine, scratch, scope);
+  }
+
+  async #restore(
+    copy: VerifyPlan['copies'][number],
+    settings: string,
+    scope: AbortSignal,
+  ): Promise<void> {
+    const { engine } = this.#of;
+    const { volume: source, scratch, snapshot } = copy;
+    await withAttributeRetry(async (hasProtectedAttributes) => {
+      await removeScratch(engine, scratch, scope);
+      await createVolume(engine, scratch, { [scratchLabel]: source });
+      const spare = await plainVolume(engine, scratch);
+      if (spare.Labels?.[scratchLabel] !== source)
+        throw new Error(`volume ${scratch} already exists`);
+      await restoreSnapshot({
+        job: { do: 'restore', source, snapshot, settings },
+        volume: scratch,
+        presentDir: (await findVolume(engine, source))?.Mountpoint,
+        spare,
+        hasProtectedAttributes,
+        scope,
+        onProgress: () => undefined,
+      });
+    }).catch((error: unknown) => {
+      throw new Error(
+        `snapshot ${snapshot.slice(0, 8)} of ${source} does not restore: ${errorText(error)}`,
+      );
+    });
+  }
+
+  /** Resolves with the container's ID. */
+  async #startService(parts: ContainerParts, scope: AbortSignal): Promise<string> {
+    const { task, hooks, containerOf } = this.#of;
+    const { ContainerSpec: container } = task.spec;
+    const spec = {
+      ...task.spec,
+      Networks: [{ Target: 'none' }],
+      LogDriver: { Name: 'json-file', Options: { 'max-size': '1m' } },
+      ContainerSpec: { ...container, Mounts: (container.Mounts ?? []).filter(isHarmless) },
+    };
+    const controller = containerOf(
+      { ...task, spec },
+      {
+        ...noHooks,
+        prepare: async () => parts,
+        image: (_, own) => hooks.image(task, own),
+        pinnedImage: (_, host, own) => hooks.pinnedImage(task, host, own),
+      },
+    );
+    await withPrograms(scope, (own) => controller.prepare(own), imageLimit);
+    return (await controller.start(scope)).container.id;
+  }
+
+  /** Repeats the command while the service starts. */
+  async #check(
+    id: string,
+    { command, timeoutMs }: NonNullable<VerifyPlan['check']>,
+    scope: AbortSignal,
+  ): Promise<void> {
+    const { engine } = this.#of;
+    let last = 'it has not ended';
+    const repeat = async (own: AbortSignal): Promise<void> => {
+      for (; ; await pause(systemClock, 1_000, own)) {
+        own.throwIfAborted();
+        let printed = '';
+        const onOutput = async (data: Uint8Array): Promise<void> => {
+          printed = tailWith(printed, Buffer.from(data).toString(), outputLengthMax);
+        };
+        const exit = await execIn(engine, id, command, { scope: own, onOutput }).catch(
+          () => undefined,
+        );
+        if (exit?.code === 0) return;
+        if (exit) last = withOutput(`exit code ${exit.code}`, exit.stderr || printed);
+        const { State } = await inspectContainer(engine, id, own);
+        if (!State.Running)
+          throw new Error(
+            withOutput(
+              `the service has exited with code ${State.ExitCode} on the restored data`,
+              await this.#logOf(id, own),
+            ),
+          );
+      }
+    };
+    await withPrograms(scope, repeat, { ms: timeoutMs, why: timedOut }).catch((error: unknown) => {
+      if (errorText(error) !== timedOut) throw error;
+      throw new Error(`the check command has not passed within ${timeoutMs / 1_000} s: ${last}`);
+    });
+  }
+
+  async #logOf(id: string, signal: AbortSignal): Promise<string> {
+    const query = { stdout: true, stderr: true, tail: 5 };
+    const log = await this.#of.engine.send({
+      path: `/containers/${id}/logs`,
+      query,
+      isStream: true,
+      signal,
+    });
+    let text = '';
+    for await (const { data } of framesOf(log as AsyncIterable<Buffer>))
+      text = tailWith(text, Buffer.from(data).toString(), outputLengthMax);
+    return text;
+  }
+}
+
+const timedOut = 'timed out';
+
+const withOutput = (error: string, output: string): string =>
+  output.trim() === ''
+    ? error
+    : error + outputMark + output.trim().replaceAll(/\s+/g, ' ').slice(-outputLengthMax);
