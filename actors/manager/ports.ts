@@ -8,6 +8,8 @@ import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { StepResult, VolumeStep } from '../../domain/orchestrate/volume-steps.ts';
 import type { OrderResult } from '../../domain/proxy/certificates.ts';
+import type { SavedImage } from '../../domain/model/recovery.ts';
+import type { RecoveryAccess } from '../../domain/recovery/repository.ts';
 import type { Registry } from '../../supervisors/registry.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import type { CaPorts } from './leader/reconcile/ca.ts';
@@ -70,6 +72,8 @@ export interface ManagerOptions extends Runtime {
   readonly ca?: CaPorts;
   /** Loaded when the HTTPS proxy is enabled. */
   readonly siteCertificates?: () => Promise<SiteCertificates>;
+  /** Loaded when recovery is enabled. */
+  readonly recoveryStore?: () => Promise<RecoveryStore>;
   /** Without it secrets have no drivers. */
   readonly secretDrivers?: SecretDrivers;
   /** Without it there are no networks of Docker plugins. */
@@ -115,4 +119,33 @@ export interface SiteCertificates {
   ): Promise<OrderResult>;
   /** Validates a user's own chain and key. */
   read(host: string, pem: string, now: number): OrderResult;
+}
+
+/** The repositories of the state and the images, as this manager reaches them. Errors contain no credentials. */
+export interface RecoveryStore {
+  /** The tags of the complete snapshots of images. Creates their repository. */
+  savedImageTags(access: RecoveryAccess, scope: AbortSignal): Promise<ReadonlySet<string>>;
+  /** Stores the state, reads it back, and applies the retention. `neededTags` are those of the snapshots that remain. */
+  saveState(
+    access: RecoveryAccess,
+    state: {
+      readonly content: Uint8Array;
+      readonly imageKeys: readonly string[];
+      readonly keep: readonly string[];
+      readonly mayCreate: boolean;
+    },
+    scope: AbortSignal,
+  ): Promise<{ readonly warning: string | undefined; readonly neededTags: ReadonlySet<string> }>;
+  /** Removes the images that no snapshot of the state needs. Resolves with a warning if the repository refuses that. */
+  expireImages(
+    access: RecoveryAccess,
+    neededTags: ReadonlySet<string>,
+    scope: AbortSignal,
+  ): Promise<string | undefined>;
+  /** Reads each image to its end. */
+  readImages(
+    access: RecoveryAccess,
+    images: readonly SavedImage[],
+    scope: AbortSignal,
+  ): Promise<void>;
 }

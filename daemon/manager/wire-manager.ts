@@ -55,6 +55,7 @@ export function managerPorts(
       newUnlockKey: () => formatUnlockKey(newKey()),
       probeHost: hostProber(config.imagePort),
       siteCertificates: () => import('../../pki/adapters/acme.ts'),
+      recoveryStore: () => import('../../storage/recovery/state-store.ts'),
       secretDrivers: secretPlugins(() => options.api().engine),
       networkDrivers: networkPlugins(() => options.api().engine),
       volumeControllers: volumeControllers(() => options.api().engine),

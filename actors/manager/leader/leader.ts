@@ -5,6 +5,7 @@ import { subjects } from '../../../bus/subjects.ts';
 import type { RealUse } from '../../../domain/schedule/real-use.ts';
 import type { ActorSpec } from '../../../supervisors/child.ts';
 import { aborted } from '../../../lib/clock.ts';
+import { sharedScope } from '../../../lib/scopes.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import {
   type Restarts,
@@ -30,6 +31,8 @@ import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { Reconcilers } from './reconcile/reconciler.ts';
+import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
+import { RecoveryState } from './reconcile/recovery-state.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { objectReconcilers } from './reconcile/table.ts';
@@ -37,6 +40,7 @@ import { UpdateChecks } from './reconcile/update-checks.ts';
 import { PluginNetworks } from './reconcile/plugin-networks.ts';
 import { volumeHomesOf, volumeSizesOf } from './reconcile/volume-homes.ts';
 import { VolumeTransfers } from './reconcile/volume-transfers.ts';
+import { VolumeVerifier } from './reconcile/volume-verifier.ts';
 import { VolumeReconciler } from './reconcile/volumes.ts';
 
 export interface LeaderPorts
@@ -48,7 +52,13 @@ export interface LeaderPorts
     Pick<LeasePorts, 'managers' | 'ownFrom' | 'diskRoom'>,
     Pick<
       ManagerOptions,
-      'ca' | 'generation' | 'group' | 'probeHost' | 'volumeControllers' | 'siteCertificates'
+      | 'ca'
+      | 'generation'
+      | 'group'
+      | 'probeHost'
+      | 'volumeControllers'
+      | 'siteCertificates'
+      | 'recoveryStore'
     > {
   readonly replica: Replica;
   readonly committer: Committer;
@@ -73,6 +83,8 @@ export class Leader {
   readonly #children: readonly ActorSpec[];
   readonly #parts: Supervisor;
   readonly #subscriptions: Unsubscribe[] = [];
+  /** Ends with the term. */
+  readonly #scope = sharedScope();
   /** Undefined between two incarnations. */
   #dispatcher: Dispatcher | undefined;
   #isServing = false;
@@ -121,6 +133,9 @@ export class Leader {
         volumeHomesOf(shared),
         volumeSizesOf(shared),
         new VolumeTransfers(shared),
+        recoveryJobsOf(shared),
+        new RecoveryState({ ...shared, scope: this.#scope.signal }),
+        new VolumeVerifier(shared),
         new Certificates(shared),
         imageCleanupOf(shared),
         stoppedHostsOf(shared),
@@ -166,6 +181,7 @@ export class Leader {
   /** Ends the term: this manager no longer answers as the leader. */
   async end(): Promise<void> {
     const leaseEnded = this.lease.stop();
+    this.#scope.abort();
     this.#ports.committer.retire();
     for (const unsubscribe of this.#subscriptions.splice(0)) unsubscribe();
     await Promise.all([leaseEnded, this.#reconcilers.stop(), this.#parts.stopAll()]);

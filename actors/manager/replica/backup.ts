@@ -4,6 +4,7 @@ import { pack, unpack } from '../../../bus/codec.ts';
 import { readAs } from '../../../bus/wire.ts';
 import { upgraded } from '../../../domain/format/format.ts';
 import { backupFormat } from '../../../domain/format/formats.ts';
+import type { SavedImage } from '../../../domain/model/recovery.ts';
 
 const integer = v.pipe(v.number(), v.safeInteger());
 const backupBody = v.object({
@@ -25,4 +26,23 @@ export function unpackBackup(bytes: Uint8Array): Backup {
   const backup = readAs(backupBody, upgraded(backupFormat, version, content));
   if (backup === undefined) throw new Error('it is damaged');
   return { version, ...backup };
+}
+
+const text = v.string();
+const recoveryBody = v.object({
+  backup: v.instance(Uint8Array),
+  images: v.array(v.object({ name: text, key: text, platform: text })),
+});
+
+/** What recovery stores: a backup, and the images that were saved with it. */
+export const packRecovery = (backup: Uint8Array, images: readonly SavedImage[]): Uint8Array =>
+  pack({ backup, images });
+
+export function unpackRecovery(bytes: Uint8Array): {
+  backup: Backup;
+  images: readonly SavedImage[];
+} {
+  const body = readAs(recoveryBody, unpack(bytes));
+  if (body === undefined) throw new Error('it is damaged');
+  return { backup: unpackBackup(body.backup), images: body.images };
 }

@@ -148,6 +148,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'probeHost'
     | 'secretDrivers'
     | 'siteCertificates'
+    | 'recoveryStore'
     | 'networkDrivers'
     | 'volumeControllers'
   >;

@@ -1,0 +1,156 @@
+import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
+import { errorText } from '../../../../domain/errors.ts';
+import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
+import {
+  type ImageSource,
+  imagesMeant,
+  onlyPinned,
+  platformName,
+} from '../../../../domain/images/offer.ts';
+import type { SavedImage } from '../../../../domain/model/recovery.ts';
+import {
+  type ImageNeed,
+  imageNeeds,
+  imageTag,
+  savedFor,
+} from '../../../../domain/recovery/images.ts';
+import { imageRepository, type RecoveryAccess } from '../../../../domain/recovery/repository.ts';
+import { listed } from '../../../../domain/troubles/trouble.ts';
+import { pause } from '../../../../lib/clock.ts';
+import { BusError } from '../../../../bus/ports.ts';
+import { findImage, type ImageSearchPorts, nodesWithImages } from '../../remote/image-search.ts';
+import { askStorage } from '../../remote/storage.ts';
+import type { StoragePorts } from './volume-homes.ts';
+
+export interface ImageBackupPorts extends StoragePorts, Pick<ImageSearchPorts, 'clock'> {
+  /** Ends with the leader's term. */
+  readonly scope: AbortSignal;
+}
+
+type ImageJob = Extract<VolumeJob, { do: 'save-image' | 'load-image' }>;
+
+/** A busy node may miss some requests. It keeps its job for 30 s without one. */
+const silencesMax = 6;
+
+/** Has nodes copy local images to the repository of recovery, and back. */
+export class RecoveryImages {
+  readonly #ports: ImageBackupPorts;
+  readonly #access: RecoveryAccess;
+
+  constructor(ports: ImageBackupPorts, access: RecoveryAccess) {
+    this.#ports = ports;
+    this.#access = access;
+  }
+
+  /**
+   * Saves the builds that the repository lacks. One that fails does not keep the others from it.
+   * @param stored the tags in the repository
+   * @param before what the last run has saved, whose nodes may be down now
+   */
+  async save(
+    needs: readonly ImageNeed[],
+    stored: ReadonlySet<string>,
+    before: readonly SavedImage[],
+  ): Promise<{ readonly saved: readonly SavedImage[]; readonly error: string | undefined }> {
+    const [tags, errors] = [new Set(stored), [] as string[]];
+    const saved = new Map<string, SavedImage>();
+    for (const need of needs) {
+      const { name } = need;
+      const { sources, silent } = await this.#find(need);
+      const builds = imagesMeant(sources);
+      const earlier = savedFor(need, before).filter(
+        ({ key, platform }) =>
+          tags.has(imageTag(key)) && !builds.some((one) => one.platform === platform),
+      );
+      for (const one of earlier) saved.set(`${name} ${one.key}`, one);
+      for (const { key, platform } of builds)
+        try {
+          if (!tags.has(imageTag(key)))
+            await this.#saveFrom(sources.filter((one) => one.key === key));
+          tags.add(imageTag(key));
+          saved.set(`${name} ${key}`, { name, key, platform });
+        } catch (error) {
+          errors.push(`${name}: ${errorText(error)}`);
+        }
+      const isUnknown = need.pins.length > 0 && silent.length > 0;
+      if (builds.length + earlier.length === 0 && (need.isMissed || isUnknown))
+        errors.push(
+          `${name}: ${isUnknown ? `${listed(silent)} did not respond` : 'no node has the pinned build'}`,
+        );
+    }
+    return { saved: [...saved.values()], error: errors.join('; ') || undefined };
+  }
+
+  /** Loads the saved builds that services need and no node offers, each on one node. The others fetch it from there. */
+  async restore(
+    saved: readonly SavedImage[],
+  ): Promise<{ readonly restored: readonly string[]; readonly error: string | undefined }> {
+    const { view } = this.#ports;
+    const [restored, errors] = [new Set<string>(), [] as string[]];
+    for (const need of imageNeeds(view))
+      for (const { name, key, platform } of savedFor(need, saved))
+        try {
+          const { sources } = await this.#find(need);
+          if (sources.some((one) => platformName(one.platform) === platform)) continue;
+          const [node] = this.#able(
+            nodesWithImages(view).flatMap(({ id, description }) =>
+              description && platformName(description.platform) === platform ? { nodeId: id } : [],
+            ),
+          );
+          if (node === undefined) throw new Error(`no node has its platform ${platform}`);
+          await this.#run(node.nodeId, 'load-image', { reference: name, key });
+          restored.add(name);
+        } catch (error) {
+          errors.push(`${name}: ${errorText(error)}`);
+        }
+    return { restored: [...restored], error: errors.join('; ') || undefined };
+  }
+
+  async #find({ name, pins }: ImageNeed): ReturnType<typeof findImage> {
+    const { view, scope } = this.#ports;
+    scope.throwIfAborted();
+    const { sources, silent } = await findImage(this.#ports, nodesWithImages(view), name, { pins });
+    return { sources: onlyPinned(sources, pins).filter(({ isPart }) => !isPart), silent };
+  }
+
+  /** The node receives the secret, so managers come first. */
+  #able<T extends { readonly nodeId: string }>(candidates: readonly T[]): readonly T[] {
+    const { view } = this.#ports;
+    const isManager = ({ nodeId }: T): number => Number(view.node(nodeId)?.role === 'manager');
+    return candidates
+      .filter(({ nodeId }) => levelOf(view.node(nodeId)?.description) >= copiesLevel)
+      .sort((a, b) => isManager(b) - isManager(a));
+  }
+
+  async #saveFrom(sources: readonly ImageSource[]): Promise<void> {
+    const [source] = this.#able(sources);
+    if (source === undefined)
+      throw new Error(
+        `only nodes with an older natswarm have it: upgrade ${listed(sources.map(({ name }) => name))}`,
+      );
+    await this.#run(source.nodeId, 'save-image', { reference: source.id, key: source.key });
+  }
+
+  async #run(nodeId: string, verb: ImageJob['do'], image: ImageJob['image']): Promise<void> {
+    const { bus, term, clock, scope, now } = this.#ports;
+    const [settings, repository] = imageRepository(this.#access);
+    const job = { do: verb, image, repository, settings };
+    const ask = {
+      ask: 'run',
+      term,
+      volume: `image-${image.key}`,
+      key: `${verb}-${now()}`,
+      job,
+    } as const;
+    for (let silences = 0; ; await pause(clock, 50, scope)) {
+      scope.throwIfAborted();
+      try {
+        if ((await askStorage(bus, nodeId, ask)).isDone) return;
+        silences = 0;
+      } catch (error) {
+        if (!(error instanceof BusError) || ++silences > silencesMax) throw error;
+        await pause(clock, 1_000, scope);
+      }
+    }
+  }
+}

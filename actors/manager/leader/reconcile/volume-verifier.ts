@@ -1,0 +1,159 @@
+import type { ListedSnapshot } from '../../../../bus/storage-bodies.ts';
+import type { DiskSpace } from '../../../../domain/disk-room.ts';
+import { errorText } from '../../../../domain/errors.ts';
+import { limits } from '../../../../domain/limits.ts';
+import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
+import {
+  followVerification,
+  hasRoom,
+  isAble,
+  mayBeginVerification,
+  nextVerification,
+  verificationEnded,
+  verifiersOf,
+  withVerification,
+} from '../../../../domain/recovery/verification.ts';
+import {
+  checkOf,
+  type ChosenSnapshots,
+  snapshotsToVerify,
+  verificationBegun,
+  volumesToVerify,
+} from '../../../../domain/recovery/verify-job.ts';
+import { verifyLabel } from '../../../../domain/recovery/verify-plan.ts';
+import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
+import { sameData } from '../../../../domain/same-data.ts';
+import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import type { Context, View } from '../../../../domain/store/view.ts';
+import { repositorySecret, secretOfBackups } from '../../../../domain/volumes/backup.ts';
+import { hostOfNode } from '../../../../domain/volumes/copies.ts';
+import { askStorage, snapshotsOn } from '../../remote/storage.ts';
+import { nextRun } from '../next-run.ts';
+import type { PlanOutcome } from './reconciler.machine.ts';
+import type { ClusterReconciler } from './reconciler.ts';
+import { affectsCoverage } from './recovery-jobs.ts';
+import type { StoragePorts } from './volume-homes.ts';
+
+const pollMs = 1_000;
+
+/** Tests backups, on their schedules and on request: chooses the snapshots and a node, and records the result of the job there. */
+export class VolumeVerifier implements ClusterReconciler {
+  readonly name = 'volume-verifier';
+  readonly #ports: StoragePorts;
+  /** The time of the next scheduled verification, until something changes. */
+  #idleUntil = 0;
+
+  constructor(ports: StoragePorts) {
+    this.#ports = ports;
+  }
+
+  readonly observe = (applied: readonly Applied[]): boolean => {
+    const isScheduled = this.#ports.view.count('recovery') > 0;
+    const isDue = applied.some((change) => {
+      if (change.kind === 'task')
+        return change.after?.spec?.ContainerSpec?.Labels?.[verifyLabel] !== undefined;
+      return change.kind === 'home' && !isScheduled
+        ? change.after?.verification?.request !== undefined
+        : isScheduled && affectsCoverage(change);
+    });
+    if (isDue) this.#idleUntil = 0;
+    return isDue;
+  };
+
+  readonly plan = async (): Promise<PlanOutcome> => {
+    const { view, now } = this.#ports;
+    if (now() < this.#idleUntil) return { gone: false, idle: true, wakeAt: this.#idleUntil };
+    const requested = [...view.list('home')].filter(({ verification }) => verification?.request);
+    if (requested.length === 0) return this.#schedule();
+    await Promise.all(requested.map((home) => this.#advance(home)));
+    return { gone: false, idle: true, wakeAt: now() + pollMs };
+  };
+
+  async #schedule(): Promise<PlanOutcome> {
+    const { view, now } = this.#ports;
+    const next =
+      view.count('recovery') > 0 &&
+      nextVerification(view, new VolumeLabels(view, now(), nextRun), nextRun);
+    if (!next) return { gone: false, idle: true };
+    if (next.at > now()) return { gone: false, idle: true, wakeAt: (this.#idleUntil = next.at) };
+    await this.#change(next.home, (_, home, ctx) => [
+      withVerification(home, { request: { id: ctx.newId() } }),
+    ]);
+    return { gone: false, idle: false };
+  }
+
+  async #advance(asked: VolumeHome): Promise<void> {
+    const { view, now } = this.#ports;
+    if (followVerification(view, asked, now()).length > 0)
+      await this.#change(asked, (state, home, ctx) => followVerification(state, home, ctx.now));
+    if (!mayBeginVerification(view, asked)) return;
+    const labels = new VolumeLabels(view, now(), nextRun);
+    const [choice] = await Promise.allSettled([this.#choose(asked, labels)]);
+    await this.#change(asked, (state, home, ctx) => {
+      try {
+        if (choice.status === 'rejected') throw choice.reason;
+        return verificationBegun(
+          state,
+          home,
+          new VolumeLabels(state, ctx.now, nextRun),
+          choice.value,
+          ctx,
+        );
+      } catch (error) {
+        return verificationEnded(state, home, { at: ctx.now, error: errorText(error) });
+      }
+    });
+  }
+
+  /** The first node that reads the repository, and has room for the copies. Rejects with the reason of the last one. */
+  async #choose(home: VolumeHome, labels: VolumeLabels): Promise<ChosenSnapshots> {
+    const { view } = this.#ports;
+    const spaces = await this.#spaces();
+    const hasCheck = checkOf(home, labels) !== undefined;
+    const volumes = volumesToVerify(view, home, labels);
+    let reason = 'no active node can take the copy';
+    for (const nodeId of verifiersOf(view, home, labels.of(home.id), hasCheck, spaces))
+      try {
+        const lists = await Promise.all(
+          volumes.map((volume) => this.#list(nodeId, home.id, volume)),
+        );
+        const snapshots = snapshotsToVerify(view, volumes, lists);
+        const bytes = snapshots.reduce((sum, [, one]) => sum + (one.bytes ?? 0), 0);
+        if (hasRoom(spaces.get(nodeId) as DiskSpace, bytes)) return { nodeId, snapshots };
+        reason = `no node has room for a copy of ${Math.ceil(bytes / 1e6)} MB`;
+      } catch (error) {
+        reason = `on node ${hostOfNode(view, nodeId)}: ${errorText(error)}`;
+      }
+    throw new Error(reason);
+  }
+
+  #list(nodeId: string, owner: string, volume: string): Promise<readonly ListedSnapshot[]> {
+    const { bus, view } = this.#ports;
+    const { text: settings } = repositorySecret(view, secretOfBackups(view, owner, ''));
+    return snapshotsOn(bus, nodeId, { volume, settings, timeoutMs: limits.snapshotsTimeoutMs });
+  }
+
+  /** Leaves out the nodes that do not respond. */
+  async #spaces(): Promise<ReadonlyMap<string, DiskSpace>> {
+    const { bus, view } = this.#ports;
+    const spaces = new Map<string, DiskSpace>();
+    const nodes = [...view.list('node')].filter(isAble);
+    await Promise.allSettled(
+      nodes.map(async ({ id }) => spaces.set(id, await askStorage(bus, id, { ask: 'space' }))),
+    );
+    return spaces;
+  }
+
+  /** Commits in one record, unless the volume's request has changed meanwhile. */
+  #change(
+    { id, verification }: VolumeHome,
+    decide: (view: View, home: VolumeHome, ctx: Context) => readonly Change[],
+  ): Promise<unknown> {
+    return this.#ports.propose((view, ctx) => {
+      const home = view.get('home', id);
+      const isSame =
+        home !== undefined && sameData(home.verification?.request, verification?.request);
+      return { changes: isSame ? decide(view, home, ctx) : [], result: undefined };
+    });
+  }
+}

@@ -1,0 +1,75 @@
+import { randomUUID } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
+import type { RecoveryStore } from '../../actors/manager/ports.ts';
+import { errorText } from '../../domain/errors.ts';
+import { imageTag } from '../../domain/recovery/images.ts';
+import { imageRepository, stateRepository } from '../../domain/recovery/repository.ts';
+import { completeSnapshots, expiredSnapshots } from '../../domain/volumes/snapshots.ts';
+import { withPrograms, writeTo } from '../volumes/programs.ts';
+import { Repository } from '../volumes/restic.ts';
+
+/** The content of a snapshot that restic has read from its input. */
+export function readSnapshot(
+  repository: Repository,
+  id: string,
+  scope: AbortSignal,
+): Promise<Buffer> {
+  return withPrograms(scope, async (own) => {
+    const restic = repository.dump(id, own);
+    restic.stdin.end();
+    return (await Promise.all([buffer(restic.stdout), restic.done]))[0];
+  });
+}
+
+export const savedImageTags: RecoveryStore['savedImageTags'] = async (access, scope) => {
+  const repository = new Repository(...imageRepository(access));
+  // the images can be saved again, so a new repository loses nothing
+  const stored = await repository.open(scope, true);
+  await repository.unlock(scope);
+  return new Set(completeSnapshots(stored).flatMap(({ tags }) => tags));
+};
+
+export const saveState: RecoveryStore['saveState'] = async (access, state, scope) => {
+  const { content, imageKeys, keep, mayCreate } = state;
+  const repository = new Repository(...stateRepository(access));
+  await repository.open(scope, mayCreate);
+  await repository.unlock(scope);
+  const run = randomUUID();
+  const tags = [`run=${run}`];
+  const id = await repository.save({ tags, source: ({ stdin }) => writeTo(stdin, content) }, scope);
+  if (!(await readSnapshot(repository, id, scope)).equals(content))
+    throw new Error('the repository returns other data than it was given');
+  const stored = await repository.commit(id, tags, imageKeys.map(imageTag), scope);
+  const expired = expiredSnapshots(stored, run, keep);
+  const warning = await repository.expire(expired, scope);
+  const remaining = stored.filter((one) => warning !== undefined || !expired.includes(one.id));
+  return { warning, neededTags: new Set(remaining.flatMap((one) => one.tags)) };
+};
+
+export const expireImages: RecoveryStore['expireImages'] = async (access, neededTags, scope) => {
+  const repository = new Repository(...imageRepository(access));
+  const stored = await repository.open(scope);
+  const needed = completeSnapshots(stored)
+    .filter(({ tags }) => tags.some((tag) => tag.startsWith('image=') && neededTags.has(tag)))
+    .flatMap(({ parts }) => parts);
+  return repository.expire(
+    stored.flatMap(({ id }) => (needed.includes(id) ? [] : id)),
+    scope,
+  );
+};
+
+export const readImages: RecoveryStore['readImages'] = async (access, images, scope) => {
+  const repository = new Repository(...imageRepository(access));
+  const snapshots = completeSnapshots(await repository.open(scope));
+  for (const { name, key } of images) {
+    const { id } = snapshots.findLast(({ tags }) => tags.includes(imageTag(key))) ?? {};
+    if (id === undefined) throw new Error(`the repository does not have ${name}`);
+    await withPrograms(scope, (own) => {
+      const restic = repository.dump(id, own);
+      return Promise.all([finished(restic.stdout.resume()), restic.done]);
+    }).catch((error: unknown) => {
+      throw new Error(`${name} cannot be read: ${errorText(error)}`);
+    });
+  }
+};
