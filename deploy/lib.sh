@@ -307,9 +307,12 @@ install_nats() { install_binary nats-server "$NATS_MIN" "$NATS_RELEASES" "nats-s
 install_restic() {
   [ "$(id -u)" = 0 ] && have apt-get || return
   step "installing restic into $NATSWARM_BIN"
+  fetch_restic || have restic || apt_get install --no-install-recommends --no-remove restic
+}
+
+fetch_restic() {
   apt_get update || true # the upstream release does not need it
-  install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2" ||
-    have restic || apt_get install --no-install-recommends --no-remove restic
+  install_binary restic "$RESTIC_MIN" "$RESTIC_RELEASES" "restic_${RESTIC_MIN}_linux_$(dpkg --print-architecture).bz2"
 }
 
 # Prints the path of a Node.js of the release NODE_LTS: the running one, the upstream release, or conda-forge's.

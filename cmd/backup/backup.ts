@@ -8,6 +8,7 @@ import { authorityOf, certificateLifeMs, trustedRootsPem } from '../../domain/ca
 import { errorText } from '../../domain/errors.ts';
 import { requireLevel } from '../../domain/format/levels.ts';
 import type { Node } from '../../domain/model/objects.ts';
+import { isRestoring } from '../../domain/model/recovery.ts';
 import { Store } from '../../domain/store/store.ts';
 import {
   Authority,
@@ -85,6 +86,18 @@ export async function prepareRestore(
 }
 const engineMs = 5_000;
 
+/** Throws an Error unless a natswarm of this feature level can continue the swarm. */
+export function requireRestorable(store: Store, level: number) {
+  const cluster = store.cluster();
+  requireLevel(cluster, level);
+  const authority = cluster && authorityOf(cluster);
+  if (cluster === undefined || authority === undefined)
+    throw new Error(
+      'cannot restore this backup: an external CA holds the root key, so no node could join afterwards',
+    );
+  return { cluster, authority };
+}
+
 /**
  * Makes this host the only manager of the restored cluster, as a new node: writes the files from which the daemon starts. The identity
  * comes last, so an interrupted restore leaves the host outside of the swarm. Throws an Error.
@@ -98,13 +111,7 @@ export async function restoreBackup(
 ): Promise<NodeIdentity> {
   const state = decodeCheckpoint(backup.data);
   const store = Store.load(backup.seq, state.objects);
-  const cluster = store.cluster();
-  requireLevel(cluster, config.featureLevel);
-  const authority = cluster && authorityOf(cluster);
-  if (cluster === undefined || authority === undefined)
-    throw new Error(
-      'cannot restore this backup: an external CA holds the root key, so no node could join afterwards',
-    );
+  const { cluster, authority } = requireRestorable(store, config.featureLevel);
   const generation = Math.max(backup.generation + 1, Math.floor(nowMs / 1_000));
   const { privateKey } = generateKeys();
   const founded = {
@@ -123,7 +130,7 @@ export async function restoreBackup(
   });
   const seq = backup.seq + recordsGap;
   const at = Math.max(state.at, nowMs);
-  const object = managerNode(founded, config, certificate);
+  const object = managerNode(founded, config, certificate, isRestoring(store) ? 'pause' : 'active');
   store.apply({ index: seq, at, changes: [{ op: 'put', kind: 'node', object }] });
 
   files.wipe();
@@ -149,9 +156,10 @@ const managerNode = (
   identity: NodeIdentity,
   config: Config,
   certificate: string,
+  Availability: Node['spec']['Availability'],
 ): Omit<Node, 'meta'> => ({
   id: identity.nodeId,
-  spec: { Labels: config.labels, Role: 'manager', Availability: 'active' },
+  spec: { Labels: config.labels, Role: 'manager', Availability },
   role: 'manager',
   status: { state: 'unknown', message: '', addr: identity.advertiseHost },
   ...keysOfCertificate(certificate),

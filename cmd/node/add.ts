@@ -8,31 +8,18 @@ import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
 import { checkHealth } from './health.ts';
 import { addressObstacle, hostnameObstacle, namesakes } from './identity.ts';
-import {
-  destinationLabel,
-  isReachable,
-  type Member,
-  nameOfMember,
-  runsVersion,
-  serverAddress,
-} from './members.ts';
-import { recordAdded, recordHost, swarmAt, warnOfUnrecordedManagers } from './record.ts';
+import { join, type JoinOptions, ListenAddr, membersAt, register } from './join.ts';
+import { type Member, nameOfMember, runsVersion, serverAddress } from './members.ts';
+import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
-import { untilReady } from './wait.ts';
 
-export interface AddOptions {
+export interface AddOptions extends JoinOptions {
   readonly host?: string;
   readonly init?: boolean;
-  readonly manager?: boolean;
-  readonly advertiseAddr?: string;
   readonly verbose?: boolean;
 }
 
-const ListenAddr = '0.0.0.0:2377';
-const labelTriesMax = 10;
 const unchanged = 'No server was changed.';
-
-const membersAt = (manager: Ask): Promise<readonly Member[]> => manager('GET', '/nodes');
 
 /** `natswarm node add`. Checks all servers before it changes one, and skips the steps that an earlier run has completed. */
 export async function addNodes(
@@ -64,11 +51,8 @@ export async function addNodes(
 
   for (const server of servers)
     try {
-      // only `node upgrade` restarts members, because it checks the quorum
-      if (server.facts.nodeId === undefined && !(await server.runsThisVersion().catch(() => false)))
-        await server.install(options.verbose);
-      const { NodeID, LocalNodeState } = await server.swarm();
-      if (NodeID === '' && LocalNodeState !== 'pending')
+      await server.provide(options.verbose);
+      if (await server.isOutside())
         await (server === founder ? create(server, advertiseAddr) : join(server, manager, options));
       const node = await register(server, manager);
       await recordAdded(server, node, manager);
@@ -142,37 +126,5 @@ async function create(server: Server, AdvertiseAddr: string): Promise<void> {
     if (/^(?:$|127\.|::1$|fe80:)/.test(sshAddress))
       throw new Error(`${errorText(error)}; select one with --advertise-addr`, { cause: error });
     await create(server, sshAddress);
-  }
-}
-
-async function join(server: Server, manager: Ask, options: AddOptions): Promise<void> {
-  const role = options.manager === true ? 'Manager' : 'Worker';
-  const { JoinTokens } = await swarmAt(manager);
-  const RemoteAddrs = (await membersAt(manager))
-    .filter(isReachable)
-    .map(({ ManagerStatus }) => ManagerStatus?.Addr);
-  server.say(`joining the swarm at ${RemoteAddrs.join(', ')}`);
-  const request = { ListenAddr, AdvertiseAddr: options.advertiseAddr, RemoteAddrs };
-  await server
-    .ask('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
-    .catch((error: unknown) => {
-      throw new Error(
-        `${errorText(error)}\nNodes must reach each other on TCP ports 2377 and 7946-7948, and UDP ports 4789 and 7946.`,
-      );
-    });
-}
-
-/** Waits for the node, and labels it with its destination. An existing one is kept, because a server could claim another node's ID. */
-async function register(server: Server, manager: Ask): Promise<Member> {
-  for (let tries = 1; ; tries++) {
-    const node = await untilReady(server, manager);
-    const { ID, Spec, Version } = node;
-    const Labels = { [destinationLabel]: server.name, ...Spec.Labels };
-    try {
-      await manager('POST', `/nodes/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
-      return node;
-    } catch (error) {
-      if (tries === labelTriesMax) throw error;
-    }
   }
 }

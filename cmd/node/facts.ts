@@ -8,6 +8,8 @@ root=$(pidof -q dockerd && timeout 10 docker --host unix:///run/docker.sock info
 [ -n "$root" ] || root=$(engine_flag data-root)
 [ -n "$root" ] || root=$(tr -d '\\n' <"\${config:-/etc/docker/daemon.json}" | sed -n 's/.*"data-root"\\s*:\\s*"\\([^"]*\\)".*/\\1/p')
 [ ! -e "\${root:-/var/lib/docker}/swarm/docker-state.json" ] || echo dockerSwarm=active
+disk=\${root:-/var/lib/docker}; [ -e "$disk" ] || disk=/var/lib
+echo "freeKiB=$(df -Pk "$disk" | awk 'NR == 2 { print $4 }')"
 echo "hostname=$(uname -n)"
 echo "addresses=$(ip -oneline address | awk '{ sub("/.*", "", $4); printf "%s=%s ", $2, $4 }')"
 [ ! -r /etc/os-release ] || . /etc/os-release
@@ -36,6 +38,8 @@ export interface Facts {
   readonly dockerSwarm?: string;
   /** Why the installer cannot provide a recent Docker Engine; empty if it can. */
   readonly engineObstacle?: string;
+  /** On the disk of the engine's data. */
+  readonly freeKiB?: string;
   readonly hostname?: string;
   /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
   readonly addresses?: string;

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { version } from '../../daemon/version.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import { defaultSocket } from '../../client/host.ts';
+import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { destinationOf, printable, type SshAddress } from '../../client/ssh-address.ts';
 import type { Finding } from '../doctor/finding.ts';
@@ -13,6 +13,7 @@ import { engineScript, type Facts, factsIn, factsScript, loginScript } from './f
 import { type Start, throughSudo } from './sudo.ts';
 
 const installLog = '/var/log/natswarm-install.log';
+export const installLock = '/run/natswarm-install.lock';
 
 /** `tee -p` lets the installer finish if the connection is lost; the next attempt waits for its lock. */
 const installScript = `
@@ -21,11 +22,11 @@ umask 022
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 tar -xzmf - -C "$dir"
-flock -o /run/natswarm-install.lock bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
+flock -o ${installLock} bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${installLog}`;
 
 const startPackageScript = 'systemctl --quiet enable natswarm && systemctl restart natswarm';
 
-function outputOf({ code, stdout, stderr }: Outcome, what: string): string {
+export function outputOf({ code, stdout, stderr }: Outcome, what: string): string {
   if (code === 0) return stdout;
   if (code === sshFailed)
     throw new Error(`the SSH connection was lost during ${what}, whose result is unknown`);
@@ -37,14 +38,17 @@ export class Server {
   readonly name: string;
   readonly facts: Facts;
   /** The API of its daemon. */
+  readonly host: DaemonHost;
   readonly ask: Ask;
-  readonly #start: Start;
+  /** Starts a command as root. */
+  readonly start: Start;
 
-  private constructor(name: string, facts: Facts, ask: Ask, start: Start) {
+  private constructor(name: string, facts: Facts, host: DaemonHost, start: Start) {
     this.name = name;
     this.facts = facts;
-    this.ask = ask;
-    this.#start = start;
+    this.host = host;
+    this.ask = asker(host);
+    this.start = start;
   }
 
   /**
@@ -67,8 +71,8 @@ export class Server {
     const login = await read(asUser, loginScript);
     const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name, isBatch);
     const tunnel = await ssh.relay(defaultSocket, asRoot);
-    const ask = asker({ url: defaultSocket, from: name, tunnel });
-    const info = await ask<ApiInfo>('GET', '/info').catch(() => undefined);
+    const host = { url: defaultSocket, from: name, tunnel };
+    const info = await asker(host)<ApiInfo>('GET', '/info').catch(() => undefined);
     const { NodeID: nodeId, NodeAddr: nodeAddr = '' } = info?.Swarm ?? {};
     const facts = {
       ...login,
@@ -77,7 +81,7 @@ export class Server {
       ...(info && { swarmState: info.Swarm.LocalNodeState }),
       ...(nodeId && { nodeId, nodeAddr }),
     };
-    return new Server(name, facts, ask, asRoot);
+    return new Server(name, facts, host, asRoot);
   }
 
   /** The docker CLI for its daemon, for messages. */
@@ -103,12 +107,24 @@ export class Server {
     return Labels?.includes(`natswarm.version=${version}`) === true;
   }
 
+  /** Whether it is in no swarm, and is not joining one. */
+  async isOutside(): Promise<boolean> {
+    const { NodeID, LocalNodeState } = await this.swarm();
+    return NodeID === '' && LocalNodeState !== 'pending';
+  }
+
+  /** Installs this version unless it runs. Only `node upgrade` restarts members, because it checks the quorum. */
+  async provide(isVerbose = false): Promise<void> {
+    if (this.facts.nodeId === undefined && !(await this.runsThisVersion().catch(() => false)))
+      await this.install(isVerbose);
+  }
+
   /** Installs this version, and restarts the daemon. Prints the installer's steps; its whole output if it fails or `isVerbose`. */
   async install(isVerbose = false): Promise<void> {
     if (this.facts.package === undefined) {
       this.say(`installing natswarm ${version}`);
       const archive = await programArchive();
-      const child = this.#start(['bash', '--norc', '-c', installScript]);
+      const child = this.start(['bash', '--norc', '-c', installScript]);
       createInterface(child.stdout).on('line', (line) => {
         if (isVerbose) this.say(`  ${line}`);
         else if (/^(?:==>|warning:) /.test(line)) this.say(line.replace(/^==> /, ''));
@@ -119,7 +135,7 @@ export class Server {
       outputOf(outcome, `the installation (log: ${installLog})`);
     } else {
       this.say('starting the installed Debian package');
-      outputOf(await outcomeOf(this.#start(['sh', '-c', startPackageScript])), 'the start');
+      outputOf(await outcomeOf(this.start(['sh', '-c', startPackageScript])), 'the start');
     }
     if (!(await this.runsThisVersion()))
       throw new Error(
@@ -132,14 +148,14 @@ export class Server {
     const { uid, user = '', groups = '' } = this.facts;
     if (uid === '0' || groups.split(' ').includes('docker')) return;
     this.say(`adding ${user} to the docker group`);
-    outputOf(await outcomeOf(this.#start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
+    outputOf(await outcomeOf(this.start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
   }
 
   /** The findings of `natswarm doctor`. */
   async doctor(): Promise<readonly Finding[]> {
     this.say('running natswarm doctor');
     const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];
-    const outcome = await outcomeOf(this.#start(doctor));
+    const outcome = await outcomeOf(this.start(doctor));
     // it exits with 1 if it finds a problem
     const output = outcome.stdout.startsWith('[')
       ? outcome.stdout

@@ -1,0 +1,54 @@
+import { errorText } from '../../domain/errors.ts';
+import type { Ask } from '../migrate/ask.ts';
+import { destinationLabel, isReachable, type Member } from './members.ts';
+import { swarmAt } from './record.ts';
+import type { Server } from './server.ts';
+import { untilReady } from './wait.ts';
+
+export interface JoinOptions {
+  readonly manager?: boolean;
+  readonly advertiseAddr?: string;
+  readonly availability?: 'pause';
+}
+
+export const ListenAddr = '0.0.0.0:2377';
+const labelTriesMax = 10;
+
+export const membersAt = (manager: Ask): Promise<readonly Member[]> => manager('GET', '/nodes');
+
+export async function join(server: Server, manager: Ask, options: JoinOptions): Promise<void> {
+  const role = options.manager === true ? 'Manager' : 'Worker';
+  const { JoinTokens } = await swarmAt(manager);
+  const RemoteAddrs = (await membersAt(manager))
+    .filter(isReachable)
+    .map(({ ManagerStatus }) => ManagerStatus?.Addr);
+  server.say(`joining the swarm at ${RemoteAddrs.join(', ')}`);
+  const request = {
+    ListenAddr,
+    AdvertiseAddr: options.advertiseAddr,
+    RemoteAddrs,
+    Availability: options.availability,
+  };
+  await server
+    .ask('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
+    .catch((error: unknown) => {
+      throw new Error(
+        `${errorText(error)}\nNodes must reach each other on TCP ports 2377 and 7946-7948, and UDP ports 4789 and 7946.`,
+      );
+    });
+}
+
+/** Waits for the node, and labels it with its destination. An existing one is kept, because a server could claim another node's ID. */
+export async function register(server: Server, manager: Ask): Promise<Member> {
+  for (let tries = 1; ; tries++) {
+    const node = await untilReady(server, manager);
+    const { ID, Spec, Version } = node;
+    const Labels = { [destinationLabel]: server.name, ...Spec.Labels };
+    try {
+      await manager('POST', `/nodes/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
+      return node;
+    } catch (error) {
+      if (tries === labelTriesMax) throw error;
+    }
+  }
+}
