@@ -22,6 +22,7 @@ import { addMigrateCommand } from './migrate/command.ts';
 import { addNodeCommands } from './node/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addProxyCommands } from './proxy/command.ts';
+import { addRecoveryCommands } from './recovery/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
@@ -43,6 +44,7 @@ export function addCommands(): void {
   addTreeCommand(program);
   addImageCommands(program);
   addVolumeCommands(program);
+  addRecoveryCommands(program);
   addProxyCommands(program);
   addRegistryCommands(program);
   addNodeCommands(program);

@@ -44,7 +44,8 @@ async function update(
 ): Promise<string> {
   const Data = readFileSync(file === '-' ? 0 : file).toString('base64');
   const request = { spec: { Name, Data }, noRoll: !roll };
-  const { Services = [] } = await operationsAt(host)(`${kind}.rotate`, request);
+  const { Services = [], Warnings = [] } = await operationsAt(host)(`${kind}.rotate`, request);
+  for (const warning of Warnings) process.stderr.write(`Warning: ${warning}\n`);
   if (Services.length === 0) return `${Name} is up to date; no service is updated.`;
   return `${Name} is up to date; updating services: ${Services.join(', ')}
 Run "docker service ps" to check progress, or "docker service rollback" to restore the previous version.`;

@@ -1,13 +1,15 @@
 import { bytes } from '../../dashboard/model/words.ts';
 import { compareText } from '../../domain/ids.ts';
+import { passedVerification } from '../../domain/model/api-volume.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { TaskSpec } from '../../domain/model/spec.ts';
-import { backupPlanOf } from '../../domain/spec/backup-labels.ts';
+import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { columns } from '../columns.ts';
 import type { VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
-function methodIn({ stop, dump, dumpTar }: VolumeOptions): string | undefined {
+function methodIn({ pause, stop, dump, dumpTar }: VolumeOptions): string | undefined {
+  if (pause) return 'pause';
   return stop ? 'stop' : ((dump && 'dump') ?? (dumpTar && 'dump-tar'));
 }
 
@@ -27,10 +29,11 @@ export async function backUp(
   const { Spec, JobStatus } = await client.get<ApiService>(`/services/${id}`);
   if (schedule !== undefined)
     return `Scheduled the job ${Spec.Name}. Test it now with "natswarm volume backup ${name}".`;
-  const stops = backupPlanOf(Spec.TaskTemplate as TaskSpec)?.method === 'stop';
+  const { method, volumes = [] } = backupPlanOf(Spec.TaskTemplate as TaskSpec) ?? {};
+  const verb = method === 'pause' ? 'freezing' : 'stopping';
   const phases: Readonly<Record<string, string>> = {
-    preparing: stops ? 'copying while its services run' : 'opening the repository',
-    starting: stops ? 'stopping its services and copying the changes' : 'backing up',
+    preparing: copiesFiles(method) ? 'copying while its services run' : 'opening the repository',
+    starting: copiesFiles(method) ? `${verb} its services and copying the changes` : 'backing up',
     running: 'removing expired backups',
   };
   const path = filtered('/tasks', { service: [id] });
@@ -53,7 +56,7 @@ export async function backUp(
           throw new Error(`the backup of ${name} failed: ${Err}`);
         if (State === 'complete') {
           if (Err) client.warn(Err);
-          return `Backed up ${name}.`;
+          return `Backed up ${volumes.map((volume) => volume.name).join(', ')}.`;
         }
         if (Err ?? phases[State]) client.progress(`${name}: ${Err ?? phases[State]}`);
         return undefined;
@@ -77,4 +80,35 @@ export async function listSnapshots(
     History + (Current ? ' (current)' : ''),
   ]);
   return columns([['ID', 'TIME (UTC)', 'METHOD', 'SIZE', 'HISTORY'], ...rows]).join('\n');
+}
+
+export async function verify(
+  client: VolumeClient,
+  name: string,
+  { check, node }: VolumeOptions,
+): Promise<string> {
+  const id = await client.send('volume.verify', { id: name, check, node });
+  const {
+    Level,
+    Snapshot = '',
+    Node,
+  } = await client.interruptible('verification', name, () =>
+    client.poll(
+      () => client.volume(name),
+      (volume) => {
+        const result = passedVerification(volume, id);
+        const { Node: host } = volume.Verification ?? {};
+        if (!result)
+          client.progress(
+            `${name}: ${host ? `testing a copy on ${host}` : 'choosing a snapshot and a node'}`,
+          );
+        return result;
+      },
+    ),
+  );
+  const what =
+    Level === 'check'
+      ? 'The service started on it, and the check command passed.'
+      : 'No check command ran, so the service was not started on it.';
+  return `Snapshot ${Snapshot.slice(0, 8)} of ${name} was restored on ${Node}. ${what}`;
 }

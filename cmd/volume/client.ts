@@ -23,7 +23,8 @@ const stepTexts = {
   finish: 'finishing',
 } as const;
 
-type Change = `volume.${'move' | 'restore' | 'cancel' | 'adopt' | 'release' | 'prune' | 'backup'}`;
+type Change =
+  `volume.${'move' | 'restore' | 'cancel' | 'adopt' | 'release' | 'prune' | 'backup' | 'verify'}`;
 export type Accepted = ResponseOf<Change>;
 
 export class VolumeClient {

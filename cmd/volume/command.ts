@@ -38,14 +38,15 @@ export function addVolumeCommands(program: Command): void {
     .option('--to <NODE>', 'target node (default with --from: any eligible node)')
     .option('--from <NODE>', 'the source node; without VOLUME, move all of its volumes')
     .option(...overwrite);
-  addBackupCommands(add);
+  addBackupCommand(add);
+  addRestoreCommands(add);
   add('export', '<VOLUME>', 'write a volume to standard output as a tar archive')
     .option('--live', 'allow running containers; the archive may be inconsistent')
     .option(...oneCopy);
   add('import', '<VOLUME>', 'import a tar archive from standard input into a volume')
     .option(...target)
     .option(...overwrite);
-  add('cancel', '<VOLUME>', 'cancel a move, restore, import or running backup');
+  add('cancel', '<VOLUME>', 'cancel a move, restore, import, verification or running backup');
   add('adopt', '<VOLUME>', 'make one node’s copy authoritative')
     .requiredOption('--node <NODE>', 'the node with the copy')
     .option(...copy);
@@ -62,10 +63,16 @@ export function addVolumeCommands(program: Command): void {
     .option(...force);
 }
 
-function addBackupCommands(add: Add): void {
+function addBackupCommand(add: Add): void {
   add('backup', '<VOLUME>', 'back up a volume with restic, now or on a schedule')
     .option(...secret)
     .option('--schedule <CRON>', 'run on this schedule (UTC) instead of now')
+    .addOption(
+      new Option(
+        '--pause',
+        'freeze the volume’s containers while the last changes are copied (default for a new job)',
+      ).conflicts(['stop', 'dump', 'dumpTar']),
+    )
     .addOption(
       new Option('--stop', 'stop the volume’s services during the backup').conflicts([
         'dump',
@@ -86,12 +93,21 @@ function addBackupCommands(add: Add): void {
     .option('--keep <RULES>', 'retention (default: last=3,daily=7,weekly=4,monthly=6)')
     .option(
       '--max-downtime <DURATION>',
-      'with --stop: fail the backup and resume the services after this time (default: 0s, no limit)',
+      'fail the backup and resume the services after this time (default: 30s for --pause; 0s, no limit, for --stop)',
     )
     .option(
       '--new-history',
       'begin a new history beside the backups of other data, or in place of a lost repository',
     );
+}
+
+function addRestoreCommands(add: Add): void {
+  add('verify', '<VOLUME>', 'test the latest backup by restoring it into a scratch volume')
+    .option(
+      '--check <COMMAND>',
+      'start the service’s image on the copy, and run this command (default: the label natswarm.backup.check)',
+    )
+    .option('--node <NODE>', 'the node for the copy (default: another node with enough space)');
   add('snapshots', '<VOLUME>', 'list the backups in a volume’s repository')
     .option(...secret)
     .option(
@@ -99,8 +115,14 @@ function addBackupCommands(add: Add): void {
       'the node that reads the repository (default: the home node, or a manager)',
     )
     .addOption(formatOption());
-  add('restore', '<VOLUME>', 'restore a volume from a backup')
-    .option(...target)
+  add('restore', '[VOLUME]', 'restore a volume, or all volumes of a lost node, from backups')
+    .option('--to <NODE>', 'target node (default: the home node; with --from, any eligible node)')
+    .addOption(
+      new Option('--from <NODE>', 'restore all volumes of this lost node').conflicts([
+        'snapshot',
+        'source',
+      ]),
+    )
     .option('--snapshot <ID>', 'an ID from "natswarm volume snapshots" (default: the latest)')
     .option('--source <VOLUME>', 'restore from another volume’s backup')
     .option(...secret)

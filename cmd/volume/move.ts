@@ -35,7 +35,7 @@ export async function moveVolumes(
 }
 
 /** The other active nodes, the one with the least data first. */
-async function targetsBeside(
+export async function targetsBeside(
   client: VolumeClient,
   nodeId: string | undefined,
 ): Promise<readonly string[]> {

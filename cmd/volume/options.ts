@@ -16,6 +16,8 @@ export interface VolumeOptions {
   readonly schedule?: string;
   readonly keep?: string;
   readonly service?: string;
+  readonly check?: string;
+  readonly pause?: boolean;
   readonly stop?: boolean;
   readonly dump?: string;
   readonly dumpTar?: string;

@@ -8,10 +8,11 @@ import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import { findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
-import { backUp, listSnapshots } from './backup.ts';
+import { backUp, listSnapshots, verify } from './backup.ts';
 import { type Accepted, isLeftover, liveCopies, sizeOfCopy, VolumeClient } from './client.ts';
 import { moveVolumes } from './move.ts';
 import type { VolumeOptions } from './options.ts';
+import { restoreNode } from './restore-node.ts';
 import { prune } from './prune.ts';
 
 type Run = (
@@ -24,11 +25,16 @@ const commands = {
   ls: list,
   move: moveVolumes,
   backup: backUp,
+  verify,
   snapshots: listSnapshots,
   export: exportVolume,
   import: importVolume,
   prune,
-  async restore(client, name, { to: node, source, secret, snapshot, overwrite }) {
+  async restore(client, name, options) {
+    const { from, to: node, source, secret, snapshot, overwrite } = options;
+    if ((name === '') === (from === undefined))
+      throw new Error('name either a volume, or a lost node with --from NODE');
+    if (from !== undefined) return restoreNode(client, from, options);
     const id = await client.send('volume.restore', {
       id: name,
       node,

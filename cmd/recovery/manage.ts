@@ -1,0 +1,98 @@
+import { accessSync, constants, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { findHost } from '../../client/ask-daemon.ts';
+import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
+import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import { isBad } from '../../domain/recovery/status.ts';
+import { listed } from '../../domain/troubles/trouble.ts';
+import { isConfirmed } from '../confirm.ts';
+import { VolumeClient } from '../volume/client.ts';
+import { statusText } from './status.ts';
+
+export interface RecoveryOptions {
+  readonly host?: string;
+  readonly secret?: string;
+  readonly output?: string;
+  readonly replace?: boolean;
+  readonly schedule?: string;
+  readonly verifySchedule?: string;
+  readonly keep?: string;
+  readonly detach?: boolean;
+  readonly force?: boolean;
+  readonly format?: string;
+}
+
+const connect = async ({ host }: RecoveryOptions): Promise<VolumeClient> =>
+  new VolumeClient(await findHost(host));
+
+/** The file of another swarm may be the only key to its backups. */
+function isFileOf(file: string, repositoryId: string | undefined): boolean {
+  try {
+    return (
+      isOwnFile(file) && recoveryFileIn(readFileSync(file, 'utf8')).repositoryId === repositoryId
+    );
+  } catch {
+    return false;
+  }
+}
+
+export async function enable(options: RecoveryOptions): Promise<string> {
+  const { secret, schedule, verifySchedule, keep, output } = options;
+  const client = await connect(options);
+  const { RepositoryID } = await client.call('recovery.progress', {});
+  if (output === undefined && RepositoryID === undefined)
+    throw new Error('add --output FILE: nothing can be restored without the recovery file');
+  const isReplacing =
+    output !== undefined && (options.replace === true || isFileOf(output, RepositoryID));
+  if (output !== undefined && !isReplacing) requireFree(output);
+  if (output !== undefined) accessSync(dirname(output), constants.W_OK);
+  await client.call('recovery.enable', { secret, schedule, verifySchedule, keep });
+  if (output !== undefined) {
+    writeOwnFile(output, (await client.call('recovery.export', {})).File, isReplacing);
+    client.progress(
+      `Wrote ${output}. It gives access to all data and secrets: keep it safe, and outside of the swarm.`,
+    );
+  }
+  return options.detach
+    ? 'Recovery is enabled. See "natswarm recovery status".'
+    : untilBackedUp(client);
+}
+
+export async function backUp(options: RecoveryOptions): Promise<string> {
+  const client = await connect(options);
+  await client.call('recovery.backup', {});
+  return options.detach
+    ? 'The backups have begun. See "natswarm recovery status".'
+    : untilBackedUp(client);
+}
+
+async function untilBackedUp(client: VolumeClient): Promise<string> {
+  const ended = await client.poll(
+    () => client.call('recovery.status', {}),
+    (now) => {
+      const running = now.Backups.filter(({ Running, Status }) => Running && Status !== 'overdue');
+      if (running.length > 0)
+        client.progress(`backing up ${listed(running.map(({ Name }) => Name))}`);
+      return now.Requested || running.length > 0 ? undefined : now;
+    },
+  );
+  if (ended.Backups.some(({ Status }) => Status === 'failed' || Status === 'overdue'))
+    process.exitCode = 1;
+  return statusText(ended, Date.now());
+}
+
+export async function status(options: RecoveryOptions): Promise<string> {
+  const found = await (await connect(options)).call('recovery.status', {});
+  if (found.Backups.some(isBad) || !found.Enabled) process.exitCode = 1;
+  return options.format === 'json' ? JSON.stringify(found) : statusText(found, Date.now());
+}
+
+export async function disable(options: RecoveryOptions): Promise<string> {
+  const client = await connect(options);
+  const consequence =
+    'The state, the images and all volumes without their own job will no longer be backed up.';
+  if (!options.force && !(await isConfirmed(consequence, 'stop the backups')))
+    return 'Nothing was changed.';
+  await client.call('recovery.disable', {});
+  return 'Recovery is disabled. The snapshots are kept, and the recovery file stays valid.';
+}

@@ -1,0 +1,144 @@
+import { operationsOf } from '../../client/ask-daemon.ts';
+import { version } from '../../daemon/version.ts';
+import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
+import type { RecoveryFile } from '../../domain/recovery/file.ts';
+import { mapNodes, restoreServers } from '../../domain/recovery/node-map.ts';
+import { restoreVolumes } from '../../domain/recovery/restore-plan.ts';
+import { during, waitFor } from '../migrate/ask.ts';
+import { installObstacle } from '../node/facts.ts';
+import { addressObstacle, hostnameObstacle } from '../node/identity.ts';
+import { membersAt } from '../node/join.ts';
+import type { Server } from '../node/server.ts';
+import { openState, readState, readVolumes, type SavedState } from './read-backups.ts';
+import { resticOn } from './remote-restic.ts';
+import { untilUnlocked } from './seed.ts';
+
+export interface PlanOptions {
+  readonly drill?: boolean;
+  readonly map?: readonly string[];
+  readonly before?: Date;
+  readonly advertiseAddr?: string;
+}
+
+export interface Prepared {
+  readonly plan: SwarmRestore;
+  readonly saved: SavedState;
+  /** An earlier run has made the plan. */
+  readonly isResumed: boolean;
+}
+
+const unchanged = 'No server was changed.';
+const leaderLimitS = 60;
+
+/** Checks the servers and the backups, and makes the plan or finds that of an interrupted run. */
+export async function prepare(
+  file: RecoveryFile,
+  servers: readonly Server[],
+  options: PlanOptions,
+): Promise<Prepared> {
+  for (const server of servers) {
+    const obstacle =
+      (server.facts.nodeId === undefined ? installObstacle(server.facts, version) : undefined) ??
+      hostnameObstacle(server, servers, []) ??
+      addressObstacle(server.facts, [], options.advertiseAddr ?? '');
+    if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
+  }
+  const on = <T>(server: Server, work: Promise<T>): Promise<T> =>
+    work.catch((error: unknown) => {
+      throw server.failure(error, unchanged);
+    });
+  const before = options.before?.getTime() ?? Number.POSITIVE_INFINITY;
+  const [first, ...others] = servers as [Server, ...Server[]];
+  const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
+  const read = async () => {
+    const restic = await resticOn(first);
+    first.say('reading the backups');
+    const saved = await readState(file, restic, before);
+    return {
+      saved,
+      found: members.length > 0 ? undefined : await readVolumes(file, saved, restic, before),
+    };
+  };
+  const [{ saved, found }] = await during(
+    'reading the backups',
+    Promise.all([
+      on(first, read()),
+      // each server restores its own volumes
+      ...others.map((server) =>
+        on(
+          server,
+          resticOn(server).then((restic) => openState(file, restic)),
+        ),
+      ),
+    ]),
+  );
+  if (found === undefined)
+    return { plan: await begunPlan(file, servers, saved, options), saved, isResumed: true };
+  const fresh = servers.map(({ name, facts }) => ({
+    destination: name,
+    hostname: facts.hostname ?? '',
+    cpu: facts.cpu ?? '',
+  }));
+  const map = mapNodes(saved.store, fresh, options.map ?? []);
+  const plan = {
+    asOf: saved.backup.at,
+    isDrill: options.drill === true,
+    servers: restoreServers(saved.store, map),
+    volumes: restoreVolumes(saved.store, map, found),
+  };
+  return { plan, saved, isResumed: false };
+}
+
+/** The plan that servers in a swarm have stored. Rejects unless it is that of the same command. */
+async function begunPlan(
+  file: RecoveryFile,
+  servers: readonly Server[],
+  saved: SavedState,
+  { drill = false }: PlanOptions,
+): Promise<SwarmRestore> {
+  const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
+  const refusal = (server: Server, why: string): Error => server.failure(why, unchanged);
+  const foreign = (server: Server): Error =>
+    refusal(
+      server,
+      `it is in a swarm that this restore has not created. Use another server, or first run "${server.docker} swarm leave --force"`,
+    );
+  const managers: Server[] = [];
+  for (const server of members) {
+    await untilUnlocked(server, saved).catch(() => Promise.reject(foreign(server)));
+    if ((await server.swarm()).ControlAvailable) managers.push(server);
+  }
+  const [manager] = managers;
+  if (manager === undefined) throw foreign(members[0] as Server);
+  const nodes = await waitFor(
+    `the leader of ${manager.name}`,
+    () => membersAt(manager.ask).catch(() => undefined),
+    leaderLimitS,
+  );
+  const { RepositoryID, Plan } = await operationsOf(manager.host)('recovery.progress', {}).catch(
+    () => Promise.reject(foreign(manager)),
+  );
+  if (RepositoryID !== file.repositoryId || Plan === undefined) throw foreign(manager);
+  const stranger = members.find(({ facts }) => !nodes.some(({ ID }) => ID === facts.nodeId));
+  if (stranger) throw foreign(stranger);
+  if (Plan.isDrill !== drill)
+    throw refusal(
+      manager,
+      drill
+        ? 'it belongs to the real swarm: a drill needs spare servers'
+        : `it belongs to a drill: add --drill, or first run "${manager.docker} swarm leave --force"`,
+    );
+  const names = Plan.servers.map(({ destination }) => destination);
+  if (
+    names.toSorted().join() !==
+    servers
+      .map(({ name }) => name)
+      .sort()
+      .join()
+  )
+    throw refusal(
+      manager,
+      `its restore began with the servers ${names.join(' ')}. Name the same ones, or first run "${manager.docker} swarm leave --force" to begin again`,
+    );
+  return Plan;
+}

@@ -1,0 +1,124 @@
+import { type Backup, unpackRecovery } from '../../actors/manager/replica/backup.ts';
+import { decodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
+import { errorText } from '../../domain/errors.ts';
+import { newestLevel } from '../../domain/format/levels.ts';
+import { dataText } from '../../domain/model/dependency.ts';
+import { recoveryOf, type SavedImage } from '../../domain/model/recovery.ts';
+import type { RecoveryFile } from '../../domain/recovery/file.ts';
+import {
+  imageRepository,
+  stateRepository,
+  withPasswordOf,
+} from '../../domain/recovery/repository.ts';
+import { type FoundSnapshot, lostVolumes } from '../../domain/recovery/restore-plan.ts';
+import { Store } from '../../domain/store/store.ts';
+import { repositorySecret, secretOfBackups } from '../../domain/volumes/backup.ts';
+import { completeSnapshots, tagOf } from '../../domain/volumes/snapshots.ts';
+import { Queue } from '../../lib/async.ts';
+import { sharedScope } from '../../lib/scopes.ts';
+import { readSnapshot } from '../../storage/recovery/state-store.ts';
+import { isAbsentRepository, type RemoteRestic, Repository } from '../../storage/volumes/restic.ts';
+import { requireRestorable } from '../backup/backup.ts';
+
+/** Reads the repositories of a recovery file, and writes nothing to them. */
+
+export interface SavedState {
+  readonly backup: Backup;
+  readonly store: Store;
+  readonly images: readonly SavedImage[];
+  /** The settings of restic for the volumes. */
+  readonly settings: string;
+}
+
+const scope = sharedScope().signal;
+/** sshd allows ten sessions for each connection. */
+const sessionsMax = 4;
+
+export async function openState(file: RecoveryFile, restic: RemoteRestic) {
+  const repository = new Repository(...stateRepository(file), restic);
+  const stored = await repository.open(scope).catch((error: unknown) => {
+    const text = errorText(error);
+    const hint = text.includes('wrong password') ? 'the key in the recovery file is wrong' : text;
+    throw new Error(`cannot open the backup of the swarm's state: ${hint}`, { cause: error });
+  });
+  return { repository, snapshots: completeSnapshots(stored) };
+}
+
+/** @param before ms */
+export async function readState(
+  file: RecoveryFile,
+  restic: RemoteRestic,
+  before: number,
+): Promise<SavedState> {
+  const { repository, snapshots } = await openState(file, restic);
+  const snapshot = snapshots.findLast(({ at }) => at <= before);
+  const [oldest] = snapshots;
+  if (snapshot === undefined)
+    throw new Error(
+      oldest
+        ? `the oldest backup of the swarm's state is from ${new Date(oldest.at).toISOString()}`
+        : "the repository has no backup of the swarm's state",
+    );
+  const content = await readSnapshot(repository, snapshot.id, scope).catch((error: unknown) => {
+    const earlier = new Date(snapshot.at - 1_000).toISOString();
+    throw new Error(
+      `cannot read the swarm's state: ${errorText(error)}. For an earlier backup, add --before ${earlier}`,
+    );
+  });
+  const { backup, images } = unpackRecovery(content);
+  const store = Store.load(backup.seq, decodeCheckpoint(backup.data).objects);
+  requireRestorable(store, newestLevel);
+  const [secret] = store.where(
+    'secret',
+    'name',
+    recoveryOf(store)?.settings.secret.toLowerCase() ?? '',
+  );
+  const isNewer = secret !== undefined && secret.meta.createdAt > file.createdAt;
+  const settings = isNewer
+    ? withPasswordOf(file.settings, dataText(secret.spec.Data))
+    : file.settings;
+  return { backup, store, images, settings };
+}
+
+/**
+ * Each volume's snapshots, or why they are unknown. One broken repository must not prevent the recovery of everything else, but this
+ * rejects if the password opens none.
+ */
+export async function readVolumes(
+  file: RecoveryFile,
+  { store, settings }: SavedState,
+  restic: RemoteRestic,
+  before: number,
+): Promise<ReadonlyMap<string, readonly FoundSnapshot[] | string>> {
+  const turns = new Queue(sessionsMax);
+  const open = (text: string, name: string) =>
+    turns.run(() => new Repository(text, name, restic).open(scope));
+  const own = recoveryOf(store)?.settings.secret.toLowerCase();
+  const list = async (volume: string): Promise<readonly FoundSnapshot[]> => {
+    const secret = secretOfBackups(store, volume, '');
+    const stored = await open(
+      secret.toLowerCase() === own ? settings : repositorySecret(store, secret).text,
+      volume,
+    );
+    return completeSnapshots(stored)
+      .filter(({ at }) => at <= before)
+      .map((one) => ({
+        ...one,
+        method: tagOf(one, 'method') ?? '',
+        run: tagOf(one, 'run'),
+        bytes: one.bytes ?? Number(tagOf(one, 'size') ?? 0),
+      }));
+  };
+  const problemOf = (error: unknown): never[] | string =>
+    isAbsentRepository(error) ? [] : errorText(error);
+  const [ofImages, ...found] = await Promise.all([
+    open(...imageRepository({ ...file, settings })).then(() => [], problemOf),
+    ...lostVolumes(store).map(async ({ id }) => [id, await list(id).catch(problemOf)] as const),
+  ]);
+  if (
+    typeof ofImages === 'string' &&
+    found.every(([, one]) => typeof one === 'string' || one.length === 0)
+  )
+    throw new Error(`cannot open the backups of images and volumes: ${ofImages}`);
+  return new Map(found);
+}

@@ -1,0 +1,182 @@
+import { bytes } from '../../dashboard/model/words.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../domain/model/proxy.ts';
+import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { drillRefusalText } from '../../domain/recovery/drill.ts';
+import { untrackedData } from '../../domain/recovery/uncovered.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
+import { columns } from '../columns.ts';
+import type { Server } from '../node/server.ts';
+import type { SavedState } from './read-backups.ts';
+import { isLost } from './restore-data.ts';
+import type { ServiceState } from './services.ts';
+import { section } from './status.ts';
+
+/** The plan of a restore and its result, for people. */
+
+const timeText = (at: number): string =>
+  `${new Date(at).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+const text = (lines: readonly string[]): string => lines.map(printableLine).join('\n');
+
+const volumeRow = ({ name, destination, snapshot }: RestoreVolume): readonly string[] => [
+  name,
+  `as of ${timeText(snapshot?.at ?? 0)}`,
+  bytes(snapshot?.bytes ?? 0),
+  `on ${destination}`,
+];
+
+const gapsOf = ({ store }: SavedState): readonly string[] =>
+  section(
+    'Not in any backup:',
+    columns(untrackedData(store).map(({ name, reason }) => [name, reason])),
+  );
+
+function spaceWarnings({ volumes }: SwarmRestore, servers: readonly Server[]): readonly string[] {
+  return servers.flatMap(({ name, facts }) => {
+    const needed = volumes.reduce(
+      (sum, one) => sum + (one.destination === name ? (one.snapshot?.bytes ?? 0) : 0),
+      0,
+    );
+    const free = Number(facts.freeKiB) * 1_024;
+    return needed > free
+      ? `${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`
+      : [];
+  });
+}
+
+export function planText(
+  plan: SwarmRestore,
+  saved: SavedState,
+  servers: readonly Server[],
+): string {
+  const { asOf, isDrill, volumes } = plan;
+  const roles = plan.servers.map(({ destination, isManager, replaces }) => [
+    destination,
+    isManager ? 'manager' : 'worker',
+    replaces.length > 0 ? `replaces ${replaces.map(({ hostname }) => hostname).join(', ')}` : 'new',
+  ]);
+  const missing = volumes.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+  return text([
+    `${isDrill ? 'Drill' : 'Restore'} of the swarm's state as of ${timeText(asOf)}, with ${counted(saved.store.count('service'), 'service')}`,
+    ...section('Servers:', columns(roles)),
+    ...section('Images:', [...new Set(saved.images.map(({ name }) => name))]),
+    ...section('Volumes:', columns(volumes.filter(({ snapshot }) => snapshot).map(volumeRow))),
+    ...section('Volumes that cannot be restored, whose services will wait:', missing),
+    ...gapsOf(saved),
+    ...section('Warnings:', spaceWarnings(plan, servers)),
+    '',
+  ]);
+}
+
+export interface Result {
+  readonly plan: SwarmRestore;
+  /** The new address of each destination. */
+  readonly addresses: ReadonlyMap<string, string>;
+  readonly volumes: readonly LocalVolume[];
+  readonly volumeErrors: ReadonlyMap<string, string>;
+  readonly imageError: string | undefined;
+  readonly services: readonly ServiceState[];
+  readonly domains: readonly ApiDomain[];
+  readonly founder: Server;
+}
+
+const isLeftOut = ({ problem }: ServiceState): boolean =>
+  problem?.includes(drillRefusalText) === true;
+
+function problemsOf({
+  plan,
+  volumes,
+  volumeErrors,
+  imageError,
+  services,
+}: Result): readonly string[] {
+  const lost = volumes.filter(isLost).map(({ ID }) => {
+    const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
+    return `volume ${ID}: ${why}. To start empty, run "natswarm volume release ${ID}"`;
+  });
+  const stopped = services.filter((one) => one.problem !== undefined && !isLeftOut(one));
+  return [
+    ...lost,
+    ...(imageError ? [imageError] : []),
+    ...stopped.map(({ name, problem }) => `service ${name}: ${problem}`),
+  ];
+}
+
+function nextSteps(
+  { plan, addresses, domains, founder }: Result,
+  { store }: SavedState,
+): readonly string[] {
+  const address = addresses.get(founder.name);
+  if (plan.isDrill)
+    return [
+      `This is a drill: change no DNS records. Your Docker context is unchanged; inspect the drill with "${founder.docker} service ls".`,
+      ...domains
+        .slice(0, 1)
+        .map(({ ID }) => `Try a site with "curl --connect-to ::${address}: https://${ID}/".`),
+      'The servers now hold the real data and keys. Erase them when you are done.',
+    ];
+  const managers = plan.servers.filter(({ isManager }) => isManager).length;
+  return [
+    ...(store.cluster()?.unlockKey
+      ? [
+          'Autolock is on. "docker swarm unlock-key" shows the key of the backup, which applies again.',
+        ]
+      : []),
+    ...(managers === 2
+      ? ['Two managers tolerate no failure. Add a third one with "natswarm node add --manager".']
+      : []),
+    'Backups continue on their schedule, and the recovery file stays valid. Do not start the old servers again.',
+  ];
+}
+
+export function resultText(
+  result: Result,
+  saved: SavedState,
+): { readonly text: string; readonly isComplete: boolean } {
+  const { plan, addresses, volumes, services, domains } = result;
+  const problems = problemsOf(result);
+  const isRestored = ({ name, snapshot }: RestoreVolume): boolean =>
+    snapshot !== undefined && volumes.some((one) => one.ID === name && !isLost(one));
+  const moves = plan.servers.flatMap(({ destination, replaces }) =>
+    replaces
+      .filter(({ addr }) => addr !== addresses.get(destination))
+      .map(({ hostname, addr }) => [
+        `${addr} (${hostname})`,
+        `→ ${addresses.get(destination)} (${destination})`,
+      ]),
+  );
+  const names = domains.length > 0 ? ` of ${domains.map(({ ID }) => ID).join(', ')}` : '';
+  const running = services.filter(({ problem }) => problem === undefined).length;
+  const lines = [
+    `Restored the swarm as of ${timeText(plan.asOf)} on ${counted(plan.servers.length, 'server')}. ${running} of ${counted(services.length, 'service')} run.`,
+    ...section(
+      'Images:',
+      result.imageError ? [] : [...new Set(saved.images.map(({ name }) => name))],
+    ),
+    ...section('Volumes:', columns(plan.volumes.filter(isRestored).map(volumeRow))),
+    ...section(
+      'Sites:',
+      columns(
+        domains.map(({ ID, Status = '', Error: error, Reason }) => [
+          ID,
+          Status,
+          error ?? Reason ?? '',
+        ]),
+      ),
+    ),
+    ...section(
+      'Left out of the drill:',
+      services.filter(isLeftOut).map(({ name, problem }) => `${name}: ${problem}`),
+    ),
+    ...gapsOf(saved),
+    ...section(
+      `Change the DNS records${names} that point to the old servers (behind NAT, use the public addresses):`,
+      plan.isDrill ? [] : columns(moves),
+    ),
+    ...section('Not restored, or not running (the same command continues):', problems),
+    '',
+    ...nextSteps(result, saved),
+  ];
+  return { text: text(lines), isComplete: problems.length === 0 };
+}

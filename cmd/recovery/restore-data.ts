@@ -1,0 +1,61 @@
+import { bytes } from '../../dashboard/model/words.ts';
+import { errorText } from '../../domain/errors.ts';
+import { hasTransferEnded, type LocalVolume } from '../../domain/model/api-volume.ts';
+import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
+import type { VolumeClient } from '../volume/client.ts';
+
+const reportEveryMs = 2_000;
+
+export const isLost = ({ Copies }: LocalVolume): boolean => Copies.some(({ Lost }) => Lost);
+
+/**
+ * Restores the volumes that are still lost, all at once, and joins the transfers of an interrupted run. Resolves with the errors by
+ * volume.
+ * @param nodes the node of each destination
+ */
+export async function restoreData(
+  client: VolumeClient,
+  planned: readonly RestoreVolume[],
+  nodes: ReadonlyMap<string, string>,
+  overwrite: boolean | undefined,
+): Promise<ReadonlyMap<string, string>> {
+  const errors = new Map<string, string>();
+  const transfers = new Map<string, { readonly id: string; readonly total: number }>();
+  const present = new Map((await client.list()).map((volume) => [volume.ID, volume]));
+  for (const { name, destination, snapshot } of planned) {
+    const volume = present.get(name);
+    if (snapshot === undefined || volume === undefined || !isLost(volume)) continue;
+    const request = { id: name, node: nodes.get(destination), snapshot: snapshot.id, overwrite };
+    try {
+      const id = volume.Transfer?.ID ?? (await client.send('volume.restore', request));
+      transfers.set(name, { id, total: snapshot.bytes });
+      client.progress(`${name}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
+    } catch (error) {
+      errors.set(name, errorText(error));
+    }
+  }
+  let saidAt = Date.now();
+  const follow = (volumes: readonly LocalVolume[]): true | undefined => {
+    const isDue = Date.now() - saidAt >= reportEveryMs;
+    if (isDue) saidAt = Date.now();
+    for (const [name, { id, total }] of transfers)
+      try {
+        const volume = volumes.find(({ ID }) => ID === name);
+        if (volume === undefined) throw new Error('its record was removed');
+        if (hasTransferEnded(volume, id)) {
+          transfers.delete(name);
+          client.progress(`${name}: restored`);
+          if (volume.LastTransfer?.Warning) client.warn(`${name}: ${volume.LastTransfer.Warning}`);
+        } else if (isDue)
+          client.progress(
+            `${name}: ${bytes(volume.Transfer?.CopiedBytes ?? 0)} of ${bytes(total)}`,
+          );
+      } catch (error) {
+        transfers.delete(name);
+        errors.set(name, errorText(error));
+      }
+    return transfers.size === 0 || undefined;
+  };
+  await client.poll(() => client.list(), follow);
+  return errors;
+}

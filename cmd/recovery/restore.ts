@@ -1,0 +1,163 @@
+import { readFileSync } from 'node:fs';
+import { knownServers } from '../../client/known-servers.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { ApiDomain } from '../../domain/model/proxy.ts';
+import { type RecoveryFile, recoveryFileIn } from '../../domain/recovery/file.ts';
+import { isConfirmed } from '../confirm.ts';
+import { progress } from '../migrate/ask.ts';
+import { prepareContext } from '../node/context.ts';
+import { checkHealth } from '../node/health.ts';
+import { join, register } from '../node/join.ts';
+import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
+import { record } from '../node/record.ts';
+import { Server } from '../node/server.ts';
+import { VolumeClient } from '../volume/client.ts';
+import { restoreImages } from './images.ts';
+import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
+import { planText, resultText } from './report.ts';
+import { restoreData } from './restore-data.ts';
+import { seed, untilUnlocked } from './seed.ts';
+import { untilRunning } from './services.ts';
+
+export interface RestoreOptions extends PlanOptions {
+  readonly dryRun?: boolean;
+  readonly overwrite?: boolean;
+  readonly force?: boolean;
+  readonly verbose?: boolean;
+}
+
+/** How long the proxy may need for its first check of the sites, ms. */
+const siteLimitMs = 30_000;
+
+function fileIn(path: string): RecoveryFile {
+  const text = readFileSync(path, 'utf8');
+  try {
+    return recoveryFileIn(text);
+  } catch (error) {
+    throw new Error(`cannot use ${path}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+const step = <T>(server: Server, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => {
+    throw server.failure(error, 'Fix the cause and run the same command again to continue.');
+  });
+
+/** `natswarm recovery restore`. Each step finds out from the servers whether an earlier run has completed it. */
+export async function restoreSwarm(
+  path: string,
+  destinations: readonly string[],
+  options: RestoreOptions,
+): Promise<string> {
+  const file = fileIn(path);
+  const addresses = [...new Set(destinations)].map(serverAddress);
+  if (addresses.length > 1 && /^\d+\.|:.*:/.test(options.advertiseAddr ?? ''))
+    throw new Error('servers cannot share an --advertise-addr; specify an interface name');
+  const connected: Server[] = [];
+  for (const address of addresses) connected.push(await Server.connect(address));
+  const prepared = await prepare(file, connected, options);
+  const { plan, saved, isResumed } = prepared;
+  const servers = plan.servers.flatMap(
+    ({ destination }) => connected.find(({ name }) => name === destination) ?? [],
+  );
+  const [founder] = servers as [Server];
+  const shown = planText(plan, saved, servers);
+  if (options.dryRun) return `${shown}\nNo server was changed.`;
+  const useContext = plan.isDrill ? undefined : await prepareContext(serverAddress(founder.name));
+  progress(isResumed ? `Continuing an earlier run.\n${shown}` : shown);
+  const consequence = plan.isDrill
+    ? 'The servers will receive the real data and keys.'
+    : 'The old swarm must be gone: two swarms would write to the same backups.';
+  if (!isResumed && !options.force && !(await isConfirmed(consequence, 'restore this plan')))
+    return 'No server was changed.';
+  const nodes = await formSwarm(servers, prepared, options);
+  // a drill has the real swarm's ID, so commands would fail over to it
+  if (useContext) {
+    knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
+    for (const [server, node] of nodes) await record(server.name, node, founder.ask);
+    await founder.grantAccess().then(useContext);
+  }
+  return step(founder, fill(nodes, prepared, options));
+}
+
+/** Installs the servers, gives the first one the state, and joins the others. They stay paused, so that no task starts yet. */
+async function formSwarm(
+  servers: readonly Server[],
+  { plan, saved }: Prepared,
+  options: RestoreOptions,
+): Promise<ReadonlyMap<Server, Member>> {
+  const { advertiseAddr = '', verbose } = options;
+  const [founder] = servers as [Server];
+  const found = async (): Promise<void> => {
+    if (founder.facts.nodeId === undefined) await seed(founder, saved, plan, advertiseAddr);
+    await untilUnlocked(founder, saved);
+  };
+  await Promise.all(
+    servers.map((server) =>
+      step(
+        server,
+        server.provide(verbose).then(() => (server === founder ? found() : undefined)),
+      ),
+    ),
+  );
+  const nodes = new Map<Server, Member>();
+  for (const [i, server] of servers.entries()) {
+    const enter = async (): Promise<Member> => {
+      const manager = plan.servers[i]?.isManager === true;
+      if (await server.isOutside())
+        await join(server, founder.ask, { manager, advertiseAddr, availability: 'pause' });
+      return register(server, founder.ask);
+    };
+    const node = await step(server, enter());
+    server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
+    nodes.set(server, node);
+  }
+  return nodes;
+}
+
+/** Restores the images and volumes, lets the tasks start, and waits for them. */
+async function fill(
+  nodes: ReadonlyMap<Server, Member>,
+  { plan, saved }: Prepared,
+  { overwrite }: RestoreOptions,
+): Promise<string> {
+  const servers = [...nodes.keys()];
+  const [founder] = servers as [Server];
+  const client = new VolumeClient(founder.host);
+  const ids = new Map([...nodes].map(([{ name }, { ID }]) => [name, ID]));
+  const [volumeErrors, imageError] = await Promise.all([
+    restoreData(client, plan.volumes, ids, overwrite),
+    restoreImages(client).then(() => undefined, errorText),
+    // a closed port must not keep the data from being restored
+    ...servers.map((server) =>
+      checkHealth(server, founder.ask).catch((error: unknown) =>
+        server.say(`warning: ${errorText(error)}`),
+      ),
+    ),
+  ]);
+  await client.call('recovery.finish', { nodes: [...ids.values()] });
+  const services = await untilRunning(client);
+  const domains = await checkedDomains(client);
+  const addresses = new Map(
+    [...nodes].map(([{ name, facts }, { Status }]) => [
+      name,
+      facts.sshAddress || Status.Addr || '',
+    ]),
+  );
+  const volumes = await client.list();
+  const { text, isComplete } = resultText(
+    { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder },
+    saved,
+  );
+  if (!isComplete) process.exitCode = 1;
+  return text;
+}
+
+function checkedDomains(client: VolumeClient): Promise<readonly ApiDomain[]> {
+  const end = Date.now() + siteLimitMs;
+  return client.poll(
+    () => client.call('proxy.list', {}),
+    (domains) =>
+      domains.some(({ Status }) => Status === 'pending') && Date.now() < end ? undefined : domains,
+  );
+}

@@ -1,0 +1,68 @@
+import { packBackup } from '../../actors/manager/replica/backup.ts';
+import { decodeCheckpoint, encodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
+import { outcomeOf } from '../../client/ssh.ts';
+import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
+import { restoredState } from '../../domain/recovery/restored-state.ts';
+import { formatUnlockKey, newKey } from '../../pki/mod.ts';
+import { sealBackup } from '../backup/backup.ts';
+import { waitFor } from '../migrate/ask.ts';
+import { installLock, outputOf, type Server } from '../node/server.ts';
+import type { SavedState } from './read-backups.ts';
+
+/**
+ * Runs `natswarm restore` with the daemon's settings. Its input is the key and the backup, which stay in memory. Once it has both, it
+ * ends with a running daemon even if the connection is lost. Arguments: the backup's length, the address to advertise, and a fallback.
+ */
+const seedScript = `
+set -e
+trap '' HUP PIPE
+umask 077
+dir=$(mktemp -d -p /run)
+trap 'rm -rf "$dir"' EXIT
+read -r key; echo "$key" >"$dir/key"
+cat >"$dir/backup"
+[ "$(stat -c %s "$dir/backup")" = "$1" ]
+exec 9>${installLock}; flock 9
+[ ! -e /var/lib/natswarm/node.json ] || exit 0
+trap 'rm -rf "$dir"; systemctl start natswarm' EXIT
+systemctl stop natswarm.socket natswarm.service
+restore() {
+  systemd-run --quiet --wait --pipe --collect --property EnvironmentFile=-/etc/default/natswarm \\
+    "$(command -v natswarm)" restore "$dir/backup" --key-file "$dir/key" "$@" </dev/null >"$dir/output" 2>&1
+}
+restore \${2:+--advertise-addr "$2"} ||
+  { [ -z "$2" ] && grep -q 'multiple addresses' "$dir/output" && restore --advertise-addr "$3"; } ||
+  { cat "$dir/output" >&2; exit 1; }`;
+
+/** Makes a server the only manager of the restored swarm. */
+export async function seed(
+  server: Server,
+  saved: SavedState,
+  restore: SwarmRestore,
+  advertiseAddr = '',
+): Promise<void> {
+  server.say("restoring the swarm's state");
+  const { backup, store, images, settings: text } = saved;
+  const settings = { text, data: Buffer.from(text).toString('base64') };
+  const objects = restoredState(store, { restore, images, settings });
+  const data = encodeCheckpoint({ ...decodeCheckpoint(backup.data), objects });
+  const key = newKey();
+  const sealed = sealBackup(packBackup({ ...backup, data }), key);
+  const args = [`${sealed.length}`, advertiseAddr, server.facts.sshAddress ?? ''];
+  const input = Buffer.concat([Buffer.from(`${formatUnlockKey(key)}\n`), sealed]);
+  outputOf(
+    await outcomeOf(server.start(['bash', '--norc', '-c', seedScript, 'seed', ...args]), input),
+    'the restore',
+  );
+}
+
+const startLimitS = 60;
+
+/** Waits for a member's daemon. With autolock, a manager starts locked. */
+export async function untilUnlocked(server: Server, { store }: SavedState): Promise<void> {
+  const look = () => server.swarm().catch(() => undefined);
+  const { LocalNodeState } = await waitFor(`the daemon of ${server.name}`, look, startLimitS);
+  if (LocalNodeState !== 'locked') return;
+  server.say('unlocking the manager');
+  await server.ask('POST', '/swarm/unlock', { UnlockKey: store.cluster()?.unlockKey });
+}

@@ -1,0 +1,56 @@
+import { duration } from '../../dashboard/model/words.ts';
+import { printableLine } from '../../domain/printable.ts';
+import type { BackupStatus, RecoveryStatus } from '../../domain/recovery/status.ts';
+import { counted } from '../../domain/troubles/trouble.ts';
+import { columns } from '../columns.ts';
+
+const ago = (time: string, now: number): string =>
+  `${duration(Math.max(0, now - Date.parse(time)))} ago`;
+
+function nameOf({ Kind, Name, Images = [] }: BackupStatus): string {
+  if (Kind === 'volume') return `volume ${Name}`;
+  return Kind === 'state' ? 'swarm state' : counted(Images.length, 'local image');
+}
+
+function testText({ LastTest }: BackupStatus, now: number): string {
+  if (LastTest === undefined) return 'never';
+  const { At, Level, Error: error } = LastTest;
+  const result = error === undefined ? `${Level} passed` : 'FAILED';
+  return `${result}, ${ago(At, now)}`;
+}
+
+function headline({ Enabled, Drill, Settings }: RecoveryStatus): string {
+  if (Drill) return 'This swarm is a drill. It makes no backups.';
+  if (!Enabled || Settings === undefined)
+    return 'Recovery is not enabled. Run "natswarm recovery enable --secret NAME --output recovery.json".';
+  return `Backups: ${Settings.Schedule} (UTC), with secret ${Settings.Secret}. Tests: ${Settings.VerifySchedule}.`;
+}
+
+export const section = (title: string, lines: readonly string[]): readonly string[] =>
+  lines.length > 0 ? ['', title, ...lines.map((line) => `  ${line}`)] : [];
+
+export function statusText(status: RecoveryStatus, now: number): string {
+  const { Backups, NotCovered, Warnings } = status;
+  const rows = Backups.map((one) => [
+    nameOf(one),
+    one.Method ?? '',
+    one.Status + (one.Running ? ', running' : ''),
+    one.LastBackupAt ? ago(one.LastBackupAt, now) : 'never',
+    testText(one, now),
+  ]);
+  const problems = Backups.flatMap((one) => [
+    ...(one.Error ? [`${nameOf(one)}: ${one.Error}`] : []),
+    ...(one.LastTest?.Error ? [`${nameOf(one)}, test: ${one.LastTest.Error}`] : []),
+  ]);
+  return [
+    headline(status),
+    ...(rows.length > 0
+      ? ['', ...columns([['BACKUP', 'METHOD', 'STATUS', 'LAST BACKUP', 'LAST TEST'], ...rows])]
+      : []),
+    ...section('Problems:', problems),
+    ...section('Not covered:', columns(NotCovered.map(({ Name, Reason }) => [Name, Reason]))),
+    ...section('Warnings:', Warnings),
+  ]
+    .map(printableLine)
+    .join('\n');
+}

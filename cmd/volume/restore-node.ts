@@ -1,0 +1,115 @@
+import { errorText } from '../../domain/errors.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import { connected } from '../../domain/volumes/mounts.ts';
+import { latestTogether, restorable } from '../../domain/volumes/snapshots.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { restoreImages } from '../recovery/images.ts';
+import { liveCopies, type VolumeClient } from './client.ts';
+import { targetsBeside } from './move.ts';
+import type { VolumeOptions } from './options.ts';
+
+/** `natswarm volume restore --from NODE`. The volumes of one service get one node. A second run does what the first has left. */
+export async function restoreNode(
+  client: VolumeClient,
+  from: string,
+  options: VolumeOptions,
+): Promise<string> {
+  const isLost = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
+    [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
+  const all = await client.list();
+  const volumes = new Map(
+    all.filter((one) => !one.Orphaned && one.Copies.some(isLost)).map((one) => [one.ID, one]),
+  );
+  const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isLost));
+  if (volumes.size === 0) await client.get(`/nodes/${encodeURIComponent(from)}`);
+  if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite)
+    throw new Error(
+      `node ${from} is up. Keep its data with "natswarm volume move --from ${from}", or replace it with --overwrite`,
+    );
+  const failures: string[] = [];
+  const { Enabled } = await client.call('recovery.status', {}).catch(() => ({ Enabled: false }));
+  if (Enabled)
+    await restoreImages(client).catch((error: unknown) => failures.push(errorText(error)));
+  const tiesOf = (name: string): readonly string[] => {
+    const { Copies = [], BackupJob = [] } = volumes.get(name) ?? {};
+    return [BackupJob, ...Copies.map(({ Users }) => Users)].flat();
+  };
+  for (const names of connected([...volumes.keys()], tiesOf)) {
+    const group = names.flatMap((name) => volumes.get(name) ?? []);
+    const targets = options.to ? [options.to] : await targetsBeside(client, copies[0]?.NodeID);
+    failures.push(...(await restoreGroup(client, group, targets, options)));
+  }
+  if (failures.length > 0) throw new Error(failures.join('\n'));
+  return volumes.size === 0
+    ? `Node ${from} is the home of no volume.`
+    : `Restored all volumes of ${from}.`;
+}
+
+/** Resolves with its failures. */
+async function restoreGroup(
+  client: VolumeClient,
+  group: readonly LocalVolume[],
+  candidates: readonly string[],
+  { secret, overwrite }: VolumeOptions,
+): Promise<readonly string[]> {
+  const failures: string[] = [];
+  const fail = ({ ID }: LocalVolume, error: unknown): never[] => {
+    failures.push(`${ID} was not restored: ${errorText(error)}`);
+    return [];
+  };
+  const lists = await Promise.all(
+    group.map((volume) =>
+      snapshotsOf(client, volume, secret).catch((error: unknown) => fail(volume, error)),
+    ),
+  );
+  let targets = candidates;
+  for (const [i, snapshot] of latestTogether(lists).entries()) {
+    const volume = group[i] as LocalVolume;
+    if (snapshot === undefined) continue;
+    try {
+      const request = { id: volume.ID, snapshot: snapshot.ID, secret, overwrite };
+      const [home] = liveCopies(
+        await client.follow(volume.ID, await begin(client, volume, request, targets)),
+      );
+      targets = [home?.NodeID ?? ''];
+      const time = snapshot.Time.slice(0, 19).replace('T', ' ');
+      process.stdout.write(`Restored ${volume.ID} on ${home?.Hostname}, as of ${time} UTC.\n`);
+    } catch (error) {
+      fail(volume, error);
+    }
+  }
+  return failures;
+}
+
+/** Rejects if there are none. If its tasks have continued elsewhere, the lost data is not the present one. */
+async function snapshotsOf(
+  client: VolumeClient,
+  { ID, Copies }: LocalVolume,
+  secret: string | undefined,
+) {
+  const listed = await client.call('volume.snapshots', { id: ID, secret });
+  const isAbandoned = Copies.some(({ State }) => State === 'abandoned');
+  const snapshots = restorable(
+    listed.map((one) => ({ ...one, method: one.Method, history: `${one.Current}`, run: one.Run })),
+    `${!isAbandoned}`,
+  );
+  if (snapshots.length > 0) return snapshots;
+  throw new Error(
+    `it has no backup of its files. Start empty with "natswarm volume release ${ID}"`,
+  );
+}
+
+/** Uses the first target that the swarm accepts, or joins the restore that an interrupted command has begun. */
+async function begin(
+  client: VolumeClient,
+  volume: LocalVolume,
+  request: { readonly id: string },
+  [node, ...others]: readonly string[],
+): Promise<string> {
+  if (volume.Transfer?.Kind === 'restore') return volume.Transfer.ID;
+  if (node === undefined) throw new Error('no other node is active');
+  return client.send('volume.restore', { ...request, node }).catch((error: unknown) => {
+    if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
+    return begin(client, volume, request, others);
+  });
+}
