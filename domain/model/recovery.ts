@@ -1,4 +1,3 @@
-import type { View } from '../store/view.ts';
 import type { Service, Stored } from './objects.ts';
 import type { SwarmRestore } from './swarm-restore.ts';
 
@@ -52,6 +51,11 @@ export interface SavedImage {
   readonly name: string;
   readonly key: string;
   readonly platform: string;
+}
+
+/** The part of the store's view that is needed here. The store's own type depends on this file. */
+interface View {
+  get(kind: 'recovery', id: string): Recovery | undefined;
 }
 
 export const recoveryOf = (view: View): Recovery | undefined => view.get('recovery', recoveryId);

@@ -30,9 +30,9 @@ import { Certificates } from './reconcile/certificates.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
-import { Reconcilers } from './reconcile/reconciler.ts';
+import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
-import { RecoveryState } from './reconcile/recovery-state.ts';
+import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { objectReconcilers } from './reconcile/table.ts';
@@ -69,6 +69,15 @@ export interface LeaderPorts
 export type LeaderEvent =
   | Exclude<LeaseChange, { readonly type: 'heartbeat' | 'silent' }>
   | LogServersEvent;
+
+const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconciler[] => [
+  volumeHomesOf(ports),
+  volumeSizesOf(ports),
+  new VolumeTransfers(ports),
+  new VolumeVerifier(ports),
+  recoveryJobsOf(ports),
+  new RecoveryState(ports),
+];
 
 /** One manager's time as the leader, from its claim to its end: the lease, commands, reconcilers and the dispatcher. */
 export class Leader {
@@ -130,12 +139,7 @@ export class Leader {
         new UpdateChecks(shared),
         new VolumeReconciler(shared),
         new PluginNetworks(shared),
-        volumeHomesOf(shared),
-        volumeSizesOf(shared),
-        new VolumeTransfers(shared),
-        recoveryJobsOf(shared),
-        new RecoveryState({ ...shared, scope: this.#scope.signal }),
-        new VolumeVerifier(shared),
+        ...storageReconcilers({ ...shared, scope: this.#scope.signal }),
         new Certificates(shared),
         imageCleanupOf(shared),
         stoppedHostsOf(shared),

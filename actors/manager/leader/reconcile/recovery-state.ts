@@ -28,7 +28,9 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan } from './reconciler.ts';
 import { type ImageBackupPorts, RecoveryImages } from './recovery-images.ts';
 
-interface RecoveryStatePorts extends ImageBackupPorts, Pick<ManagerOptions, 'recoveryStore'> {
+export interface RecoveryStatePorts
+  extends ImageBackupPorts,
+    Pick<ManagerOptions, 'recoveryStore'> {
   readonly replica: Pick<Replica, 'snapshot'>;
 }
 
