@@ -1,0 +1,93 @@
+// Recovery on one manager, with the real restic. The tests build on each other.
+
+import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { recoveryFileIn } from '../../domain/recovery/file.ts';
+import type { RecoveryStatus } from '../../domain/recovery/status.ts';
+import { BackupNode } from '../support/backup-node.ts';
+import { type CommandResult, SLEEP } from '../support/engine.ts';
+import { said } from '../support/swarm-hosts.ts';
+
+let node: BackupNode;
+let file: string;
+beforeAll(async () => {
+  node = await BackupNode.start();
+  file = join(node.engine.dir, 'recovery.json');
+  await node.serve('db', 'echo rows >table');
+});
+afterAll(() => node?.stop());
+
+const natswarm = (...args: string[]): Promise<CommandResult> =>
+  node.daemon.natswarm({ timeoutMs: 180_000 }, ...args);
+
+test('enable refuses to begin without a place for the file, and keeps a foreign file', async () => {
+  expect(said(await natswarm('recovery', 'enable', '--secret=restic'))).toContain('--output');
+  const other = join(node.engine.dir, 'other.json');
+  writeFileSync(other, 'of another swarm');
+  const refusal = await natswarm('recovery', 'enable', '--secret=restic', `--output=${other}`);
+  expect(said(refusal)).toContain('already exists');
+  expect(readFileSync(other, 'utf8')).toBe('of another swarm');
+  expect(await natswarm('recovery', 'status')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('not enabled'),
+  });
+});
+
+test('enable backs up the state, the images and the volumes, and restarts nothing', async () => {
+  const container = await node.container('db');
+  const result = await natswarm('recovery', 'enable', '--secret=restic', `--output=${file}`);
+  expect(result).toMatchObject({ code: 0, stdout: expect.stringMatching(/volume db +pause +ok/) });
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+  const status = JSON.parse(
+    (await natswarm('recovery', 'status', '--format=json')).stdout,
+  ) as RecoveryStatus;
+  expect(status.Backups).toMatchObject([
+    { Kind: 'state', Status: 'ok', LastTest: { Level: 'restore' } },
+    { Kind: 'images', Status: 'ok', Images: [SLEEP] },
+    { Kind: 'volume', Status: 'ok', Name: 'db' },
+  ]);
+  expect(await node.restic('db', 'restic dump --tag complete latest /table')).toBe('rows');
+  expect(await node.container('db')).toBe(container);
+});
+
+test('the password that workers receive does not open the state', async () => {
+  const { repositoryId, stateKey } = recoveryFileIn(readFileSync(file, 'utf8'));
+  const state = `_state-${repositoryId}`;
+  await expect(node.restic(state, 'restic snapshots')).rejects.toThrow('wrong password');
+  expect(await node.restic(state, 'restic snapshots', stateKey)).toContain('complete');
+  expect(node.daemon.log()).not.toContain(stateKey);
+});
+
+test('verify runs the check on a copy, and removes that', async () => {
+  await node.shell('db', 'echo newer >table');
+  expect(await node.volume('verify', 'db', '--check=grep -q rows /data/table')).toContain(
+    'check command passed',
+  );
+  expect(await node.engine.mustDocker('volume', 'ls', '--quiet')).toBe('db');
+  expect((await natswarm('recovery', 'status')).stdout).toContain('check passed');
+});
+
+test('a repository that has vanished fails the backup, and is not created again', async () => {
+  renameSync(node.repositories, `${node.repositories}.away`);
+  expect(await natswarm('recovery', 'backup')).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/swarm state +failed[^]*volume db +pause +failed/),
+  });
+  expect(readdirSync(node.repositories).filter((name) => !name.startsWith('_images'))).toEqual([]);
+  expect((await natswarm('recovery', 'status')).code).toBe(1);
+});
+
+test('new storage settings outdate the file until it is written again', async () => {
+  const settings = join(node.engine.dir, 'restic.env');
+  writeFileSync(settings, `RESTIC_REPOSITORY=${node.repositories}.away\nRESTIC_PASSWORD=x\n`);
+  expect((await natswarm('secret', 'update', 'restic', settings)).stderr).toContain(
+    'the recovery file is outdated',
+  );
+  expect((await natswarm('recovery', 'enable', `--output=${file}`, '--detach')).code).toBe(0);
+  expect(readFileSync(file, 'utf8')).toContain('.away');
+  expect(await natswarm('recovery', 'backup')).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('outdated'),
+  });
+});
