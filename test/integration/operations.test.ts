@@ -109,6 +109,30 @@ test('the proxy’s state is for administrators', async () => {
   await expect(reader.proxy().get()).rejects.toMatchObject({ code: 'PermissionDenied' });
 });
 
+test('readers see the status of recovery, and only administrators get its key', async () => {
+  const settings = `RESTIC_REPOSITORY=${runDir}/backups\nRESTIC_PASSWORD=x`;
+  await bus('secret.create', { spec: { Name: 'restic', Data: btoa(settings) } });
+  await bus('recovery.enable', { secret: 'restic', schedule: '@daily' });
+  const { stateKey } = JSON.parse((await bus('recovery.export', {})).File) as { stateKey: string };
+  expect((await http('recovery.export', {})).File).toContain(stateKey);
+  for (const name of ['recovery.backup', 'recovery.images'] as const) await bus(name, {});
+  const reader = await programs.letIn('auditor', 'read');
+  const shown = [
+    await reader.call('recovery.status', {}),
+    await http('recovery.status', {}),
+    await bus('recovery.progress', {}),
+  ];
+  expect(shown[0]).toMatchObject({ Enabled: true, Settings: { Schedule: '@daily' } });
+  expect(JSON.stringify(shown)).not.toContain(stateKey);
+  await expect(reader.call('recovery.export', {})).rejects.toMatchObject({
+    code: 'PermissionDenied',
+  });
+  await expect(bus('recovery.finish', { nodes: [] })).rejects.toThrow('was not restored');
+  await expect(admin.volume('absent').verify()).rejects.toMatchObject({ code: 'NotFound' });
+  await http('recovery.disable', {});
+  expect(await bus('recovery.status', {})).toMatchObject({ Enabled: false });
+});
+
 test('a client that is limited to a stack claims no path of another’s domain', async () => {
   // the proxy has no node, and its CA no listener
   const settings = { directory: 'https://127.0.0.1:1/', constraints: ['node.id==none'] };

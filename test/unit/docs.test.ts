@@ -39,7 +39,7 @@ test.each([
   ['dashboard', 'docs/dashboard.md'],
   ['service discovery', 'docs/network.md'],
   ['permissions', 'docs/security.md'],
-  ['backup', 'docs/operations.md'],
+  ['backup', 'docs/recovery.md'],
   ['troubleshooting', 'docs/troubleshooting.md'],
   ['threat model', 'docs/security.md'],
 ])('searching the headings for "%s" finds %s', (term, page) => {

@@ -166,9 +166,27 @@ test('start waits until the container is healthy', async () => {
   await started;
 });
 
+test('a container that a pause has marked as unhealthy is stopped only when its checks have failed', async () => {
+  const h = harness();
+  const after = (FailingStreak: number) =>
+    inspected({ ...running, Health: { Status: 'unhealthy', FailingStreak } });
+  h.client.on('GET json', after(0), after(2), after(3), inspected(exited(0)));
+  h.client.on('POST stop', undefined);
+  const ended = h.controller.wait(scope());
+  for (const count of [1, 2]) {
+    await settle();
+    expect(h.client.calls).toEqual(Array(count).fill('GET json'));
+    h.change();
+  }
+  await settle();
+  expect(h.client.calls.at(-1)).toBe('POST stop');
+  h.change();
+  expect(await ended).toMatchObject({ reason: 'unhealthy container' });
+});
+
 test('an unhealthy container is stopped, which is a failure however it ends', async () => {
   const h = harness();
-  const Health = { Status: 'unhealthy' };
+  const Health = { Status: 'unhealthy', FailingStreak: 3 };
   h.client.on('GET json', inspected({ ...running, Health }), inspected({ ...exited(0), Health }));
   h.client.on('POST stop', undefined);
   const ended = h.controller.wait(scope());
@@ -299,7 +317,7 @@ test('hooks prepare the container, and run again when it is healthy and before i
     stopping: async () => void said.push(`stopping after ${h.client.calls.at(-1)}`),
   });
   h.client.on('POST create', { Id: 'c1' }).on('POST start', undefined).on('POST stop', undefined);
-  const health = (Status: string) => ({ ...running, Health: { Status } });
+  const health = (Status: string) => ({ ...running, Health: { Status, FailingStreak: 3 } });
   h.client.on('GET json', inspected(health('starting')), inspected(health('healthy')));
   await h.controller.prepare(scope());
   expect(h.client.seen[0]?.body).toMatchObject({
