@@ -21,8 +21,15 @@ fetch_restic >&2 </dev/null || unpack_binary restic restic >&2 </dev/null || exi
 echo "restic=$NATSWARM_BIN/restic"
 cat >/dev/null`;
 
-/** The environment has passwords, so it comes through the input. */
-const runScript = 'eval "$(cat)"; exec "$@"';
+/**
+ * The environment has passwords, so it comes as the input's first line, base64-encoded. The end of the input kills the program, because
+ * SSH passes no signal.
+ */
+const runScript = `
+read -r line; eval "$(echo "$line" | base64 -d)"
+exec 3<&0
+{ cat <&3; kill -KILL $$; } >/dev/null 2>&1 &
+exec "$@" </dev/null 3<&-`;
 
 /** Runs restic on a server, where the repository must be reachable anyway. It installs nothing there. */
 export async function resticOn(server: Server): Promise<RemoteRestic> {
@@ -43,12 +50,12 @@ const launcherOn =
   (server: Server): RemoteRestic['launch'] =>
   (command, { env = {}, scope, giveUpOn }) => {
     const child = server.start(['sh', '-c', runScript, 'sh', ...command]);
-    child.stdin.end(
-      shellCommand(['export', ...Object.entries(env).map(([name, value]) => `${name}=${value}`)]),
+    const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    child.stdin.write(
+      `${Buffer.from(shellCommand(['export', ...variables])).toString('base64')}\n`,
     );
     let said = '';
-    // the remote program ends with its next output
-    const kill = (): boolean => child.kill();
+    const kill = (): unknown => child.stdin.end();
     child.stderr.on(
       'data',
       (text: string) => giveUpOn?.test((said = (said + text).slice(-4_096))) && kill(),
