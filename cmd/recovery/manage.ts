@@ -67,13 +67,18 @@ export async function backUp(options: RecoveryOptions): Promise<string> {
 }
 
 async function untilBackedUp(client: VolumeClient): Promise<string> {
+  // a frequent schedule may begin the next run before the last backup has ended
+  const done = new Set<string>();
   const ended = await client.poll(
     () => client.call('recovery.status', {}),
     (now) => {
-      const running = now.Backups.filter(({ Running, Status }) => Running && Status !== 'overdue');
-      if (running.length > 0)
-        client.progress(`backing up ${listed(running.map(({ Name }) => Name))}`);
-      return now.Requested || running.length > 0 ? undefined : now;
+      if (now.Requested) return undefined;
+      for (const { Kind, Name, Running, Status } of now.Backups)
+        if (!Running || Status === 'overdue') done.add(`${Kind} ${Name}`);
+      const open = now.Backups.filter(({ Kind, Name }) => !done.has(`${Kind} ${Name}`));
+      if (open.length === 0) return now;
+      client.progress(`backing up ${listed(open.map(({ Name }) => Name))}`);
+      return undefined;
     },
   );
   if (ended.Backups.some(({ Status }) => Status === 'failed' || Status === 'overdue'))
