@@ -18,6 +18,7 @@ has_tool() {
     seaweedfs) [ -x "$TOOLS/seaweedfs/bin/weed" ] ;;
     rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
+    mariadb) [ -x /usr/sbin/mariadbd ] && have mariadb-check ;;
     musl) have musl-gcc ;;
     ssh) have ssh && have sshd && have sudo ;;
     python) have python3 ;;
@@ -53,10 +54,11 @@ install_tool() (
     seaweedfs) from_conda seaweedfs seaweedfs ;;
     rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;
+    mariadb) from_apt mariadb-server-core mariadb-client-core ;;
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
-    pebble | openssl) from_apt "$1" ;;
+    pebble | openssl | sqlite3) from_apt "$1" ;;
     cfssl) from_apt golang-cfssl ;;
     prometheus) apt_get update && unpack_binary prometheus prometheus ;;
     debian) test/support/bare-root.sh "${TMPDIR:-/tmp}" && lts_node ;;

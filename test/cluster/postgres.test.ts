@@ -1,10 +1,10 @@
 // PostgreSQL from Debian's packages, under continuous writes: no acknowledged row is ever lost.
 
-import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { buildDatabase, postgres, postgresBin } from '../support/databases.ts';
 import { type CommandResult, SLEEP, until } from '../support/engine.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { createOn } from '../support/images.ts';
@@ -18,18 +18,12 @@ import {
   threeManagers,
 } from '../support/volumes.ts';
 
-const bin = `/usr/lib/postgresql/${readdirSync('/usr/lib/postgresql').at(-1)}/bin`;
+const bin = postgresBin();
 const weed = join(
   process.env['NATSWARM_BIN'] ?? '/usr/local/lib/natswarm/bin',
   '../seaweedfs/bin/weed',
 );
-const data = '/var/lib/postgresql/data';
-/** Like the official image, it silently makes a new database on an empty volume. */
-const entrypoint = `#!/bin/sh -e
-mkdir -p $PGDATA && chown 999 $PGDATA && chmod 700 $PGDATA
-[ -f $PGDATA/PG_VERSION ] || { su postgres -c '${bin}/initdb --no-sync' && echo 'host all all all trust' >>$PGDATA/pg_hba.conf; }
-exec su postgres -c 'exec ${bin}/postgres -h "*" -k /tmp'`;
-
+const data = postgres().dataDir;
 const dump = `${bin}/pg_basebackup -h /tmp -U postgres -D - -Ft -X fetch -c fast`;
 
 let hosts: Hosts;
@@ -58,33 +52,6 @@ async function lostRows(expected?: readonly number[]): Promise<readonly number[]
   return wanted.filter((n) => !rows.has(n));
 }
 
-async function buildImages(): Promise<void> {
-  const { dir } = hosts;
-  await writeFile(join(dir, 'start'), entrypoint, { mode: 0o755 });
-  await shellIn(
-    dir,
-    `mkdir etc; printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\n' >etc/passwd
-    tar -chf postgres.tar --exclude=bitcode --exclude=localtime start etc ${dirname(bin)} /usr/share/postgresql /usr/share/zoneinfo/UTC $(ldd ${bin}/* | grep -o '/lib[^ ]*[.]so[^ ]*' | sort -u)`,
-  );
-  const { engine } = via;
-  const id = await engine.mustDocker(
-    'create',
-    `--env=PGDATA=${data}`,
-    `--volume=${data}`,
-    '--stop-signal=INT',
-    SLEEP,
-    '/start',
-  );
-  await shellIn(dir, `docker --host unix://${engine.socket} cp - ${id}:/ <postgres.tar`);
-  for (const version of [1, 2])
-    await engine.mustDocker(
-      'commit',
-      `--change=LABEL version=${version}`,
-      id,
-      `database:${version}`,
-    );
-}
-
 /** Where the official images have their volume and their data. */
 const layouts = {
   shop: { volume: data, PGDATA: data },
@@ -107,7 +74,7 @@ async function deploy(version: number, stack: keyof typeof layouts = 'shop'): Pr
 beforeAll(async () => {
   hosts = await threeManagers();
   via = hosts.host(1);
-  await buildImages();
+  await buildDatabase(via.engine, postgres(), 'database:1', 'database:2');
   await deploy(1);
   home = await homeHost(hosts, via, 'shop_data');
   via = hosts.all.find((host) => host !== home)!;
