@@ -211,13 +211,19 @@ describe('verification', () => {
     await untilClean(h2);
   });
 
-  test('a daemon that was killed during the check removes the copy when it returns', async () => {
+  test('a daemon that was killed during the check removes the copy, and the test begins again', async () => {
     const { container, result } = await holdCheck();
     await h2.killDaemon();
-    expect(await result).toContain('no active node can take the copy');
-    expect(await h2.engine.mustDocker('ps', '-q')).toBe(container);
     await h2.startDaemon();
     await untilManagers(hosts.all);
+    const letPass = async (): Promise<boolean> => {
+      const id = await h2.engine.mustDocker('ps', '-q');
+      return (
+        id !== container && (await h2.engine.docker('exec', id, 'touch', '/tmp/go')).code === 0
+      );
+    };
+    await until(letPass, 120_000, 'another check');
+    expect(await result).toContain('the check command passed');
     await untilClean(h2);
   });
 

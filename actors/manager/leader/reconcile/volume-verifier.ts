@@ -2,7 +2,7 @@ import type { ListedSnapshot } from '../../../../bus/storage-bodies.ts';
 import type { DiskSpace } from '../../../../domain/disk-room.ts';
 import { errorText } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
+import type { VerifyRequest, VolumeHome } from '../../../../domain/model/volume-home.ts';
 import {
   followVerification,
   hasRoom,
@@ -35,6 +35,8 @@ import { affectsCoverage } from './recovery-jobs.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
 const pollMs = 1_000;
+/** How long a verification waits for a node, such as one that reboots, ms. */
+const nodeWaitMs = 120_000;
 
 /** Tests backups, on their schedules and on request: chooses the snapshots and a node, and records the result of the job there. */
 export class VolumeVerifier implements ClusterReconciler {
@@ -42,6 +44,8 @@ export class VolumeVerifier implements ClusterReconciler {
   readonly #ports: StoragePorts;
   /** The time of the next scheduled verification, until something changes. */
   #idleUntil = 0;
+  /** Since when each request has had no node, ms. */
+  readonly #waiting = new WeakMap<VerifyRequest, number>();
 
   constructor(ports: StoragePorts) {
     this.#ports = ports;
@@ -88,7 +92,14 @@ export class VolumeVerifier implements ClusterReconciler {
       await this.#change(asked, (state, home, ctx) => followVerification(state, home, ctx.now));
     if (!mayBeginVerification(view, asked)) return;
     const labels = new VolumeLabels(view, now(), nextRun);
-    const [choice] = await Promise.allSettled([this.#choose(asked, labels)]);
+    const spaces = await this.#spaces();
+    const hasCheck = checkOf(asked, labels) !== undefined;
+    const nodes = verifiersOf(view, asked, labels.of(asked.id), hasCheck, spaces);
+    const request = asked.verification?.request as VerifyRequest;
+    const since = this.#waiting.get(request) ?? now();
+    this.#waiting.set(request, since);
+    if (nodes.length === 0 && now() - since < nodeWaitMs) return;
+    const [choice] = await Promise.allSettled([this.#choose(asked, labels, nodes, spaces)]);
     await this.#change(asked, (state, home, ctx) => {
       try {
         if (choice.status === 'rejected') throw choice.reason;
@@ -106,13 +117,16 @@ export class VolumeVerifier implements ClusterReconciler {
   }
 
   /** The first node that reads the repository, and has room for the copies. Rejects with the reason of the last one. */
-  async #choose(home: VolumeHome, labels: VolumeLabels): Promise<ChosenSnapshots> {
+  async #choose(
+    home: VolumeHome,
+    labels: VolumeLabels,
+    nodes: readonly string[],
+    spaces: ReadonlyMap<string, DiskSpace>,
+  ): Promise<ChosenSnapshots> {
     const { view } = this.#ports;
-    const spaces = await this.#spaces();
-    const hasCheck = checkOf(home, labels) !== undefined;
     const volumes = volumesToVerify(view, home, labels);
     let reason = 'no active node can take the copy';
-    for (const nodeId of verifiersOf(view, home, labels.of(home.id), hasCheck, spaces))
+    for (const nodeId of nodes)
       try {
         const lists = await Promise.all(
           volumes.map((volume) => this.#list(nodeId, home.id, volume)),
