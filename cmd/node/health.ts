@@ -33,9 +33,15 @@ export function relevantFindings(
 
 const isBad = ({ verdict }: Finding): boolean => verdict === 'bad';
 
+export const isConnection = (finding: Finding): boolean => peerOf(finding) !== undefined;
+
 /** Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem. */
-export async function checkHealth(server: Server, manager: Ask): Promise<void> {
-  const findings = await server.doctor();
+export async function checkHealth(
+  server: Server,
+  manager: Ask,
+  counts: (finding: Finding) => boolean = () => true,
+): Promise<void> {
+  const findings = (await server.doctor()).filter(counts);
   const list = (): Promise<readonly Member[]> => manager('GET', '/nodes');
   const onceExplained = async (): Promise<readonly Member[] | undefined> => {
     const members = await list();

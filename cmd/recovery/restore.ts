@@ -6,7 +6,7 @@ import { type RecoveryFile, recoveryFileIn } from '../../domain/recovery/file.ts
 import { isConfirmed } from '../confirm.ts';
 import { progress } from '../migrate/ask.ts';
 import { prepareContext } from '../node/context.ts';
-import { checkHealth } from '../node/health.ts';
+import { checkHealth, isConnection } from '../node/health.ts';
 import { join, register } from '../node/join.ts';
 import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
 import { record } from '../node/record.ts';
@@ -128,9 +128,9 @@ async function fill(
   const [volumeErrors, imageError] = await Promise.all([
     restoreData(client, plan.volumes, ids, overwrite),
     restoreImages(client).then(() => undefined, errorText),
-    // a closed port must not keep the data from being restored
+    // a closed port must not keep the data from being restored, and the swarm's other problems are expected until then
     ...servers.map((server) =>
-      checkHealth(server, founder.ask).catch((error: unknown) =>
+      checkHealth(server, founder.ask, isConnection).catch((error: unknown) =>
         server.say(`warning: ${errorText(error)}`),
       ),
     ),
