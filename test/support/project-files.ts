@@ -3,7 +3,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-export const projectRoot = resolve(import.meta.dirname, '../..');
+/** Benchmarks run from a build of the tests in dist-test/. */
+export const projectRoot = resolve(import.meta.dirname, '../..').replace(/\/dist-test$/, '');
 
 /** Names and `*.suffix` patterns; the project's .gitignore has no others. */
 const ignored = ['.git', ...readProjectFile('.gitignore').split('\n').filter(Boolean)];

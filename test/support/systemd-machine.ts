@@ -16,12 +16,13 @@ import {
   run,
   until,
 } from './engine.ts';
+import { projectRoot } from './project-files.ts';
 
 export const canRunSystemd =
   existsSync('/lib/systemd/systemd') && existsSync('/sys/fs/cgroup/systemd');
 
-const script = join(import.meta.dirname, 'systemd-machine.sh');
-const units = join(import.meta.dirname, '../../deploy/systemd');
+const script = join(projectRoot, 'test/support/systemd-machine.sh');
+const units = join(projectRoot, 'deploy/systemd');
 const servers = '/usr/local/lib/natswarm/bin';
 let counter = 0;
 
