@@ -26,6 +26,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   passthrough: () => import('./passthrough.ts'),
   powercut: () => import('./powercut.ts'),
   reconnect: () => import('./reconnect.ts'),
+  recovery: () => import('./recovery.ts'),
   network: () => import('./network.ts'),
   nodeloss: () => import('./nodeloss.ts'),
   scale: () => import('./scale.ts'),
