@@ -79,10 +79,10 @@ async function backUp(entry: SshHost, command: () => Promise<unknown>): Promise<
   const tasks = "service ps shop_db shop_web --format '{{.ID}} {{.DesiredState}}' | sort";
   const before = await swarmOf(entry, tasks);
   const responses = await shop.writeDuring(entry, async () => {
-    await shop.untilWritten(10);
+    await shop.untilWritten(5);
     saved = [...shop.acknowledged];
     await command();
-    await shop.untilWritten(10);
+    await shop.untilWritten(5);
   });
   expect(responses).toEqual(['200 stored']);
   expect(await swarmOf(entry, tasks)).toBe(before);

@@ -106,7 +106,7 @@ export async function wipe(host: SshHost, kept = TRAEFIK): Promise<void> {
   await mustRunLong(
     host,
     `set -eo pipefail
-    docker -H unix:///run/natswarm.sock swarm leave --force
+    [ ! -e /var/lib/natswarm/node.json ] || docker -H unix:///run/natswarm.sock swarm leave --force
     until docker ps -aq | xargs -r docker rm --force --volumes; do sleep 0.2; done
     docker volume prune --all --force
     docker create --name=keeper ${kept}
@@ -231,7 +231,7 @@ export class Shop {
       const response = await this.#request(host, 'POST', n);
       responses.add(response);
       if (response === '200 stored') this.acknowledged.push(n);
-    } while (!(await Promise.race([settled, sleep(100)])));
+    } while (!(await Promise.race([settled, sleep(250)])));
     await working;
     return [...responses];
   }
