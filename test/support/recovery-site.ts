@@ -8,6 +8,7 @@ import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BASH, imageArchive, SLEEP, until } from './engine.ts';
+import type { Laptop } from './hosts/laptop.ts';
 import { must } from './hosts/processes.ts';
 import { importTraefik, through, TRAEFIK, visit } from './https.ts';
 import { Pebble } from './pebble.ts';
@@ -96,10 +97,11 @@ export async function enableRecovery({ laptop }: SshHosts, bucket: Bucket): Prom
 }
 
 /** Runs a script that may take minutes, and returns its standard output. */
-export const mustRunLong = (
-  where: { entering: readonly string[] },
-  script: string,
-): Promise<string> => must([...where.entering, ...BASH, script], { timeoutMs: 600_000 });
+export async function mustRunLong(where: SshHost | Laptop, script: string): Promise<string> {
+  const { code, stdout, stderr } = await where.exec([...BASH, script], { timeoutMs: 600_000 });
+  if (code !== 0) throw new Error(`${script}: ${code}: ${stderr} ${stdout}`);
+  return stdout.trim();
+}
 
 /** Leaves natswarm installed, but without a swarm, containers or volumes, and with only one image. */
 export async function wipe(host: SshHost, kept = TRAEFIK): Promise<void> {
