@@ -31,6 +31,7 @@ type ImageJob = Extract<VolumeJob, { do: 'save-image' | 'load-image' }>;
 
 /** A busy node may miss some requests. It keeps its job for 30 s without one. */
 const silencesMax = 6;
+const searchesMax = 5;
 
 /** Has nodes copy local images to the repository of recovery, and back. */
 export class RecoveryImages {
@@ -106,11 +107,15 @@ export class RecoveryImages {
     return { restored: [...restored], error: errors.join('; ') || undefined };
   }
 
-  async #find({ name, pins }: ImageNeed): ReturnType<typeof findImage> {
+  async #find(need: ImageNeed, tries = searchesMax): ReturnType<typeof findImage> {
+    const { name, pins } = need;
     const { view, scope } = this.#ports;
     scope.throwIfAborted();
     const { sources, silent } = await findImage(this.#ports, nodesWithImages(view), name, { pins });
-    return { sources: onlyPinned(sources, pins).filter(({ isPart }) => !isPart), silent };
+    const whole = onlyPinned(sources, pins).filter(({ isPart }) => !isPart);
+    // the backups of volumes keep the nodes busy at the same time
+    const isOpen = silent.length > 0 && (whole.length === 0 || pins.length === 0);
+    return isOpen && tries > 1 ? this.#find(need, tries - 1) : { sources: whole, silent };
   }
 
   /** The node receives the secret, so managers come first. */
