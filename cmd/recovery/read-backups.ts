@@ -11,6 +11,7 @@ import {
   withPasswordOf,
 } from '../../domain/recovery/repository.ts';
 import { type FoundSnapshot, lostVolumes } from '../../domain/recovery/restore-plan.ts';
+import { repositoryLocation } from '../../domain/spec/restic-settings.ts';
 import { Store } from '../../domain/store/store.ts';
 import { repositorySecret, secretOfBackups } from '../../domain/volumes/backup.ts';
 import { completeSnapshots, tagOf } from '../../domain/volumes/snapshots.ts';
@@ -39,7 +40,10 @@ export async function openState(file: RecoveryFile, restic: RemoteRestic) {
   const stored = await repository.open(scope).catch((error: unknown) => {
     const text = errorText(error);
     const hint = text.includes('wrong password') ? 'the key in the recovery file is wrong' : text;
-    throw new Error(`cannot open the backup of the swarm's state: ${hint}`, { cause: error });
+    throw new Error(
+      `cannot open the swarm's backup in ${repositoryLocation(file.settings)}: ${hint}`,
+      { cause: error },
+    );
   });
   return { repository, snapshots: completeSnapshots(stored) };
 }
