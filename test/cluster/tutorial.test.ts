@@ -1,12 +1,13 @@
-// docs/tutorial.md as printed, from a laptop against three servers without natswarm. Pebble and local images replace the internet.
+// docs/tutorial.md as printed, from a laptop against servers without natswarm. Pebble, SeaweedFS and local images replace the internet.
 
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
-import { BASH, until } from '../support/engine.ts';
+import { BASH, imageArchive, until } from '../support/engine.ts';
 import { must } from '../support/hosts/processes.ts';
 import { importTraefik, resultsDuring, through, TRAEFIK } from '../support/https.ts';
 import { programs } from '../support/page-examples.ts';
 import { Pebble } from '../support/pebble.ts';
 import { readProjectFile } from '../support/project-files.ts';
+import { Bucket } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { said } from '../support/swarm-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
@@ -17,18 +18,20 @@ const compose = programs(page, 'yaml').join('');
 const url = 'https://shop.example.org/';
 let hosts: SshHosts;
 let pebble: Pebble;
+let bucket: Bucket;
+/** The fourth one is the replacement, and has no images. */
+let servers: readonly [SshHost, SshHost, SshHost];
 
 beforeAll(async () => {
-  hosts = await startSshHosts(3);
-  const { dir, fabric, all } = hosts;
+  hosts = await startSshHosts(4);
+  const { dir, fabric } = hosts;
+  servers = [hosts.host(1), hosts.host(2), hosts.host(3)];
+  bucket = new Bucket(hosts);
   pebble = new Pebble(dir, fabric);
-  await Promise.all([
-    hosts.loadImage(),
-    pebble.start(),
-    fabric.connectMachine(`nst${process.pid}`),
-  ]);
+  await Promise.all([bucket.start(), pebble.start(), fabric.connectMachine(`nst${process.pid}`)]);
   await pebble.resolve('shop.example.org', hosts.host(2).ip);
-  for (const host of all) {
+  for (const host of servers) {
+    await host.feed(await imageArchive(), 'docker', 'load');
     await must([...BASH, importTraefik('"$@"'), 'import', ...host.entering, 'docker']);
     await host.must(
       ...BASH,
@@ -39,6 +42,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   pebble?.stop();
+  await bucket?.stop();
   await hosts?.down();
 });
 
@@ -46,8 +50,14 @@ function commandsOf(heading: string): string {
   const section = readProjectFile(page)
     .split('\n## ')
     .find((text) => text.startsWith(heading));
-  const lines = section?.match(/^ {4}(natswarm|docker|systemctl) .*/gm) ?? ['false'];
-  return ['set -e', ...lines].join('\n').replace('--email ADDRESS', pebble.flags.join(' '));
+  const lines = section?.match(/^ {4}(natswarm|docker) .*/gm) ?? ['false'];
+  return (
+    ['set -e', ...lines]
+      .join('\n')
+      .replace('--email ADDRESS', pebble.flags.join(' '))
+      // there is no terminal for the confirmation
+      .replace('recovery restore', '$& --force')
+  );
 }
 
 async function follow(heading: string): Promise<string> {
@@ -77,14 +87,14 @@ test('four commands give a site whose certificate curl accepts on every server',
   await hosts.laptop.write('compose.yaml', compose);
   await follow('Create the swarm');
   expect(await follow('Deploy a website')).toContain(url);
-  for (const host of hosts.all) expect(await curl(host)).toContain('version 1');
+  for (const host of servers) expect(await curl(host)).toContain('version 1');
   expect(await hosts.laptop.must('natswarm', 'deploy', '--dry-run')).not.toContain('~ service');
 }, 400_000);
 
 test('no request fails during an update and node upgrade', async () => {
   await hosts.laptop.write('compose.yaml', compose.replace('1.28', '1.29'));
   await hosts.laptop.setVersion('9.0.0+abcdef0');
-  const targets = hosts.all.map(({ ip }) => through(ip, url, pebble.rootFile));
+  const targets = servers.map(({ ip }) => through(ip, url, pebble.rootFile));
   const results = await resultsDuring(targets, async () => {
     await follow('Roll out an update');
     expect(await follow('Upgrade natswarm')).toContain('Upgraded 3 nodes');
@@ -95,7 +105,7 @@ test('no request fails during an update and node upgrade', async () => {
 }, 400_000);
 
 test('the site survives a server, and a backup restores it without the CA', async () => {
-  const [s1, s2, s3] = hosts.all as [SshHost, SshHost, SshHost];
+  const [s1, s2, s3] = servers;
   await s3.stop();
   await until(
     async () => said(await hosts.laptop.run('docker', 'node', 'ls')).includes('Down'),
@@ -105,13 +115,11 @@ test('the site survives a server, and a backup restores it without the CA', asyn
   await follow('Simulate a node failure');
   for (const host of [s1, s2]) expect(await curl(host)).toContain('version 2');
 
+  const settings = Object.entries(bucket.settings).map((entry) => entry.join('='));
+  await hosts.laptop.write('restic.env', settings.join('\n'));
   await follow('Back up the swarm');
   pebble.stop();
-  await s1.stop();
-  await s2.must(...'docker -H unix:///run/natswarm.sock swarm leave --force'.split(' '));
-  expect(await curl(s2)).not.toContain('version');
-  for (const name of ['swarm.backup', 'backup.key'])
-    await s2.feed(`${hosts.laptop.home}/project/${name}`, ...BASH, `umask 077; cat >/root/${name}`);
-  await s2.must(...BASH, `cd /root; ${commandsOf('Restore the swarm')}`);
-  await until(async () => (await curl(s2)).includes('version 2'), 120_000, 'the restored site');
-}, 400_000);
+  await Promise.all([s1.stop(), s2.stop()]);
+  expect(await follow('Restore the swarm')).toContain(hosts.host(4).ip);
+  expect(await curl(hosts.host(4))).toContain('version 2');
+}, 600_000);
