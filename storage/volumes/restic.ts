@@ -29,6 +29,7 @@ import {
 const host = '--host=natswarm';
 /** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
 const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
+const unwritable = /Save\(.*(?:read-only file system|no space left on device).*\n/;
 const silent = 'the backup repository does not respond';
 /** For a server that does not respond at all. */
 const listLimit = { ms: 120_000, why: silent } as const;
@@ -155,6 +156,7 @@ export class Repository {
           : ['--stdin', '--stdin-filename=dump'];
         const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
           scope: own,
+          giveUpOn: unwritable,
           sandbox: {
             capabilities: touchingFiles,
             copiesAttributes: isDir,

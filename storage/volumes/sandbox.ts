@@ -64,6 +64,7 @@ export const fillingVolume = (hasProtectedAttributes: boolean): Sandbox => ({
 const rootScript = String.raw`
 show() {
   [ -e "$2" ] || return 0
+  [ -w "$2" ] || set -- ro "$2" "$3"
   if [ -d "$2" ]; then mkdir -p "/sys$3"; elif [ ! -e "/sys$3" ]; then install -D /dev/null "/sys$3"; fi
   mount --no-canonicalize --bind -o "nodev,$1" "$2" "/sys$3"
 }
