@@ -3,6 +3,7 @@ import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume
 import { connected } from '../../domain/volumes/mounts.ts';
 import { latestTogether, restorable } from '../../domain/volumes/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
+import { isAbsentRepository } from '../../storage/volumes/restic.ts';
 import { restoreImages } from '../recovery/images.ts';
 import { liveCopies, type VolumeClient } from './client.ts';
 import { targetsBeside } from './move.ts';
@@ -87,7 +88,12 @@ async function snapshotsOf(
   { ID, Copies }: LocalVolume,
   secret: string | undefined,
 ) {
-  const listed = await client.call('volume.snapshots', { id: ID, secret });
+  const listed = await client
+    .call('volume.snapshots', { id: ID, secret })
+    .catch((error: unknown) => {
+      if (!isAbsentRepository(error)) throw error;
+      return [];
+    });
   const isAbandoned = Copies.some(({ State }) => State === 'abandoned');
   const snapshots = restorable(
     listed.map((one) => ({ ...one, method: one.Method, history: `${one.Current}`, run: one.Run })),
@@ -95,7 +101,9 @@ async function snapshotsOf(
   );
   if (snapshots.length > 0) return snapshots;
   throw new Error(
-    `it has no backup of its files. Start empty with "natswarm volume release ${ID}"`,
+    listed.length > 0
+      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${ID} --to NODE", and load it after "natswarm volume release ${ID}"`
+      : `it has no backup. Start empty with "natswarm volume release ${ID}"`,
   );
 }
 

@@ -5,13 +5,13 @@ import { isManagedJob, isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { Mount, ServiceSpec } from '../model/spec.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { requireNoDrill } from '../recovery/drill.ts';
-import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
+import { backupLabels, backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { backupJobsOf, ownJobOf } from '../volumes/backup.ts';
+import { backupJobsOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
 import { copyOn, homesOf, putHome } from '../volumes/copies.ts';
 import { volumeUses, writtenTogether } from '../volumes/mounts.ts';
 import { type Command, command, field, textFields } from './command.ts';
@@ -99,22 +99,39 @@ function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service):
       'the first backup of a volume needs a secret (--secret), or run "natswarm recovery enable"',
     );
   const method = body.method || (before ? '' : 'pause');
-  const mounts = mountsFor(view, body.id, (method || before?.method) === 'pause', job);
+  const mounts = mountsFor(view, body, (method || before?.method) === 'pause', job);
   const next = withJobSettings(view, spec, { ...body, secret, method }, mounts);
   return body.schedule ? next : forced(next);
 }
 
-/** A freeze also covers the other volumes that the same tasks write to, unless they have a job of their own. */
-function mountsFor(view: View, volume: string, isPause: boolean, job?: Service): readonly Mount[] {
+/** A freeze also covers the other volumes that the same tasks write to, unless they are excluded or have a job of their own. Each keeps the retention that recovery has given it. */
+function mountsFor(
+  view: View,
+  { id: volume, keep }: Body,
+  isPause: boolean,
+  job?: Service,
+): readonly Mount[] {
   const present = volumesSavedBy(job?.spec.TaskTemplate);
   if (isPause) {
     const { nodeId } = requireLiveCopy(view, volume);
     const free = [...view.list('home')]
       .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
       .flatMap(({ id }) => (id === volume || (ownJobOf(view, id) ?? job) === job ? id : []));
-    const group = writtenTogether(free, volumeUses(view)).find((one) => one.includes(volume));
+    const included = free.filter((id) => !view.get('home', id)?.isExcluded);
+    const group = writtenTogether(included, volumeUses(view)).find((one) => one.includes(volume));
     const kept = present.filter((name) => free.includes(name));
-    return [...new Set([...kept, volume, ...(group ?? [])])].map((name, i) => jobMount(name, i));
+    const keepOf = (name: string): string | undefined => {
+      const before = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find(
+        ({ Source }) => Source === name,
+      );
+      const inherited = retentionIn(backupJobsOf(view, name).find(isManagedJob), name)?.join();
+      return name === volume && keep
+        ? undefined
+        : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);
+    };
+    return [...new Set([...kept, volume, ...(group ?? [])])].map((name, i) =>
+      jobMount(name, i, keepOf(name)),
+    );
   }
   const others = present.filter((name) => name !== volume);
   if (job && others.length > 0)

@@ -321,6 +321,8 @@ export interface BackupTerms {
   readonly dataId?: string;
   /** The last snapshot that has passed a verification. Retention keeps it. */
   readonly verified?: string;
+  /** The retention of the volume's other job, which has the same snapshots. */
+  readonly alsoKeep?: readonly string[];
   /** A verification is about to read the repository, so nothing is removed from it. */
   readonly skipsRetention?: true;
 }

@@ -29,6 +29,7 @@ export interface VolumeHome extends Stored {
     /** Its location, without credentials. */
     readonly repository?: string | undefined;
     readonly warning?: string | undefined;
+    readonly isDump?: true | undefined;
   };
   /** Its label excluded it from recovery. That outlasts the service which had the label. */
   readonly isExcluded?: true | undefined;

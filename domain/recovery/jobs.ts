@@ -19,8 +19,8 @@ import { convertServiceSpec } from '../spec/service.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { backupJobsOf, hasSchedule, scheduledJobOf } from '../volumes/backup.ts';
-import { isOrphanedVolume, volumePolicyOf } from '../volumes/claims.ts';
+import { backupJobsOf, hasSchedule, retentionIn, scheduledJobOf } from '../volumes/backup.ts';
+import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, putHome } from '../volumes/copies.ts';
 import { writtenTogether } from '../volumes/mounts.ts';
 import { repositoryProblem } from './repository.ts';
@@ -47,6 +47,9 @@ export function exemptionOf(
   if (isExcluded(home, labels)) return 'it is excluded by its label';
   if (homesOf(home).length > 1) return 'it is split: several nodes have their own data';
   if (isOrphanedVolume(view, home)) return 'it is an anonymous volume of a removed service';
+  const [copy] = homesOf(home);
+  if (copy?.state === 'missing' && presentUsers(view, home.id, copy).length === 0)
+    return 'it was deleted from its node';
   const uses = labels.uses.get(home.id) ?? [];
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
   return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;
@@ -87,9 +90,8 @@ function specOf(
   const { method = 'pause', schedule = defaults.schedule, command } = settings;
   const keepOf = (name: string): string => {
     const own = labels.of(name);
-    const before = backupPlanOf(managedJobOf(view, name)?.spec.TaskTemplate)?.volumes;
     // the removal of a stack must not shorten the retention that its labels had set
-    const kept = own.use ? undefined : before?.find((one) => one.name === name)?.keep.join();
+    const kept = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
     return own.settings.keep ?? kept ?? defaults.keep;
   };
   const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;

@@ -1,9 +1,7 @@
-import { groupBy } from '../maps.ts';
 import type { Node } from '../model/objects.ts';
 import type { RestoreVolume } from '../model/swarm-restore.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import type { View } from '../store/view.ts';
-import { backupJobOf } from '../volumes/backup.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
 import { homesOf } from '../volumes/copies.ts';
 import { latestTogether, restorable } from '../volumes/snapshots.ts';
@@ -44,23 +42,22 @@ export function restoreVolumes(
   found: ReadonlyMap<string, readonly FoundSnapshot[] | string>,
 ): readonly RestoreVolume[] {
   const servers = [...map];
-  const jobs = groupBy(lostVolumes(view), ({ id }) => backupJobOf(view, id)?.id ?? id);
-  return [...jobs.values()].flatMap((homes) => {
-    const lists = homes.map((home) => {
+  const homes = lostVolumes(view);
+  const chosen = latestTogether(
+    homes.map((home) => {
       const [own = [], [copy, other]] = [found.get(home.id), homesOf(home)];
       return typeof own === 'string' || other ? [] : restorable(own, copy?.dataId);
-    });
-    const chosen = latestTogether(lists);
-    return homes.map((home, i): RestoreVolume => {
-      const nodeId = homesOf(home)[0]?.nodeId;
-      // the node of a volume may have been removed before the backup
-      const [server] =
-        servers.find(([, nodes]) => nodes.some(({ id }) => id === nodeId)) ?? servers[0] ?? [];
-      const place = { name: home.id, destination: server?.destination ?? '' };
-      const { id, at = 0, bytes = 0 } = chosen[i] ?? {};
-      return id === undefined
-        ? { ...place, problem: problemOf(home, found.get(home.id) ?? []) }
-        : { ...place, snapshot: { id, at, bytes } };
-    });
+    }),
+  );
+  return homes.map((home, i): RestoreVolume => {
+    const nodeId = homesOf(home)[0]?.nodeId;
+    // the node of a volume may have been removed before the backup
+    const [server] =
+      servers.find(([, nodes]) => nodes.some(({ id }) => id === nodeId)) ?? servers[0] ?? [];
+    const place = { name: home.id, destination: server?.destination ?? '' };
+    const { id, at = 0, bytes = 0 } = chosen[i] ?? {};
+    return id === undefined
+      ? { ...place, problem: problemOf(home, found.get(home.id) ?? []) }
+      : { ...place, snapshot: { id, at, bytes } };
   });
 }

@@ -30,6 +30,12 @@ export const scheduledJobOf = (view: View, volume: string): Service | undefined 
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   scheduledJobOf(view, volume) ?? backupJobsOf(view, volume)[0];
 
+export const retentionIn = (
+  job: Service | undefined,
+  volume: string,
+): readonly string[] | undefined =>
+  backupPlanOf(job?.spec.TaskTemplate)?.volumes.find(({ name }) => name === volume)?.keep;
+
 const backupTasksOf = (view: View, volume: string): readonly Task[] =>
   backupJobsOf(view, volume).flatMap(({ id }) => [...view.tasksOfService(id)]);
 
@@ -92,12 +98,14 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
   const isRead = volumesSavedBy(task.spec).some(
     (name) => view.get('home', name)?.verification?.request,
   );
+  const other = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
   return compact({
     isRepositoryUsed,
     mayInherit,
     mayBranch: isChosen || isNew,
     dataId,
     verified: home.verification?.passed,
+    alsoKeep: retentionIn(other, home.id),
     skipsRetention: isRead || undefined,
   });
 }
@@ -127,6 +135,7 @@ function backedUp(view: View, home: Home, task: Task): Home {
   const copy = copyOn(home, task.nodeId);
   const terms = termsFor(task, home.id);
   const dataId = terms?.dataId ?? copy?.dataId;
-  const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning } };
+  const isDump = backupPlanOf(task.spec)?.method === 'dump' || undefined;
+  const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning, isDump } };
   return copy && terms?.mayBranch && copy.dataId === dataId ? historyBegun(next, copy) : next;
 }

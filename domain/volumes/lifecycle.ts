@@ -312,7 +312,9 @@ export function arrived(
   displaced: Pick<Observation, 'dataId' | 'isEmpty'> = {},
 ): Home {
   const { kind } = transfer.source;
-  const base = kind === 'move' ? home : superseded(home);
+  // a restore also answers for the data that tasks have left behind
+  const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
+  const base = kind === 'move' ? home : retired(superseded(home), answered, 'replaced');
   const isChosen = kind === 'move' ? former[0]?.isChosen : kind !== 'adopt' || undefined;
   const next = rehomed(
     base,

@@ -1,5 +1,6 @@
 import { groupBy } from '../maps.ts';
 import type { BackupTerms } from '../model/objects.ts';
+import { textDigest } from '../network/table-digest.ts';
 
 /*
  * Decisions about the snapshots in one volume's repository.
@@ -188,17 +189,24 @@ export function restorable<T extends { readonly history: string; readonly method
   return own.length > 0 ? own : files;
 }
 
+/** The ID of a run, which begins alike for all runs with these volumes. */
+export const runIdOf = (volumes: readonly string[], unique: string): string =>
+  `${textDigest(volumes.toSorted().join())}.${unique}`;
+
 /**
- * The latest snapshot of each volume of one job. A run that has failed between two commits leaves them at different moments, and a
- * database whose log is in a volume of its own would not survive that. The latest run that all have is chosen then.
+ * The latest snapshot of each volume. A run that has failed between two commits leaves its volumes at different moments, and a database
+ * whose log is in a volume of its own would not survive that. The latest run that they all have is chosen then.
  * @param lists the snapshots of each volume, the oldest first
  */
 export function latestTogether<T extends { readonly run?: string | undefined }>(
   lists: readonly (readonly T[])[],
 ): readonly (T | undefined)[] {
-  const filled = lists.filter((list) => list.length > 0);
-  const common = filled
-    .map((list) => list.at(-1)?.run)
-    .find((run) => run && filled.every((list) => list.some((one) => one.run === run)));
-  return lists.map((list) => list.findLast(({ run }) => common === undefined || run === common));
+  const groupOf = (list: readonly T[]): string | undefined => list.at(-1)?.run?.split('.')[0];
+  return lists.map((list) => {
+    const peers = lists.filter((other) => groupOf(other) === groupOf(list));
+    const isCommon = (run: T['run']): boolean =>
+      peers.every((peer) => peer.some((one) => one.run === run));
+    const common = peers.map((peer) => peer.at(-1)?.run).find((run) => run && isCommon(run));
+    return list.findLast(({ run }) => common === undefined || run === common);
+  });
 }

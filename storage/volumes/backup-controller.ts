@@ -8,8 +8,9 @@ import type {
 } from '../../actors/agent/ports/executor.ts';
 import { assert } from '../../domain/assert.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
-import { type BackupPlan, copiesFiles } from '../../domain/spec/backup-labels.ts';
+import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
 import { termsFor } from '../../domain/volumes/backup.ts';
+import { runIdOf } from '../../domain/volumes/snapshots.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { Queue } from '../../lib/async.ts';
@@ -22,6 +23,7 @@ import { VolumeBackup } from './volume-backup.ts';
 export const noContainer: ContainerStatus = { id: '', pid: 0, exitCode: 0 };
 /** Limit for the leader to stop the volume's users, ms. */
 const stopTimeoutMs = 300_000;
+const unlockLimitMs = 5_000;
 /** Volumes of one task that restic reads at the same time. */
 const volumesAtOnce = 4;
 
@@ -40,7 +42,7 @@ export interface BackupHost {
 export class BackupController implements Controller {
   readonly #of: StorageTask & BackupHost;
   readonly #plan: BackupPlan;
-  #backups: readonly VolumeBackup[] = [];
+  readonly #backups: VolumeBackup[] = [];
 
   constructor(parts: StorageTask & BackupHost, plan: BackupPlan) {
     this.#of = parts;
@@ -58,16 +60,17 @@ export class BackupController implements Controller {
     const common = {
       method,
       settings: await readFile(secret?.source ?? '', 'utf8'),
-      run: randomUUID(),
+      run: runIdOf(volumesSavedBy(task.spec), randomUUID()),
     };
-    const prepare = (): Promise<readonly VolumeBackup[]> =>
+    const prepare = (): Promise<unknown> =>
       each(volumes, scope, async (volume, own) => {
         const terms = termsFor(task, volume.name);
         const backup = await VolumeBackup.open(engine, { ...common, ...volume, terms }, own);
+        this.#backups.push(backup);
         if (copiesFiles(method)) await backup.saveLive(own);
-        return backup;
       });
-    this.#backups = await (method === 'pause' ? livePasses.run(prepare, scope) : prepare());
+    this.#backups.length = 0;
+    await (method === 'pause' ? livePasses.run(prepare, scope) : prepare());
     return noContainer;
   }
 
@@ -103,8 +106,12 @@ export class BackupController implements Controller {
     return { container: noContainer, ...(warning && { warning }) };
   }
 
-  /** Each program has ended with the scope of its call. */
-  async shutdown(): Promise<undefined> {}
+  /** Each program has ended with the scope of its call. After a move, the next node would take its lock for a live one. */
+  async shutdown(scope: AbortSignal): Promise<undefined> {
+    const unlock = (own: AbortSignal) =>
+      Promise.allSettled(this.#backups.map((one) => one.unlock(own)));
+    await withPrograms(scope, unlock, { ms: unlockLimitMs });
+  }
 
   async remove(): Promise<void> {}
 

@@ -86,6 +86,10 @@ export class VolumeBackup {
     });
   }
 
+  unlock(scope: AbortSignal): Promise<void> {
+    return this.#of.repository.unlock(scope);
+  }
+
   /** Uploads the files while their users run, so that little is left to do afterwards. */
   async saveLive(scope: AbortSignal): Promise<void> {
     const { repository, dir, tags, previous } = this.#of;
@@ -148,7 +152,7 @@ export class VolumeBackup {
     return async (later) => {
       const expired = terms?.skipsRetention
         ? []
-        : expiredSnapshots(stored, run, keep, terms?.verified);
+        : expiredSnapshots(stored, run, [...keep, ...(terms?.alsoKeep ?? [])], terms?.verified);
       const failure = await repository.expire(expired, later);
       return [warning, failure].filter((text) => text !== undefined);
     };

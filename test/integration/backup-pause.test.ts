@@ -178,6 +178,8 @@ describe('what is stored', () => {
     await node.volume('cancel', 'cancelled');
     expect(await result).toContain('was cancelled');
     await untilThawed(container);
+    const locks = () => node.restic('cancelled', 'ls $RESTIC_REPOSITORY/locks');
+    await until(async () => (await locks()) === '', 10_000, 'the removal of its lock');
     expect(await node.snapshots('cancelled')).toEqual([]);
     await expect(node.volume('restore', 'cancelled', '--overwrite')).rejects.toThrow('no complete');
   });
