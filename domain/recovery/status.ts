@@ -11,6 +11,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { isStateOverdue } from '../troubles/recovery.ts';
 import { backupTroubles } from '../troubles/volumes.ts';
 import { backupFailureOf, lastBackupOf, scheduledJobOf } from '../volumes/backup.ts';
+import { homesOf } from '../volumes/copies.ts';
 import { exemptionOf, hasData } from './jobs.ts';
 import { accessOf, fileWarning, repositoryProblem } from './repository.ts';
 import { type Gap, untrackedData } from './uncovered.ts';
@@ -79,7 +80,9 @@ function volumeBackup(
   job: Service | undefined,
   now: number,
 ): BackupStatus {
-  const [at, error] = [lastBackupOf(home), backupFailureOf(view, home.id)];
+  const isMissing = homesOf(home).some(({ state }) => state === 'missing');
+  const at = lastBackupOf(home);
+  const error = isMissing ? 'the volume is missing on its node' : backupFailureOf(view, home.id);
   const [trouble] = job && isRecoveryOn(view) ? backupTroubles(view, job, now) : [];
   const { last } = home.verification ?? {};
   return compact({
@@ -123,7 +126,7 @@ export function recoveryStatus(view: View, now: number, nextRun: NextRun): Recov
     const reason = job ? undefined : (exemptionOf(view, home, labels) ?? isOff);
     if (reason === undefined) backups.push(volumeBackup(view, home, job, now));
     else gaps.push({ name, reason });
-    if (backupPlanOf(job?.spec.TaskTemplate)?.method === 'dump')
+    if (job && (backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
       gaps.push({ name, reason: 'its backup is a dump, which you have to load yourself' });
     warnings.push(
       ...labels.of(name).problems.map((problem) => `${name}: ${problem}`),

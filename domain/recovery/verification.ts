@@ -37,9 +37,16 @@ export function verificationEnded(
   result?: Omit<VerifyResult, 'id'>,
 ): readonly Change[] {
   const { id = '' } = home.verification?.request ?? {};
-  const error = result?.error?.slice(0, limits.statusTextLengthMax);
+  const { last } = home.verification ?? {};
+  // a test without the check command does not refute a failed check
+  const stands =
+    last?.error &&
+    last.level === 'check' &&
+    result?.level === 'restore' &&
+    last.snapshot === result.snapshot;
+  const error = stands ? last.error : result?.error?.slice(0, limits.statusTextLengthMax);
   const fields = result && {
-    last: compact({ ...result, id, error }),
+    last: compact({ ...(stands ? last : result), at: result.at, id, error }),
     ...(error === undefined && { passed: result.snapshot }),
   };
   return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];

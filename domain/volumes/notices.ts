@@ -73,10 +73,12 @@ export function strandedVolume(
   };
 }
 
-const jobNotice = ({ spec: { Name } }: Service, what: string, alternative: string): Notice => ({
-  name: `backup job ${Name}`,
+const jobNotice = (job: Service, what: string, alternative: string): Notice => ({
+  name: `backup job ${job.spec.Name}`,
   what,
-  remedy: `${alternative}, or remove the job with "docker service rm ${Name}"; its snapshots are kept`,
+  remedy: isManagedJob(job)
+    ? alternative
+    : `${alternative}, or remove the job with "docker service rm ${job.spec.Name}"; its snapshots are kept`,
 });
 
 export const strandedJob = (

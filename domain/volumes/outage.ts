@@ -41,13 +41,13 @@ export function homeProblem(view: View, name: string, copy: VolumeCopy, refusal?
 }
 
 export function waysToReplace(view: View, name: string): string {
-  const copy = view
-    .get('home', name)
-    ?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
+  const home = view.get('home', name);
+  const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
   const adopt = copy
     ? `use an older copy with "natswarm volume adopt ${name} --node ${hostOfCopy(view, copy)}", `
     : '';
-  return `${adopt}run "natswarm volume restore ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
+  const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
+  return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
 }
 
 /** If a task stays on a node that was given up, where its container may have survived: why, and until when. */

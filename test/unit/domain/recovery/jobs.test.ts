@@ -7,6 +7,7 @@ import { planStateRun, stateRunEnded } from '../../../../domain/recovery/state-r
 import { isBad } from '../../../../domain/recovery/status.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
 import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { backupEnded, backupTermsOf } from '../../../../domain/volumes/backup.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { RecoveryWorld, restic, volume } from './world.ts';
 
@@ -88,6 +89,10 @@ describe('managed jobs', () => {
     ]);
     world.plan();
     expect(world.jobs()).toEqual([`pause a ${nightly}`, `pause b ${nightly}`]);
+    expect(world.status().Backups.at(-1)).toMatchObject({ Name: 'b', Status: 'failed' });
+    world.run('service.remove', { id: world.named('db').id });
+    world.plan();
+    expect(world.jobs()).toEqual([`pause a ${nightly}`]);
   });
 
   test('a scheduled job of the user stays as it is, and enable stops no service for it', () => {
@@ -125,6 +130,28 @@ describe('managed jobs', () => {
     expect(() => world.run('home.backup', { id: 'a', method: 'stop' })).toThrow('also backs up b');
     world.addNode(1, 'manager', {}, 22);
     expect(() => world.run('home.backup', { id: 'a' })).toThrow('older natswarm');
+  });
+
+  test('no job shortens the retention that a label or another job has set', () => {
+    const world = new RecoveryWorld();
+    world.serve('db', [
+      volume('a'),
+      volume('b', { 'natswarm.backup.keep': 'last=50' }),
+      volume('e', { 'natswarm.backup': 'none' }),
+    ]);
+    world.enable({ keep: 'last=2' });
+    const jobOf = (id: string, body: object = {}) =>
+      world.service((world.run('home.backup', { id, ...body }) as { id: string }).id);
+    expect(volumesSavedBy(jobOf('e').spec.TaskTemplate)).toEqual(['e']);
+    const own = jobOf('a', { keep: 'last=20' });
+    expect(backupPlanOf(own.spec.TaskTemplate)?.volumes).toEqual([
+      { name: 'a', keep: ['last=20'] },
+      { name: 'b', keep: ['last=50'] },
+    ]);
+    const alsoKept = [world.named('a-backup'), own].map(
+      (job) => backupTermsOf(world.store, world.home('a'), world.task(job, 'new'), 'n1').alsoKeep,
+    );
+    expect(alsoKept).toEqual([['last=20'], ['last=2']]);
   });
 
   test('clients cannot mark a service as managed, or as a verification', () => {
@@ -195,6 +222,20 @@ describe('status', () => {
       '/srv/files (web): writable bind mount',
       'share (web): on network storage or a plugin (nfs)',
       'logs (agent): volume of a global service',
+    ]);
+  });
+
+  test('a dump remains a gap after the removal of its service', () => {
+    const world = new RecoveryWorld();
+    const labels = { 'natswarm.backup': 'dump', 'natswarm.backup.command': 'dump' };
+    const id = world.serve('db', [volume('a', labels)]);
+    world.enable();
+    const task = world.task(world.named('a-backup'), 'complete');
+    world.apply([putHome(backupEnded(world.store, world.home('a'), task))]);
+    world.run('service.remove', { id });
+    world.plan();
+    expect(world.status().NotCovered).toEqual([
+      { Name: 'a', Reason: expect.stringContaining('dump') },
     ]);
   });
 

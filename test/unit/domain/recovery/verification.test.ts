@@ -19,7 +19,7 @@ import { verifyPlanOf } from '../../../../domain/recovery/verify-plan.ts';
 import { troubles } from '../../../../domain/troubles/troubles.ts';
 import { backupTermsOf } from '../../../../domain/volumes/backup.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
-import { expiredSnapshots, latestTogether } from '../../../../domain/volumes/snapshots.ts';
+import { expiredSnapshots, latestTogether, runIdOf } from '../../../../domain/volumes/snapshots.ts';
 import { RecoveryWorld, volume } from './world.ts';
 
 function database(labels: Labels = { 'natswarm.backup.check': 'query' }): RecoveryWorld {
@@ -67,6 +67,18 @@ test('a check gets copies from one freeze, and no live volume, host path or priv
     ['A=b'],
     undefined,
   ]);
+});
+
+test('a test without the check command does not clear a failed check of the same snapshot', () => {
+  const world = database();
+  world.task(begin(world), 'failed', {}, 'no rows');
+  follow(world);
+  world.run('service.remove', { id: world.named('db').id });
+  world.task(begin(world), 'complete');
+  follow(world);
+  expect(world.home('data').verification).toEqual({
+    last: expect.objectContaining({ level: 'check', error: 'no rows' }),
+  });
 });
 
 test('without a check, only the volume itself is restored, and no image is needed', () => {
@@ -176,14 +188,20 @@ test.each<[string[], string[]]>([
     ['ab', ''],
     ['b', ''],
   ],
-  // they have had separate jobs since the run a
+  // the runs in upper case had other volumes
   [
-    ['ab', 'ac'],
-    ['b', 'c'],
+    ['ab', 'aC'],
+    ['b', 'C'],
+  ],
+  [
+    ['aBC', 'aB', 'a'],
+    ['B', 'B', 'a'],
   ],
 ])('of the runs %j, %j are restored together', (runs, chosen) => {
-  const lists = runs.map((one) => one.split('').map((run) => ({ run })));
-  expect(latestTogether(lists).map((one) => one?.run ?? '')).toEqual(chosen);
+  const lists = runs.map((one) =>
+    one.split('').map((name) => ({ name, run: runIdOf(name < 'a' ? ['x'] : ['x', 'y'], name) })),
+  );
+  expect(latestTogether(lists).map((one) => one?.name ?? '')).toEqual(chosen);
 });
 
 test.each([
