@@ -11,6 +11,7 @@ interface Named {
 interface Driven extends Named {
   readonly driver?: string;
   readonly driver_opts?: Labels;
+  readonly labels?: Labels;
 }
 
 interface ComposeNetwork extends Driven {

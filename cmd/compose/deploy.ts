@@ -16,6 +16,7 @@ import { Interruption } from './interruption.ts';
 import type { Fields } from '../../compose/kept-fields.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
+import { checkVolumeLabels } from './volume-labels.ts';
 
 export interface DeployOptions
   extends ComposeOptions,
@@ -69,6 +70,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
     allowUnsafe,
     warn,
   });
+  for (const line of await checkVolumeLabels(host, adapted.volumes ?? {})) warn(`Warning: ${line}`);
   if (build && !dryRun) await buildImages(compose, read, envFile, host);
   else if (build)
     for (const [name] of builtServices(read.project))

@@ -77,7 +77,9 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean 
   if (!Object.values(backupLabels).some((name) => Object.hasOwn(labels, name))) return false;
   const plan = backupPlanOf(TaskTemplate);
   if (plan === undefined)
-    throw invalid(`the method of a backup must be one of ${backupMethods.join(', ')}`);
+    throw invalid(
+      `the method of a backup must be one of ${backupMethods.join(', ')}. To configure a volume's backup, put the label on the volume, in a Compose file in the top-level "volumes"`,
+    );
   const names = volumesSavedBy(TaskTemplate);
   if (
     Mode.ReplicatedJob?.TotalCompletions !== 1 ||

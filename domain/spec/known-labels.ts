@@ -77,7 +77,9 @@ export function checkLabelNames(holder: Holder, labels: Labels, before: Labels =
   for (const name of Object.keys(labels)) {
     const plain = withoutRouteName(name);
     if (own.includes(plain) || Object.hasOwn(before, name) || !isOurs(name)) continue;
-    const right = holders.find((one) => (knownLabels[one] as readonly string[]).includes(plain));
+    const right = holders.findLast((one) =>
+      (knownLabels[one] as readonly string[]).includes(plain),
+    );
     if (right !== undefined) throw invalid(`label ${name} is the ${right}'s${hints[right]}`);
     const hint =
       own.length > 0

@@ -1,0 +1,23 @@
+import { nextRun } from '../../actors/manager/leader/next-run.ts';
+import { operationsOf } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { readVolumeLabels } from '../../domain/recovery/volume-labels.ts';
+
+/** Refuses the labels that the daemon would refuse, before a part of the stack is deployed. Resolves with the other mistakes. */
+export async function checkVolumeLabels(
+  host: DaemonHost,
+  volumes: Readonly<Record<string, { readonly labels?: Labels } | null>>,
+): Promise<readonly string[]> {
+  const found = Object.entries(volumes).flatMap(([name, volume]) =>
+    readVolumeLabels(volume?.labels ?? {}, Date.now(), nextRun).problems.map((problem) => ({
+      problem,
+      text: `volume ${name}: ${problem}`,
+    })),
+  );
+  if (found.length === 0) return [];
+  const status = await operationsOf(host)('recovery.status', {}).catch(() => undefined);
+  const added = found.find(({ problem }) => !status?.Warnings.some((one) => one.endsWith(problem)));
+  if (status?.Enabled && added) throw new Error(added.text);
+  return found.map(({ text }) => text);
+}
