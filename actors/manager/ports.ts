@@ -130,6 +130,8 @@ export interface RecoveryStore {
     access: RecoveryAccess,
     state: {
       readonly content: Uint8Array;
+      /** When it was read, ms. */
+      readonly at: number;
       readonly imageKeys: readonly string[];
       readonly keep: readonly string[];
       readonly mayCreate: boolean;

@@ -10,6 +10,7 @@ root=$(pidof -q dockerd && timeout 10 docker --host unix:///run/docker.sock info
 [ ! -e "\${root:-/var/lib/docker}/swarm/docker-state.json" ] || echo dockerSwarm=active
 disk=\${root:-/var/lib/docker}; [ -e "$disk" ] || disk=/var/lib
 echo "freeKiB=$(df -Pk "$disk" | awk 'NR == 2 { print $4 }')"
+echo "volumes=$(cd "\${root:-/var/lib/docker}/volumes" 2>/dev/null && find . -mindepth 2 -maxdepth 2 -name _data ! -empty | cut -d/ -f2 | tr '\\n' ' ')"
 echo "hostname=$(uname -n)"
 echo "addresses=$(ip -oneline address | awk '{ sub("/.*", "", $4); printf "%s=%s ", $2, $4 }')"
 [ ! -r /etc/os-release ] || . /etc/os-release
@@ -40,6 +41,8 @@ export interface Facts {
   readonly engineObstacle?: string;
   /** On the disk of the engine's data. */
   readonly freeKiB?: string;
+  /** The engine's volumes that have data, separated by spaces. */
+  readonly volumes?: string;
   readonly hostname?: string;
   /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
   readonly addresses?: string;

@@ -30,6 +30,10 @@ export interface Prepared {
 const unchanged = 'No server was changed.';
 const leaderLimitS = 60;
 
+/** Times are shown in seconds, and `--before` includes the one that it names. */
+const limitOf = ({ before }: PlanOptions): number =>
+  before ? before.getTime() + 999 : Number.POSITIVE_INFINITY;
+
 /** Checks the servers and the backups, and makes the plan or finds that of an interrupted run. */
 export async function prepare(
   file: RecoveryFile,
@@ -47,7 +51,7 @@ export async function prepare(
     work.catch((error: unknown) => {
       throw server.failure(error, unchanged);
     });
-  const before = options.before?.getTime() ?? Number.POSITIVE_INFINITY;
+  const before = limitOf(options);
   const [first, ...others] = servers as [Server, ...Server[]];
   const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
   const read = async () => {
@@ -94,8 +98,9 @@ async function begunPlan(
   file: RecoveryFile,
   servers: readonly Server[],
   saved: SavedState,
-  { drill = false }: PlanOptions,
+  options: PlanOptions,
 ): Promise<SwarmRestore> {
+  const { drill = false } = options;
   const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
   const refusal = (server: Server, why: string): Error => server.failure(why, unchanged);
   const foreign = (server: Server): Error =>
@@ -118,16 +123,18 @@ async function begunPlan(
   const { RepositoryID, Plan } = await operationsOf(manager.host)('recovery.progress', {}).catch(
     () => Promise.reject(foreign(manager)),
   );
-  if (RepositoryID !== file.repositoryId || Plan === undefined) throw foreign(manager);
+  const leave = `first run "${manager.docker} swarm leave --force"`;
+  const live = 'it belongs to the real swarm: a drill needs spare servers';
+  if (RepositoryID !== file.repositoryId) throw foreign(manager);
+  if (Plan === undefined)
+    throw refusal(manager, drill ? live : 'it belongs to the swarm of this file, which still runs');
   const stranger = members.find(({ facts }) => !nodes.some(({ ID }) => ID === facts.nodeId));
   if (stranger) throw foreign(stranger);
   if (Plan.isDrill !== drill)
-    throw refusal(
-      manager,
-      drill
-        ? 'it belongs to the real swarm: a drill needs spare servers'
-        : `it belongs to a drill: add --drill, or first run "${manager.docker} swarm leave --force"`,
-    );
+    throw refusal(manager, drill ? live : `it belongs to a drill: add --drill, or ${leave}`);
+  const times = [Plan.asOf, ...Plan.volumes.map(({ snapshot }) => snapshot?.at ?? 0)];
+  if (Math.max(...times) > limitOf(options))
+    throw refusal(manager, `its restore began with later backups. To begin again, ${leave}`);
   const names = Plan.servers.map(({ destination }) => destination);
   if (
     names.toSorted().join() !==
@@ -138,7 +145,7 @@ async function begunPlan(
   )
     throw refusal(
       manager,
-      `its restore began with the servers ${names.join(' ')}. Name the same ones, or first run "${manager.docker} swarm leave --force" to begin again`,
+      `its restore began with the servers ${names.join(' ')}. Name the same ones, or ${leave} to begin again`,
     );
   return Plan;
 }

@@ -45,7 +45,12 @@ export async function openState(file: RecoveryFile, restic: RemoteRestic) {
       { cause: error },
     );
   });
-  return { repository, snapshots: completeSnapshots(stored) };
+  // the images are saved between the reading of the state and its snapshot
+  const snapshots = completeSnapshots(stored).map((one) => ({
+    ...one,
+    at: Number(tagOf(one, 'read') ?? one.at),
+  }));
+  return { repository, snapshots };
 }
 
 /** @param before ms */
@@ -63,25 +68,29 @@ export async function readState(
         ? `the oldest backup of the swarm's state is from ${new Date(oldest.at).toISOString()}`
         : "the repository has no backup of the swarm's state",
     );
-  const content = await readSnapshot(repository, snapshot.id, scope).catch((error: unknown) => {
+  const load = async (id: string) => {
+    const { backup, images } = unpackRecovery(await readSnapshot(repository, id, scope));
+    return { backup, images, store: Store.load(backup.seq, decodeCheckpoint(backup.data).objects) };
+  };
+  const saved = await load(snapshot.id).catch((error: unknown) => {
     const earlier = new Date(snapshot.at - 1_000).toISOString();
     throw new Error(
       `cannot read the swarm's state: ${errorText(error)}. For an earlier backup, add --before ${earlier}`,
     );
   });
-  const { backup, images } = unpackRecovery(content);
-  const store = Store.load(backup.seq, decodeCheckpoint(backup.data).objects);
-  requireRestorable(store, newestLevel);
-  const [secret] = store.where(
-    'secret',
-    'name',
-    recoveryOf(store)?.settings.secret.toLowerCase() ?? '',
-  );
-  const isNewer = secret !== undefined && secret.meta.createdAt > file.createdAt;
-  const settings = isNewer
+  requireRestorable(saved.store, newestLevel);
+  const { id } = snapshots.at(-1) ?? snapshot;
+  const latest = id === snapshot.id ? saved : await load(id).catch(() => saved);
+  return { ...saved, settings: settingsOf(file, latest.store) };
+}
+
+/** The file's settings, with the password that was set last. */
+function settingsOf(file: RecoveryFile, latest: Store): string {
+  const name = recoveryOf(latest)?.settings.secret.toLowerCase() ?? '';
+  const [secret] = latest.where('secret', 'name', name);
+  return secret !== undefined && secret.meta.createdAt > file.createdAt
     ? withPasswordOf(file.settings, dataText(secret.spec.Data))
     : file.settings;
-  return { backup, store, images, settings };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { bytes } from '../../dashboard/model/words.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import { isJob } from '../../domain/model/mode.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
 import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import { printableLine } from '../../domain/printable.ts';
@@ -8,6 +9,7 @@ import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
 import { columns } from '../columns.ts';
 import type { Server } from '../node/server.ts';
+import type { Prepared } from './prepare.ts';
 import type { SavedState } from './read-backups.ts';
 import { isLost } from './restore-data.ts';
 import type { ServiceState } from './services.ts';
@@ -32,24 +34,25 @@ const gapsOf = ({ store }: SavedState): readonly string[] =>
     columns(untrackedData(store).map(({ name, reason }) => [name, reason])),
   );
 
-function spaceWarnings({ volumes }: SwarmRestore, servers: readonly Server[]): readonly string[] {
+function warningsOf({ volumes }: SwarmRestore, servers: readonly Server[]): readonly string[] {
   return servers.flatMap(({ name, facts }) => {
-    const needed = volumes.reduce(
-      (sum, one) => sum + (one.destination === name ? (one.snapshot?.bytes ?? 0) : 0),
-      0,
-    );
+    const own = volumes.filter(({ destination }) => destination === name);
+    const present = own.filter((one) => facts.volumes?.split(' ').includes(one.name));
+    const needed = own.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
     const free = Number(facts.freeKiB) * 1_024;
-    return needed > free
-      ? `${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`
-      : [];
+    return [
+      ...(needed > free
+        ? [`${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`]
+        : []),
+      ...present.map(
+        (one) =>
+          `${name} has data in volume ${one.name}. --overwrite replaces it; otherwise its services wait for "natswarm volume adopt"`,
+      ),
+    ];
   });
 }
 
-export function planText(
-  plan: SwarmRestore,
-  saved: SavedState,
-  servers: readonly Server[],
-): string {
+export function planText({ plan, saved, isResumed }: Prepared, servers: readonly Server[]): string {
   const { asOf, isDrill, volumes } = plan;
   const roles = plan.servers.map(({ destination, isManager, replaces }) => [
     destination,
@@ -57,14 +60,17 @@ export function planText(
     replaces.length > 0 ? `replaces ${replaces.map(({ hostname }) => hostname).join(', ')}` : 'new',
   ]);
   const missing = volumes.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+  const services = [...saved.store.list('service')].filter((service) => !isJob(service));
+  const title = `${isDrill ? 'drill' : 'restore'} of the swarm's state as of ${timeText(asOf)}, with ${counted(services.length, 'service')}`;
+  if (isResumed) return `Continuing the ${title}, and its plan\n`;
   return text([
-    `${isDrill ? 'Drill' : 'Restore'} of the swarm's state as of ${timeText(asOf)}, with ${counted(saved.store.count('service'), 'service')}`,
+    `The ${title}`,
     ...section('Servers:', columns(roles)),
     ...section('Images:', [...new Set(saved.images.map(({ name }) => name))]),
     ...section('Volumes:', columns(volumes.filter(({ snapshot }) => snapshot).map(volumeRow))),
     ...section('Volumes that cannot be restored, whose services will wait:', missing),
     ...gapsOf(saved),
-    ...section('Warnings:', spaceWarnings(plan, servers)),
+    ...section('Warnings:', warningsOf(plan, servers)),
     '',
   ]);
 }
@@ -79,6 +85,8 @@ export interface Result {
   readonly services: readonly ServiceState[];
   readonly domains: readonly ApiDomain[];
   readonly founder: Server;
+  /** `--before` has chosen the backups. */
+  readonly isEarlier: boolean;
 }
 
 const isLeftOut = ({ problem }: ServiceState): boolean =>
@@ -91,9 +99,10 @@ function problemsOf({
   imageError,
   services,
 }: Result): readonly string[] {
-  const lost = volumes.filter(isLost).map(({ ID }) => {
+  const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
+    const node = Copies.length > 1 ? ' --node NODE' : '';
     const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
-    return `volume ${ID}: ${why}. To start empty, run "natswarm volume release ${ID}"`;
+    return `volume ${ID}: ${why}. To start empty, run "natswarm volume release ${ID}${node}"`;
   });
   const stopped = services.filter((one) => one.problem !== undefined && !isLeftOut(one));
   return [
@@ -104,7 +113,7 @@ function problemsOf({
 }
 
 function nextSteps(
-  { plan, addresses, domains, founder }: Result,
+  { plan, addresses, domains, founder, isEarlier }: Result,
   { store }: SavedState,
 ): readonly string[] {
   const address = addresses.get(founder.name);
@@ -125,6 +134,11 @@ function nextSteps(
       : []),
     ...(managers === 2
       ? ['Two managers tolerate no failure. Add a third one with "natswarm node add --manager".']
+      : []),
+    ...(isEarlier
+      ? [
+          'Later backups exist, and a restore would choose them. Run "natswarm recovery backup" to make this data the latest.',
+        ]
       : []),
     'Backups continue on their schedule, and the recovery file stays valid. Do not start the old servers again.',
   ];
@@ -178,5 +192,10 @@ export function resultText(
     '',
     ...nextSteps(result, saved),
   ];
-  return { text: text(lines), isComplete: problems.length === 0 };
+  // in a drill, the user's context still leads to the real swarm
+  const aimed = (line: string): string =>
+    line
+      .replaceAll('"natswarm ', `"natswarm -H ssh://${result.founder.name} `)
+      .replaceAll(/"docker (?!-H)/g, `"${result.founder.docker} `);
+  return { text: text(plan.isDrill ? lines.map(aimed) : lines), isComplete: problems.length === 0 };
 }

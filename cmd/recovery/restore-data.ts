@@ -34,6 +34,7 @@ export async function restoreData(
       errors.set(name, errorText(error));
     }
   }
+  const said = new Map<string, number>();
   let saidAt = Date.now();
   const follow = (volumes: readonly LocalVolume[]): true | undefined => {
     const isDue = Date.now() - saidAt >= reportEveryMs;
@@ -42,14 +43,15 @@ export async function restoreData(
       try {
         const volume = volumes.find(({ ID }) => ID === name);
         if (volume === undefined) throw new Error('its record was removed');
+        const copied = volume.Transfer?.CopiedBytes ?? 0;
         if (hasTransferEnded(volume, id)) {
           transfers.delete(name);
           client.progress(`${name}: restored`);
           if (volume.LastTransfer?.Warning) client.warn(`${name}: ${volume.LastTransfer.Warning}`);
-        } else if (isDue)
-          client.progress(
-            `${name}: ${bytes(volume.Transfer?.CopiedBytes ?? 0)} of ${bytes(total)}`,
-          );
+        } else if (isDue && copied > (said.get(name) ?? 0)) {
+          said.set(name, copied);
+          client.progress(`${name}: ${bytes(copied)} of ${bytes(total)}`);
+        }
       } catch (error) {
         transfers.delete(name);
         errors.set(name, errorText(error));

@@ -56,15 +56,15 @@ export async function restoreSwarm(
   const connected: Server[] = [];
   for (const address of addresses) connected.push(await Server.connect(address));
   const prepared = await prepare(file, connected, options);
-  const { plan, saved, isResumed } = prepared;
+  const { plan, isResumed } = prepared;
   const servers = plan.servers.flatMap(
     ({ destination }) => connected.find(({ name }) => name === destination) ?? [],
   );
   const [founder] = servers as [Server];
-  const shown = planText(plan, saved, servers);
+  const shown = planText(prepared, servers);
   if (options.dryRun) return `${shown}\nNo server was changed.`;
   const useContext = plan.isDrill ? undefined : await prepareContext(serverAddress(founder.name));
-  progress(isResumed ? `Continuing an earlier run.\n${shown}` : shown);
+  progress(shown);
   const consequence = plan.isDrill
     ? 'The servers will receive the real data and keys.'
     : 'The old swarm must be gone: two swarms would write to the same backups.';
@@ -119,7 +119,7 @@ async function formSwarm(
 async function fill(
   nodes: ReadonlyMap<Server, Member>,
   { plan, saved }: Prepared,
-  { overwrite }: RestoreOptions,
+  { overwrite, before }: RestoreOptions,
 ): Promise<string> {
   const servers = [...nodes.keys()];
   const [founder] = servers as [Server];
@@ -145,8 +145,9 @@ async function fill(
     ]),
   );
   const volumes = await client.list();
+  const isEarlier = before !== undefined;
   const { text, isComplete } = resultText(
-    { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder },
+    { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder, isEarlier },
     saved,
   );
   if (!isComplete) process.exitCode = 1;

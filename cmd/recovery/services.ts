@@ -16,8 +16,9 @@ const patienceMs = { stuck: 10_000, starting: 900_000 } as const;
 
 function stateOf({ Spec, Reasons = [] }: ApiService, tasks: readonly ApiTask[]): ServiceState {
   const name = Spec.Name;
-  const isDone = ({ Status }: ApiTask): boolean =>
-    Status.State === 'complete' && mayFinish(Spec.Labels ?? {});
+  const mayEnd =
+    mayFinish(Spec.Labels ?? {}) || (Spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any';
+  const isDone = ({ Status }: ApiTask): boolean => mayEnd && Status.State === 'complete';
   const wanted = tasks.filter(
     (task) => task.DesiredState === 'running' || task.DesiredState === 'ready' || isDone(task),
   );

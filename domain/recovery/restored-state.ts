@@ -1,4 +1,5 @@
 import { type Objects, ofKinds } from '../kinds/table.ts';
+import { groupBy } from '../maps.ts';
 import { isGlobal, isJob, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Recovery, SavedImage } from '../model/recovery.ts';
@@ -6,7 +7,6 @@ import type { SwarmRestore } from '../model/swarm-restore.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
-import { hasFinished } from '../spec/compose-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
@@ -60,16 +60,16 @@ function dropsRun(view: View, service: Service): boolean {
 
 function keptTasks(view: View, service: Service): readonly Task[] {
   if (isGlobal(service) || dropsRun(view, service)) return [];
-  const tasks = [...view.tasksOfService(service.id)].filter(({ status }) =>
-    isTerminal(status.state),
-  );
-  if (!isJob(service)) return tasks.filter(hasFinished);
-  // a slot with a failed task and without its pending successor would count as failed for good
-  const isOpen = (slot: number): boolean =>
-    [...view.tasksOfService(service.id)].some(
-      (task) => task.slot === slot && isWanted(task.desired) && !isTerminal(task.status.state),
-    );
-  return tasks.filter(({ slot }) => !isOpen(slot));
+  const slots = groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
+  return [...slots.values()].flatMap((tasks) => {
+    const ended = tasks.filter(({ status }) => isTerminal(status.state));
+    // a slot with a failed task and without its pending successor would count as failed for good
+    if (tasks.some((task) => isWanted(task.desired) && !ended.includes(task))) return [];
+    if (isJob(service)) return ended;
+    // its restart policy decides whether it runs again
+    const last = ended.toSorted((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1);
+    return last?.status.state === 'complete' ? [last] : [];
+  });
 }
 
 function restoredService(view: View, service: Service, { isDrill }: SwarmRestore): Service {

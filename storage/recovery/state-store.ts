@@ -31,7 +31,7 @@ export const savedImageTags: RecoveryStore['savedImageTags'] = async (access, sc
 };
 
 export const saveState: RecoveryStore['saveState'] = async (access, state, scope) => {
-  const { content, imageKeys, keep, mayCreate } = state;
+  const { content, at, imageKeys, keep, mayCreate } = state;
   const repository = new Repository(...stateRepository(access));
   await repository.open(scope, mayCreate);
   await repository.unlock(scope);
@@ -40,7 +40,12 @@ export const saveState: RecoveryStore['saveState'] = async (access, state, scope
   const id = await repository.save({ tags, source: ({ stdin }) => writeTo(stdin, content) }, scope);
   if (!(await readSnapshot(repository, id, scope)).equals(content))
     throw new Error('the repository returns other data than it was given');
-  const stored = await repository.commit(id, tags, imageKeys.map(imageTag), scope);
+  const stored = await repository.commit(
+    id,
+    tags,
+    [`read=${at}`, ...imageKeys.map(imageTag)],
+    scope,
+  );
   const expired = expiredSnapshots(stored, run, keep);
   const warning = await repository.expire(expired, scope);
   const remaining = stored.filter((one) => warning !== undefined || !expired.includes(one.id));

@@ -96,8 +96,15 @@ async function forgetSwarm(): Promise<void> {
   expect(await must('ls -A')).toBe('recovery.json');
 }
 
-/** The checks after each recovery. They do not wait, because the command has. */
-async function expectRecovered(targets: readonly SshHost[], summary: string): Promise<void> {
+/**
+ * The checks after each recovery. They do not wait, because the command has.
+ * @param reused a server whose address was in the lost swarm too
+ */
+async function expectRecovered(
+  targets: readonly SshHost[],
+  summary: string,
+  reused?: SshHost,
+): Promise<void> {
   const proxies = await must(
     "docker service ps natswarm-proxy -f desired-state=running --format '{{.Node}}'",
   );
@@ -107,7 +114,11 @@ async function expectRecovered(targets: readonly SshHost[], summary: string): Pr
     expect(await shop.audit(host, saved)).toEqual(complete);
     expect(await shop.certificate(host)).toBe(certificate);
   }
-  for (const word of [...volumes, domain, ...entries.map(({ ip }) => ip)])
+  for (const word of [
+    ...volumes,
+    domain,
+    ...entries.flatMap((host) => (host === reused ? [] : host.ip)),
+  ])
     expect(summary).toContain(word);
   const nodes = await must("docker node ls --format '{{.Hostname}} {{.Status}}'");
   expect(nodes.split('\n').toSorted()).toEqual(
@@ -203,6 +214,7 @@ test('a drill has the data, and affects neither production nor anything else', a
 
   await must([...restoreCommand([spare]), '--drill'].join(' '));
   expect(await shop.audit(spare, saved)).toEqual(complete);
+  expect((await run([...restoreCommand([s(1)]), '--drill'])).stderr).toContain('the real swarm');
 
   // Without the drill, a new hostname causes an order at once. Production's job measures the time for that, and for the drill's job.
   await swarmOf(
@@ -267,7 +279,7 @@ test('recovery.json still restores after autolock is enabled, and the unlock key
   await Promise.all([s(4).stop(), wipe(s(5))]);
   await forgetSwarm();
   const targets = [s(6), s(5)];
-  await expectRecovered(targets, await must(restoreCommand(targets).join(' ')));
+  await expectRecovered(targets, await must(restoreCommand(targets).join(' ')), s(5));
   expect(
     await must("docker info --format '{{.Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}'"),
   ).toBe('true');
@@ -331,5 +343,5 @@ test('a restore that is killed in each phase continues when it is run again', as
   await forgetSwarm();
   const targets = [s(7), s(6)] as const;
   for (const phase of phases) await killIn(phase, targets);
-  await expectRecovered(targets, await must(restoreCommand(targets).join(' ')));
+  await expectRecovered(targets, await must(restoreCommand(targets).join(' ')), s(6));
 });

@@ -3,10 +3,12 @@
 import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { readState } from '../../cmd/recovery/read-backups.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import type { RecoveryStatus } from '../../domain/recovery/status.ts';
+import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
-import { type CommandResult, SLEEP } from '../support/engine.ts';
+import { type CommandResult, run, SLEEP } from '../support/engine.ts';
 import { said } from '../support/swarm-hosts.ts';
 
 let node: BackupNode;
@@ -20,6 +22,8 @@ afterAll(() => node?.stop());
 
 const natswarm = (...args: string[]): Promise<CommandResult> =>
   node.daemon.natswarm({ timeoutMs: 180_000 }, ...args);
+
+const unconfined: typeof launch = (command, { sandbox: _, ...options }) => launch(command, options);
 
 test('enable refuses to begin without a place for the file, and keeps a foreign file', async () => {
   expect(said(await natswarm('recovery', 'enable', '--secret=restic'))).toContain('--output');
@@ -68,6 +72,30 @@ test('verify runs the check on a copy, and removes that', async () => {
   expect((await natswarm('recovery', 'status')).stdout).toContain('check passed');
 });
 
+test('deploy refuses an invalid volume label before it changes anything', async () => {
+  const compose = join(node.engine.dir, 'compose.yml');
+  const services = { a: { image: SLEEP }, b: { image: SLEEP, volumes: ['data:/data'] } };
+  const volumes = { data: { labels: { 'natswarm.backup': 'false' } } };
+  writeFileSync(compose, JSON.stringify({ services, volumes }));
+  for (const flag of ['--dry-run', '--detach'])
+    expect(said(await natswarm('deploy', 'bad', '-c', compose, flag))).toContain(
+      'volume data: invalid',
+    );
+  expect(await node.daemon.mustDocker('network', 'ls')).not.toContain('bad_');
+});
+
+test('a read-only repository stays read-only, and fails the backup at once', async () => {
+  const { repositories } = node;
+  const onNode = (...argv: string[]) => run([...node.engine.enter, ...argv]);
+  await onNode('mount', '--bind', '-o', 'ro', repositories, repositories);
+  try {
+    expect(said(await natswarm('volume', 'backup', 'db'))).toContain('read-only file system');
+  } finally {
+    await onNode('umount', '--lazy', repositories);
+  }
+  await node.volume('backup', 'db');
+});
+
 test('a repository that has vanished fails the backup, and is not created again', async () => {
   renameSync(node.repositories, `${node.repositories}.away`);
   expect(await natswarm('recovery', 'backup')).toMatchObject({
@@ -89,5 +117,23 @@ test('new storage settings outdate the file until it is written again', async ()
   expect(await natswarm('recovery', 'backup')).toMatchObject({
     code: 0,
     stdout: expect.not.stringContaining('outdated'),
+  });
+});
+
+test('an earlier state is read with the latest password of the volumes', async () => {
+  const read = (before: number) =>
+    readState(
+      recoveryFileIn(readFileSync(file, 'utf8')),
+      { path: 'restic', launch: unconfined },
+      before,
+    );
+  const { at } = (await read(Date.now())).backup;
+  const settings = join(node.engine.dir, 'restic.env');
+  writeFileSync(settings, `RESTIC_REPOSITORY=${node.repositories}.away\nRESTIC_PASSWORD=rotated\n`);
+  await natswarm('secret', 'update', 'restic', settings);
+  await natswarm('recovery', 'backup');
+  expect(await read(at)).toMatchObject({
+    backup: { at },
+    settings: expect.stringMatching(/PASSWORD=rotated\n$/),
   });
 });

@@ -110,6 +110,7 @@ export class RecoveryState implements ClusterReconciler {
     const images = await this.#saveImages(recovery, access, store);
     const state = {
       content: packRecovery(backup, images.saved),
+      at,
       imageKeys: images.saved.map(({ key }) => key),
       keep: keepRulesIn(recovery.settings.keep),
       // one that has held a backup may only be unmounted

@@ -4,6 +4,7 @@ import { withNodeFields } from '../../../../domain/assign/node-fields.ts';
 import { kinds } from '../../../../domain/kinds/table.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import type { SwarmRestore } from '../../../../domain/model/swarm-restore.ts';
+import type { VolumeCopy } from '../../../../domain/model/volume-home.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { drillRefusal } from '../../../../domain/recovery/drill.ts';
 import { mapNodes, type NewServer, restoreServers } from '../../../../domain/recovery/node-map.ts';
@@ -12,6 +13,7 @@ import { restoredState } from '../../../../domain/recovery/restored-state.ts';
 import { nodeMatches, parseConstraints } from '../../../../domain/schedule/constraint.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import { lockOn } from '../../../../domain/volumes/homes.ts';
+import { arrived } from '../../../../domain/volumes/lifecycle.ts';
 import { Random } from '../../../sim/world/random.ts';
 import { RecoveryWorld, restic, volume } from './world.ts';
 
@@ -154,6 +156,16 @@ describe('the map of nodes', () => {
     ]).toEqual([['n12'], ['n11', 'n13'], ['n12']]);
   });
 
+  test('a second restore keeps the names of the first', () => {
+    const old = new RecoveryWorld();
+    old.enable();
+    const world = restored(old, planOf(old, ['h11']));
+    finish(world);
+    expect(planOf(world, ['h21']).servers[0]?.labels['natswarm.satisfies']?.split(',')).toEqual(
+      ['h11', 'h1', 'h2', 'h3'].map((name) => `node.hostname==${name}`),
+    );
+  });
+
   test('a joining node cannot claim the name of another', () => {
     const world = new RecoveryWorld();
     const nodeId = 'j'.repeat(25);
@@ -227,6 +239,21 @@ describe('the restored state', () => {
     expect(['done', 'cut', 'mail'].map(starts)).toEqual([false, true, false]);
   });
 
+  test.each([
+    ['none', 'complete', false],
+    ['on-failure', 'complete', false],
+    ['any', 'complete', true],
+    ['none', 'running', true],
+  ] as const)('restart policy %s, last task %s: runs again: %s', (Condition, state, runs) => {
+    const old = new RecoveryWorld();
+    const TaskTemplate = { ContainerSpec: { Image: 'x' }, RestartPolicy: { Condition } };
+    const id = old.create({ Name: 'once', TaskTemplate });
+    old.task(old.service(id), state, { desired: state === 'complete' ? 'shutdown' : 'running' });
+    old.enable();
+    const world = restored(old, planOf(old, ['x']));
+    expect(planService(world.store, id, world.ctx).changes.length > 0).toBe(runs);
+  });
+
   test('nothing is backed up before the restore has finished', () => {
     const old = new RecoveryWorld();
     old.enable();
@@ -272,4 +299,19 @@ describe('a drill', () => {
       true,
     );
   });
+});
+
+test('after a restore, the data that tasks had left on a lost node is not restored again', () => {
+  const world = new RecoveryWorld();
+  world.serve('db', [volume('data')], 'n1');
+  const home = world.home('data');
+  const [live] = home.copies as [VolumeCopy];
+  const left = { ...live, nodeId: 'n2', state: 'abandoned', users: [], leftBy: 'db.1' } as const;
+  const source = { kind: 'restore', volume: 'data', secret: 'restic', snapshot: '' } as const;
+  const transfer = { id: 't', source, to: 'n1', mayOverwrite: true, step: 'finish' } as const;
+  const { copies } = arrived({ ...home, copies: [live, left] }, transfer, live, [live]);
+  expect(copies.map(({ nodeId, state }) => `${nodeId} ${state}`).sort()).toEqual([
+    'n1 live',
+    'n2 replaced',
+  ]);
 });
