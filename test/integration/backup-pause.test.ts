@@ -278,7 +278,11 @@ describe('the end of a freeze', () => {
     const container = await serve(['killed']);
     const { result } = await holdBackup('killed', container, `${downtimeS}s`);
     await node.daemon.kill();
-    await untilThawed(container).finally(() => node.daemon.start());
+    try {
+      await untilThawed(container);
+    } finally {
+      await node.daemon.start();
+    }
     expect(await frozenSeconds(container)).toBeLessThan(downtimeS + 3);
     expect(await result).toContain('failed');
     expect(await node.snapshots('killed')).toEqual([]);

@@ -23,7 +23,7 @@ afterAll(() => node?.stop());
 const natswarm = (...args: string[]): Promise<CommandResult> =>
   node.daemon.natswarm({ timeoutMs: 180_000 }, ...args);
 
-const unconfined: typeof launch = (command, { sandbox: _, ...options }) => launch(command, options);
+const unconfined: typeof launch = (command, { scope, env = {} }) => launch(command, { scope, env });
 
 test('enable refuses to begin without a place for the file, and keeps a foreign file', async () => {
   expect(said(await natswarm('recovery', 'enable', '--secret=restic'))).toContain('--output');

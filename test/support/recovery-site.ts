@@ -40,7 +40,7 @@ export class Bucket {
     const { fabric } = this.#hosts;
     const dir = join(this.#hosts.dir, 'bucket');
     await mkdir(dir);
-    const [program = '', ...args] = [
+    const [program, ...args] = [
       ...fabric.enter,
       ...`setpriv --pdeathsig=KILL ${tools}/seaweedfs/bin/weed server -s3 -metricsPort=9324`.split(
         ' ',
