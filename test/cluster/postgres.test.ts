@@ -158,7 +158,7 @@ test('after its node is destroyed, a restore from S3 returns every row of the la
   void via.exec([weed, ...server], { env, timeoutMs: 600_000 }).catch(() => undefined);
   await via.allow(8333);
   await until(
-    async () => (await via.net(['busybox', 'nc', via.ip, '8333', '-e', 'true'])).code === 0,
+    async () => (await via.net(['curl', '-s', `http://${via.ip}:8333`])).code === 0,
     30_000,
     'S3',
   );
