@@ -24,6 +24,26 @@ export const inspectContainer = (
 ): Promise<InspectedContainer> =>
   engine.send({ path: `${pathOf(name)}/json`, signal }) as Promise<InspectedContainer>;
 
+export const unpauseContainer = (
+  { docker }: Pick<EngineClient, 'docker'>,
+  name: string,
+): Promise<unknown> => docker.getContainer(encodeURIComponent(name)).unpause();
+
+/** The last lines of the log of a container without a terminal, up to `lengthMax` characters. */
+export async function logTailOf(
+  engine: Engine,
+  name: string,
+  lengthMax: number,
+  signal: AbortSignal,
+): Promise<string> {
+  const query = { stdout: true, stderr: true, tail: 5 };
+  const log = await engine.send({ path: `${pathOf(name)}/logs`, query, isStream: true, signal });
+  let text = '';
+  for await (const { data } of framesOf(log as IncomingMessage))
+    text = tailWith(text, Buffer.from(data).toString(), lengthMax);
+  return text;
+}
+
 /** Removes a container and its anonymous volumes, running or not. A missing one is not an error. */
 export async function removeContainer(
   { docker }: Pick<EngineClient, 'docker'>,

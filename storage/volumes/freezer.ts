@@ -2,38 +2,13 @@ import { once } from 'node:events';
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { ifAbsent } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { inspectContainer } from '../../engine/engine-containers.ts';
+import { inspectContainer, unpauseContainer } from '../../engine/engine-containers.ts';
+import { exitCodes, startWatchdog } from '../../engine/freeze-watchdog.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
-import { failureOf, startProcess } from '../../lib/process.ts';
+import { failureOf } from '../../lib/process.ts';
 import { containersUsing } from './engine-volumes.ts';
 import { withPrograms } from './programs.ts';
-
-const exitCodes = { released: 0, expired: 2, signalled: 3 } as const;
-
-/**
- * Pauses containers until its input ends or its time is over, so a daemon that dies or hangs cannot leave them frozen. It alone pauses
- * and unpauses, so the two never overtake each other. It leaves a container that someone else has paused (409), and waits ten minutes
- * for an engine that restarts. Arguments: the engine's socket, the limit in ms or 0, and the containers.
- */
-const watchdog = `
-const [socketPath, limitMs, ...ids] = process.argv.slice(1);
-const post = (id, verb) => new Promise((resolve) => {
-  const request = { socketPath, method: 'POST', path: '/containers/' + id + '/' + verb };
-  require('node:http').request(request, (response) => resolve(response.resume().statusCode)).on('error', () => resolve(0)).end();
-});
-const ended = new Promise((resolve) => {
-  process.stdin.on('close', () => resolve(${exitCodes.released})).resume();
-  if (Number(limitMs) > 0) setTimeout(resolve, Number(limitMs), ${exitCodes.expired});
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => resolve(${exitCodes.signalled}));
-});
-const thaw = async (id, pausing) => {
-  if ((await pausing) === 409) return;
-  for (let tries = 0; (await post(id, 'unpause')) === 0 && tries < 600; tries++) await new Promise((resolve) => setTimeout(resolve, 1000));
-};
-const pauses = ids.map((id) => post(id, 'pause'));
-Promise.all(pauses).then(() => process.stdout.on('error', () => {}).write('frozen'));
-ended.then((code) => Promise.all(ids.map((id, i) => thaw(id, pauses[i]))).then(() => process.exit(code)));`;
 
 /** How long a freeze waits for containers to become healthy, ms. */
 const startLimitMs = 300_000;
@@ -54,9 +29,7 @@ export class Freezer {
   async thaw(): Promise<void> {
     const frozen = this.#frozen.read();
     // the engine refuses those that are not paused
-    await Promise.allSettled(
-      frozen.map(({ id }) => this.#engine.docker.getContainer(id).unpause()),
-    );
+    await Promise.allSettled(frozen.map(({ id }) => unpauseContainer(this.#engine, id)));
     if (frozen.length > 0) this.#frozen.write([]);
   }
 
@@ -76,11 +49,7 @@ export class Freezer {
       const writers = await this.#writersOf(volumes);
       const ids = writers.flatMap(({ Id, State }) => (State === 'running' ? Id : []));
       this.#frozen.write(ids.map((id) => ({ id })));
-      const args = [this.#engine.socketPath, `${Math.min(limitMs, 2 ** 31 - 1)}`, ...ids];
-      const child = startProcess([process.execPath, '-e', watchdog, ...args], {
-        detached: true,
-        env: {},
-      });
+      const child = startWatchdog(this.#engine, limitMs, ids);
       const frozenWork = async (own: AbortSignal): Promise<T> => {
         await within(own, Promise.race([once(child.stdout, 'data'), child.ended]));
         const since = Date.now();

@@ -16,7 +16,6 @@ import {
   verifySecretFile,
 } from '../../domain/recovery/verify-plan.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
-import { framesOf } from '../../engine/docker-logs.ts';
 import {
   createVolume,
   findVolume,
@@ -24,7 +23,12 @@ import {
   removeVolume,
 } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { execIn, inspectContainer, removeContainer } from '../../engine/engine-containers.ts';
+import {
+  execIn,
+  inspectContainer,
+  logTailOf,
+  removeContainer,
+} from '../../engine/engine-containers.ts';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { tailWith } from '../../lib/process.ts';
 import { noContainer } from './backup-controller.ts';
@@ -189,7 +193,7 @@ export class VerifyController implements Controller {
           throw new Error(
             withOutput(
               `the service has exited with code ${State.ExitCode} on the restored data`,
-              await this.#logOf(id, own),
+              await logTailOf(this.#of.engine, id, outputLengthMax, own),
             ),
           );
       }
@@ -198,20 +202,6 @@ export class VerifyController implements Controller {
       if (errorText(error) !== timedOut) throw error;
       throw new Error(`the check command has not passed within ${timeoutMs / 1_000} s: ${last}`);
     });
-  }
-
-  async #logOf(id: string, signal: AbortSignal): Promise<string> {
-    const query = { stdout: true, stderr: true, tail: 5 };
-    const log = await this.#of.engine.send({
-      path: `/containers/${id}/logs`,
-      query,
-      isStream: true,
-      signal,
-    });
-    let text = '';
-    for await (const { data } of framesOf(log as AsyncIterable<Buffer>))
-      text = tailWith(text, Buffer.from(data).toString(), outputLengthMax);
-    return text;
   }
 }
 
