@@ -21,6 +21,7 @@ import type {
   TaskSpec,
 } from './spec.ts';
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
+import type { BackupTerms } from './volume-home.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
 export interface Meta {
@@ -308,23 +309,6 @@ export interface TaskStatus {
   readonly err?: string;
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
-}
-
-export interface BackupTerms {
-  /** The repository has held a backup of this volume, so it must exist. */
-  readonly isRepositoryUsed: boolean;
-  /** The last backup was of the present data, which therefore continues the newest history if its identity has changed. */
-  readonly mayInherit: boolean;
-  /** A user has chosen the present data, which may therefore begin a history beside those of other data. */
-  readonly mayBranch: boolean;
-  /** The identity of the present data. The two permissions apply to no other. */
-  readonly dataId?: string;
-  /** The last snapshot that has passed a verification. Retention keeps it. */
-  readonly verified?: string;
-  /** The retention of the volume's other job, which has the same snapshots. */
-  readonly alsoKeep?: readonly string[];
-  /** A verification is about to read the repository, so nothing is removed from it. */
-  readonly skipsRetention?: true;
 }
 
 export interface Task extends Stored {
