@@ -99,6 +99,8 @@ const others = [
   'manager/leader/nodes/*',
   'manager/leader/plugin-networks',
   'manager/leader/proxy-feed',
+  'manager/leader/recovery-jobs',
+  'manager/leader/recovery-state',
   'manager/leader/scheduler',
   'manager/leader/services/*',
   'manager/leader/stopped-hosts',
@@ -106,6 +108,7 @@ const others = [
   'manager/leader/volume-homes',
   'manager/leader/volume-sizes',
   'manager/leader/volume-transfers',
+  'manager/leader/volume-verifier',
   'manager/leader/volumes',
 ];
 

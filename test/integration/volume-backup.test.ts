@@ -65,7 +65,7 @@ test('restic runs with few capabilities, sees only the volume and its repository
     mounts: ['/natswarm-volume ro', `${node.repositories}/rich rw`],
   });
   const restore = node.restored('rich', ':');
-  expect(await confined(/^\S*restic .* restore --no-lock/, restore)).toEqual({
+  expect(await confined(/^\S*restic .* restore .*--no-lock/, restore)).toEqual({
     ...seen,
     capabilities: 'chown dac_override fowner fsetid mknod setfcap',
     mounts: ['/natswarm-volume rw', `${node.repositories}/rich ro`],
