@@ -21,7 +21,7 @@ import type {
   TaskSpec,
 } from './spec.ts';
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
-import type { BackupTerms } from './volume-home.ts';
+import type { BackupTerms } from './backup-terms.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
 export interface Meta {

@@ -165,21 +165,3 @@ export interface VolumeFacts {
   /** By the source's clock, ms. Files that change later are compared again. */
   readonly at: number;
 }
-
-/** What the leader tells the task of a backup about its volume. */
-export interface BackupTerms {
-  /** The repository has held a backup of this volume, so it must exist. */
-  readonly isRepositoryUsed: boolean;
-  /** The last backup was of the present data, which therefore continues the newest history if its identity has changed. */
-  readonly mayInherit: boolean;
-  /** A user has chosen the present data, which may therefore begin a history beside those of other data. */
-  readonly mayBranch: boolean;
-  /** The identity of the present data. The two permissions apply to no other. */
-  readonly dataId?: string;
-  /** The last snapshot that has passed a verification. Retention keeps it. */
-  readonly verified?: string;
-  /** The retention of the volume's other job, which has the same snapshots. */
-  readonly alsoKeep?: readonly string[];
-  /** A verification is about to read the repository, so nothing is removed from it. */
-  readonly skipsRetention?: true;
-}

@@ -1,7 +1,7 @@
 import { daemonFault } from '../errors.ts';
 import { dataText } from '../model/dependency.ts';
 import type { Service, Task } from '../model/objects.ts';
-import type { BackupTerms } from '../model/volume-home.ts';
+import type { BackupTerms } from '../model/backup-terms.ts';
 import { isManagedJob, recoveryOf } from '../model/recovery.ts';
 import { endedItself } from '../orchestrate/slot.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';

@@ -1,5 +1,5 @@
 import { groupBy } from '../maps.ts';
-import type { BackupTerms } from '../model/volume-home.ts';
+import type { BackupTerms } from '../model/backup-terms.ts';
 import { textDigest } from '../network/table-digest.ts';
 
 /*

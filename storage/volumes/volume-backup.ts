@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-import type { BackupTerms } from '../../domain/model/volume-home.ts';
+import type { BackupTerms } from '../../domain/model/backup-terms.ts';
 import { type BackupPlan, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import {
   completeSnapshots,

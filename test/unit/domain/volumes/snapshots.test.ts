@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { BackupTerms } from '../../../../domain/model/volume-home.ts';
+import type { BackupTerms } from '../../../../domain/model/backup-terms.ts';
 import {
   chooseSnapshot,
   completeSnapshots,
