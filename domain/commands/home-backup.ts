@@ -1,7 +1,7 @@
 import { daemonFault } from '../errors.ts';
 import { copiesLevel } from '../format/levels.ts';
 import type { Service } from '../model/objects.ts';
-import { isManagedJob, isRecoveryOn, recoveryOf } from '../model/recovery.ts';
+import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { Mount, ServiceSpec } from '../model/spec.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { requireNoDrill } from '../recovery/drill.ts';
@@ -11,7 +11,7 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { backupJobsOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
+import { managedJobOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
 import { copyOn, homesOf, putHome } from '../volumes/copies.ts';
 import { volumeUses, writtenTogether } from '../volumes/mounts.ts';
 import { type Command, command, field, textFields } from './command.ts';
@@ -36,7 +36,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   const { nodeId } = requireLiveCopy(view, volume);
   const history = isNewHistory ? [newHistory(view, volume, ctx.now)] : [];
   const job = ownJobOf(view, volume);
-  const managed = backupJobsOf(view, volume).find(isManagedJob);
+  const managed = managedJobOf(view, volume);
   if (managed && !job && !Object.values(settings).some(Boolean)) {
     const run = withSpec(managed, forced(managed.spec), ctx.now);
     return { changes: [...history, run], result: { id: managed.id } };
@@ -124,7 +124,7 @@ function mountsFor(
       const before = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find(
         ({ Source }) => Source === name,
       );
-      const inherited = retentionIn(backupJobsOf(view, name).find(isManagedJob), name)?.join();
+      const inherited = retentionIn(managedJobOf(view, name), name)?.join();
       return name === volume && keep
         ? undefined
         : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);

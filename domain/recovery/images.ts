@@ -6,6 +6,7 @@ import { isImageReference } from '../spec/image.ts';
 import type { View } from '../store/view.ts';
 import { noImage } from '../volumes/backup-job.ts';
 import { isNodeUp } from '../volumes/copies.ts';
+import type { Snapshot } from '../volumes/snapshots.ts';
 
 /** An image that may exist only on the swarm's nodes. */
 export interface ImageNeed {
@@ -45,3 +46,7 @@ export const savedFor = (
 
 /** The tag of an image's snapshot, and of each snapshot of the state that needs the image. */
 export const imageTag = (key: string): string => `image=${key.slice(0, 32)}`;
+
+/** The ID of the latest of these snapshots that has the image. */
+export const imageSnapshotIn = (snapshots: readonly Snapshot[], key: string): string | undefined =>
+  snapshots.findLast(({ tags }) => tags.includes(imageTag(key)))?.id;

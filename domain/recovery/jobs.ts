@@ -1,7 +1,6 @@
 import { withSpec } from '../commands/service.ts';
 import { durationIn } from '../duration.ts';
 import { groupBy } from '../maps.ts';
-import type { Service } from '../model/objects.ts';
 import {
   isManagedJob,
   isRecoveryOn,
@@ -19,7 +18,13 @@ import { convertServiceSpec } from '../spec/service.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { backupJobsOf, hasSchedule, retentionIn, scheduledJobOf } from '../volumes/backup.ts';
+import {
+  backupJobsOf,
+  hasSchedule,
+  managedJobOf,
+  retentionIn,
+  scheduledJobOf,
+} from '../volumes/backup.ts';
 import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, putHome } from '../volumes/copies.ts';
 import { writtenTogether } from '../volumes/mounts.ts';
@@ -54,9 +59,6 @@ export function exemptionOf(
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
   return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;
 }
-
-const managedJobOf = (view: View, volume: string): Service | undefined =>
-  backupJobsOf(view, volume).find(isManagedJob);
 
 function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[])[] {
   const homes = [...view.list('home')].filter(

@@ -21,6 +21,9 @@ export const backupJobsOf = (view: View, volume: string): readonly Service[] => 
 export const ownJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find((job) => !isManagedJob(job));
 
+export const managedJobOf = (view: View, volume: string): Service | undefined =>
+  backupJobsOf(view, volume).find(isManagedJob);
+
 export const hasSchedule = ({ spec }: Service): boolean =>
   (scheduleOf(spec)?.pattern ?? never) !== never;
 

@@ -4,7 +4,7 @@ import type { JobResult } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import { aliasOf } from '../../domain/images/offer.ts';
-import { imageTag } from '../../domain/recovery/images.ts';
+import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
 import { completeSnapshots } from '../../domain/volumes/snapshots.ts';
 import { withTag } from '../../engine/docker-config.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -59,7 +59,7 @@ const save: Work = async (engine, repository, { reference, key }, scope) => {
 
 const load: Work = async (engine, repository, { reference, key }, scope) => {
   const snapshots = completeSnapshots(await repository.open(scope));
-  const { id } = snapshots.findLast(({ tags }) => tags.includes(imageTag(key))) ?? {};
+  const id = imageSnapshotIn(snapshots, key);
   if (id === undefined) throw new Error('the repository does not have it');
   const restic = repository.dump(id, scope);
   const [result] = await Promise.all([loadImage(engine, restic.stdout, scope), restic.done]);

@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import type { RecoveryStore } from '../../actors/manager/ports.ts';
 import { errorText } from '../../domain/errors.ts';
-import { imageTag } from '../../domain/recovery/images.ts';
+import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
 import { imageRepository, stateRepository } from '../../domain/recovery/repository.ts';
 import { completeSnapshots, expiredSnapshots } from '../../domain/volumes/snapshots.ts';
 import { withPrograms, writeTo } from '../volumes/programs.ts';
@@ -68,7 +68,7 @@ export const readImages: RecoveryStore['readImages'] = async (access, images, sc
   const repository = new Repository(...imageRepository(access));
   const snapshots = completeSnapshots(await repository.open(scope));
   for (const { name, key } of images) {
-    const { id } = snapshots.findLast(({ tags }) => tags.includes(imageTag(key))) ?? {};
+    const id = imageSnapshotIn(snapshots, key);
     if (id === undefined) throw new Error(`the repository does not have ${name}`);
     await withPrograms(scope, (own) => {
       const restic = repository.dump(id, own);
