@@ -390,6 +390,8 @@ export const limits = {
   volumeSparesMax: 32,
   replacedCopiesMax: 8,
   /** Snapshots in one listing, and how long it may take over HTTP and for a bus client, ms. */
+  alertTargetsMax: 10,
+  alertsOpenMax: 50,
   snapshotsListedMax: 1_000,
   snapshotsTimeoutMs: 50_000,
   clientSnapshotsTimeoutMs: 11_000,

@@ -41,6 +41,7 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
     case 'registry':
       return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
     case 'actor':
+    case 'alerting':
     case 'recovery':
     case 'request':
     case 'volume':

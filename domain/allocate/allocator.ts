@@ -132,6 +132,7 @@ export class Allocator {
       case 'secret':
       case 'domain':
       case 'proxy':
+      case 'alerting':
       case 'recovery':
       case 'registry':
       case 'home':

@@ -3,6 +3,7 @@ import type { Dependency } from '../model/dependency.ts';
 import { nameKey, nodeNames } from '../model/node-names.ts';
 import type { Cluster, Network, Node } from '../model/objects.ts';
 import type { Domain, ProxySettings } from '../model/proxy.ts';
+import type { Alerting } from '../model/alerting.ts';
 import type { Recovery } from '../model/recovery.ts';
 import type { ClusterVolume } from '../model/volume.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
@@ -62,6 +63,7 @@ export const table = {
   }),
   proxy: kindRow<ProxySettings>()({ hasVersionOfSpec: false, indexes: {} }),
   recovery: kindRow<Recovery>()({ hasVersionOfSpec: false, indexes: {} }),
+  alerting: kindRow<Alerting>()({ hasVersionOfSpec: false, indexes: {} }),
   registry: registryKind,
   request: requestKind,
   secret: dependencyKind,

@@ -30,6 +30,7 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'secret':
     case 'domain':
     case 'proxy':
+    case 'alerting':
     case 'recovery':
     case 'registry':
     case 'home':

@@ -20,6 +20,7 @@ export const troubleKinds = [
   'backup-failed',
   'job-failed',
   'run-missed',
+  'alert-failing',
 ] as const;
 export type TroubleKind = (typeof troubleKinds)[number];
 
@@ -36,6 +37,8 @@ export interface Trouble {
   readonly why: string;
   /** IDs of the services or nodes concerned; empty for the cluster and for this manager. */
   readonly ids: readonly string[];
+  /** The services whose failure would explain it. */
+  readonly serviceIds?: readonly string[];
   /** Tasks that should run and do not. */
   readonly missing: number;
 }

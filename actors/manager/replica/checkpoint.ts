@@ -33,11 +33,18 @@ interface Written extends Omit<CheckpointState, 'objects'> {
 const packr = new Packr({ useRecords: false, moreTypes: false });
 
 /** Earlier versions refuse kinds that they do not know, even without objects. */
-const withoutNewKinds = ({ volume, home, recovery, ...objects }: Objects): Written['objects'] => ({
+const withoutNewKinds = ({
+  volume,
+  home,
+  recovery,
+  alerting,
+  ...objects
+}: Objects): Written['objects'] => ({
   ...objects,
   ...(volume.length > 0 && { volume }),
   ...(home.length > 0 && { home }),
   ...(recovery.length > 0 && { recovery }),
+  ...(alerting.length > 0 && { alerting }),
 });
 
 export function encodeCheckpoint({ objects, ...state }: CheckpointState): Uint8Array {

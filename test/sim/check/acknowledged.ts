@@ -85,6 +85,7 @@ export class AcknowledgedCheck {
         kind === 'home' ||
         kind === 'domain' ||
         kind === 'proxy' ||
+        kind === 'alerting' ||
         kind === 'recovery' ||
         kind === 'registry'
       )

@@ -1,0 +1,112 @@
+import { limits } from '../limits.ts';
+import type { Alert, AlertState, AlertTarget } from '../model/alerting.ts';
+import { textDigest } from '../network/table-digest.ts';
+import { compact } from '../spec/compact.ts';
+
+/** Decides what a target is sent next, and records the result. */
+
+export interface Message {
+  /** The same in each attempt. */
+  readonly id: string;
+  readonly status: 'firing' | 'resolved' | 'test' | 'heartbeat';
+  readonly alerts: readonly Alert[];
+}
+
+export interface Delivery {
+  /** Never contains the target's URL. */
+  readonly error?: string;
+  /** As the target has requested. */
+  readonly retryAfterMs?: number;
+}
+
+/** The pauses between the attempts to send one message, ms. After the last attempt, the target waits for the next message or test. */
+const retryMs = [5_000, 15_000, 60_000, 300_000, 900_000, 1_800_000, 3_600_000] as const;
+export const attemptsMax = retryMs.length + 1;
+export const heartbeatMs = 60_000;
+/** So that each is shown whole, or nearly so, within the smallest size limit of all services. */
+const alertsPerMessage = 5;
+
+const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
+  some.filter(({ id }) => !others.some((other) => other.id === id));
+
+function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
+  const resolved = beside(told, open);
+  const status = resolved.length > 0 ? 'resolved' : 'firing';
+  const alerts = (resolved.length > 0 ? resolved : beside(open, told)).slice(0, alertsPerMessage);
+  const id = `${status}-${textDigest(alerts.map((alert) => alert.id).join()).toString(36)}`;
+  return alerts.length > 0 ? { id, status, alerts } : undefined;
+}
+
+/** Changes with the open alerts, so that each change gives a failing target new attempts. */
+const occasionOf = (message: Message, open: readonly Alert[]): string =>
+  `${message.id} ${open.at(-1)?.id}`;
+
+/** @param isBeatDue a heartbeat's time has come */
+export function messageFor(
+  target: AlertTarget,
+  open: readonly Alert[],
+  now: number,
+  isBeatDue: boolean,
+): Message | undefined {
+  const { type, test, failure } = target;
+  if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
+  if (type === 'heartbeat')
+    return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
+  const message = newsFor(target, open);
+  if (message === undefined || failure === undefined) return message;
+  const isExhausted =
+    failure.messageId === occasionOf(message, open) && failure.attempts >= attemptsMax;
+  return isExhausted || now < failure.retryAt ? undefined : message;
+}
+
+function delivered(
+  target: AlertTarget,
+  open: readonly Alert[],
+  message: Message,
+  result: Delivery,
+  now: number,
+): AlertTarget {
+  const { status, alerts } = message;
+  const { told, failure } = target;
+  const error = result.error?.slice(0, limits.statusTextLengthMax);
+  const isTest = message.id === `test-${target.test?.id}`;
+  const test = isTest
+    ? target.test && compact({ ...target.test, isDone: true, error })
+    : target.test;
+  if (error === undefined) {
+    const known = [...beside(told, alerts), ...(status === 'firing' ? alerts : [])];
+    // a heartbeat writes nothing to the state
+    const sentAt = status === 'heartbeat' ? target.sentAt : now;
+    return compact({ ...target, test, told: known, sentAt, failure: undefined });
+  }
+  if (status === 'heartbeat' && failure?.error === error) return target;
+  const messageId = occasionOf(message, open);
+  const attempts = failure?.messageId === messageId ? failure.attempts + 1 : 1;
+  const pauseMs = Math.max(
+    retryMs[attempts - 1] ?? 0,
+    Math.min(result.retryAfterMs ?? 0, 3_600_000),
+  );
+  const since = failure?.since ?? now;
+  return compact({
+    ...target,
+    test,
+    failure: { error, since, messageId, attempts, retryAt: now + pauseMs },
+  });
+}
+
+export interface Sent {
+  readonly name: string;
+  readonly message: Message;
+  readonly result: Delivery;
+}
+
+/** Records results in the present targets, which users may have changed meanwhile. */
+export const withResults = (
+  { targets, open }: AlertState,
+  results: readonly Sent[],
+  now: number,
+): readonly AlertTarget[] =>
+  targets.map((target) => {
+    const sent = results.find(({ name }) => name === target.name);
+    return sent ? delivered(target, open, sent.message, sent.result, now) : target;
+  });

@@ -1,0 +1,94 @@
+import { isJob, jobRunOf } from '../model/mode.ts';
+import { isRebooting } from '../maintenance/labels.ts';
+import type { View } from '../store/view.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
+import type { Trouble, TroubleKind } from '../troubles/trouble.ts';
+import { activeBackupOf } from '../volumes/backup.ts';
+import { hostOfNode } from '../volumes/copies.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+
+/** What alerts need to know about a trouble. */
+export interface Problem extends Trouble {
+  /** What it is about. They stay the same when a trouble changes its kind, or is grouped with others. */
+  readonly subjects: readonly string[];
+  /** Routine work may cause it for a while. */
+  readonly isPlanned: boolean;
+}
+
+const ofNode: readonly TroubleKind[] = ['manager-unreachable', 'node-down', 'node-resting'];
+const ofTasks: readonly TroubleKind[] = ['service-short', 'tasks-failing', 'update-stopped'];
+const ofLostNode: readonly TroubleKind[] = [
+  'service-short',
+  'volume-unavailable',
+  'domain-failing',
+];
+/** A problem that begins within this time of another event may follow from it, ms. */
+const togetherMs = 180_000;
+
+function subjectsOf({ kind, ids, name }: Trouble): readonly string[] {
+  const noun = ofNode.includes(kind) ? 'node' : ofTasks.includes(kind) ? 'service' : kind;
+  return (ids.length > 0 ? ids : [name]).map((id) => `${noun}/${id}`);
+}
+
+/** It was just deployed or scaled, or waits for the backup or the move of a volume. */
+function isBusy(view: View, id: string, since: number): boolean {
+  const service = view.service(id);
+  if (service === undefined || since - service.meta.updatedAt < 60_000) return true;
+  return mountsOf(service).some(
+    ({ Source = '' }) => view.get('home', Source)?.transfer ?? activeBackupOf(view, Source),
+  );
+}
+
+function isPlanned(view: View, { kind, ids, since = 0 }: Trouble): boolean {
+  if (ofNode.includes(kind)) return ids.every((id) => isRebooting(view.node(id)));
+  if (ofLostNode.includes(kind) || kind === 'no-leader')
+    if ([...view.list('node')].some(isRebooting)) return true;
+  if (kind === 'service-short') return ids.every((id) => isBusy(view, id, since));
+  return kind === 'backup-failed' && ids.some((id) => isAtWork(view, `${kind}/${id}`));
+}
+
+export const problemOf = (view: View, trouble: Trouble): Problem => ({
+  ...trouble,
+  subjects: subjectsOf(trouble),
+  isPlanned: isPlanned(view, trouble),
+});
+
+/** Whether it is a job whose next run has begun. That hides its failure, but does not resolve it. */
+export function isAtWork(view: View, subject: string): boolean {
+  const job = view.service(/^(?:backup|job)-failed\/(.*)/.exec(subject)?.[1] ?? '');
+  if (job === undefined || !isJob(job) || jobRunOf(job) === 0) return false;
+  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  return (
+    run.length === 0 ||
+    run.some(({ desired, status }) => isWanted(desired) && !isTerminal(status.state))
+  );
+}
+
+type Cause = Pick<Problem, 'kind' | 'subjects'> & { readonly since: number };
+
+/** @param since when the problem began */
+export function followsFrom(problem: Problem, since: number, cause: Cause): boolean {
+  if (ofNode.includes(cause.kind))
+    return ofLostNode.includes(problem.kind) && Math.abs(since - cause.since) <= togetherMs;
+  return problem.serviceIds?.some((id) => cause.subjects.includes(`service/${id}`)) === true;
+}
+
+/** The errors of tasks that have run may quote their output. */
+export function withoutOutput(view: View, text: string): string {
+  const errors = [...view.list('task')].flatMap(({ status }) =>
+    status.state === 'failed' && status.err ? status.err : [],
+  );
+  return errors
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, error) => rest.replaceAll(error, 'see its task'), text);
+}
+
+export function nextCommand(view: View, { kind, ids: [id = ''] }: Trouble): string {
+  if (ofNode.includes(kind)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
+  if (kind === 'backup-failed') return 'natswarm recovery status';
+  if (kind === 'domain-failing') return 'natswarm proxy ls';
+  if (kind === 'alert-failing') return 'natswarm alert ls';
+  if (kind.startsWith('volume-')) return 'natswarm volume ls';
+  const service = view.service(id);
+  return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';
+}

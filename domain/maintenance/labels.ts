@@ -1,0 +1,12 @@
+import type { Node } from '../model/objects.ts';
+
+/** Node labels with which `natswarm node reboot` continues after an interruption. Older managers would reject the prefix `natswarm.`. */
+export const rebootLabels = {
+  /** The node is to be rebooted, unless its server's present boot is another one than this. */
+  boot: 'reboot.boot',
+  /** Its turn has come; this availability is restored afterwards. */
+  availability: 'reboot.availability',
+} as const;
+
+export const isRebooting = (node: Node | undefined): boolean =>
+  node?.spec.Labels?.[rebootLabels.availability] !== undefined;

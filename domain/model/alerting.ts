@@ -1,0 +1,57 @@
+import type { View } from '../store/view.ts';
+import type { TroubleKind } from '../troubles/trouble.ts';
+import type { Stored } from './objects.ts';
+
+export const alertingId = 'alerting';
+export const targetTypes = ['webhook', 'slack', 'discord', 'ntfy', 'smtp', 'heartbeat'] as const;
+export type TargetType = (typeof targetTypes)[number];
+
+/** The swarm's alerts. There is no queue of messages: each target is told how the open alerts differ from those that it knows. */
+export interface Alerting extends Stored, AlertState {
+  readonly silencedUntil?: number | undefined;
+}
+
+export interface AlertState {
+  readonly open: readonly Alert[];
+  readonly targets: readonly AlertTarget[];
+}
+
+/** One cause, as it was described when it became an alert. */
+export interface Alert {
+  readonly id: string;
+  readonly kind: TroubleKind;
+  readonly title: string;
+  readonly text: string;
+  /** The next command to run. */
+  readonly next: string;
+  /** ms. */
+  readonly since: number;
+  /** It is resolved when none of these has a problem. */
+  readonly subjects: readonly string[];
+  /** Subjects whose problems follow from it, and get no alert of their own meanwhile. */
+  readonly effects: readonly string[];
+}
+
+export interface AlertTarget {
+  readonly name: string;
+  readonly type: TargetType;
+  /** The name of the secret with its URL. */
+  readonly secret: string;
+  /** The alerts that it has received, and whose resolution it has not. */
+  readonly told: readonly Alert[];
+  readonly sentAt?: number;
+  readonly failure?: DeliveryFailure | undefined;
+  /** It awaits its result while `isDone` is false. */
+  readonly test?: { readonly id: string; readonly isDone: boolean; readonly error?: string };
+}
+
+export interface DeliveryFailure {
+  readonly error: string;
+  readonly since: number;
+  /** The message that `attempts` counts for. */
+  readonly messageId: string;
+  readonly attempts: number;
+  readonly retryAt: number;
+}
+
+export const alertingOf = (view: View): Alerting | undefined => view.get('alerting', alertingId);

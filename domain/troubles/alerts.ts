@@ -1,0 +1,18 @@
+import { alertingOf } from '../model/alerting.ts';
+import type { View } from '../store/view.ts';
+import type { Trouble } from './trouble.ts';
+
+export const alertTroubles = (view: View): readonly Trouble[] =>
+  (alertingOf(view)?.targets ?? []).flatMap(({ name, failure }) =>
+    failure
+      ? {
+          kind: 'alert-failing',
+          name: `Alert target ${name}`,
+          what: 'does not accept messages',
+          since: failure.since,
+          why: `Cause: ${failure.error}. Fix that, and run natswarm alert test ${name}.`,
+          ids: [],
+          missing: 0,
+        }
+      : [],
+  );
