@@ -60,8 +60,8 @@ const apart = (parts, filter) => ({
     });
   },
 });
-/** Loaded only by daemons that export traces, call CSI plugins, or work for the HTTPS proxy. */
-const optional = /\/(span-exporter|csi-client|acme|proxy-host)\.js$/;
+/** Loaded only by daemons that export traces, call CSI plugins, send alerts, or work for the HTTPS proxy. */
+const optional = /\/(span-exporter|csi-client|acme|proxy-host|alert-sender)\.js$/;
 
 const dir = 'dist/cmd';
 const [entry, file] = process.argv.slice(2);

@@ -10,6 +10,7 @@ import { readings } from '../../lib/readings.ts';
 import { background } from '../../lib/report.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { stopwatches } from '../../lib/stopwatch.ts';
+import { OwnAlerts } from './alerts/own-alerts.ts';
 import type { Committed, Decide } from './leader/committer.ts';
 import type { Leader } from './leader/leader.ts';
 import { Leadership } from './leadership/leadership.ts';
@@ -92,6 +93,9 @@ export class Manager {
       this.#scope.signal.addEventListener('abort', end, { once: true });
     readings.leaderChanges.from(() => this.#replica.epoch);
     this.#leadership.start();
+    const hasLeader = (): boolean => this.leaderId() !== '';
+    const alerts = new OwnAlerts({ ...this.#options, view: this.view(), hasLeader });
+    background(alerts.run(this.#scope.signal), report, 'alerts_not_watched');
     background(this.#awaitFirstRecord(), report, 'first_record_not_awaited');
   }
 

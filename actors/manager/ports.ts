@@ -1,4 +1,8 @@
 import type { Bus, Journal, LogGroup, StateLog } from '../../bus/ports.ts';
+import type { Delivery } from '../../domain/alerts/delivery.ts';
+import type { Envelope } from '../../domain/alerts/formats.ts';
+import type { Destination } from '../../domain/alerts/target.ts';
+import type { KnownState } from '../../domain/troubles/trouble.ts';
 import type { SecretRequest } from '../../domain/assign/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/commands/command.ts';
 import type { Room } from '../../domain/disk-room.ts';
@@ -74,6 +78,9 @@ export interface ManagerOptions extends Runtime {
   readonly siteCertificates?: () => Promise<SiteCertificates>;
   /** Loaded when recovery is enabled. */
   readonly recoveryStore?: () => Promise<RecoveryStore>;
+  readonly sendAlert?: (to: Destination, message: Envelope) => Promise<Delivery>;
+  /** What only this manager knows of its state directory and its certificate. */
+  readonly ownFigures?: () => Promise<Pick<KnownState, 'disk' | 'certificates'>>;
   /** Without it secrets have no drivers. */
   readonly secretDrivers?: SecretDrivers;
   /** Without it there are no networks of Docker plugins. */

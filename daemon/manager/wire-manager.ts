@@ -14,6 +14,7 @@ import type { Report } from '../../lib/report.ts';
 import { actorLog } from '../log.ts';
 import { externalCas, type ManagerWiring, newId, tlsOf } from '../wiring.ts';
 import { spaceOf } from '../../storage/disk-space.ts';
+import { nodeFigures } from '../node-figures.ts';
 import { managerPlace } from '../node/found-cluster.ts';
 import { mendCertificate } from '../node/own-certificate.ts';
 import { newStartId } from '../node/start-files.ts';
@@ -56,6 +57,8 @@ export function managerPorts(
       probeHost: hostProber(config.imagePort),
       siteCertificates: () => import('../../pki/adapters/acme.ts'),
       recoveryStore: () => import('../../storage/recovery/state-store.ts'),
+      sendAlert: async (to, message) => (await import('./alert-sender.ts')).sendAlert(to, message),
+      ownFigures: () => nodeFigures(config.stateDir, files),
       secretDrivers: secretPlugins(() => options.api().engine),
       networkDrivers: networkPlugins(() => options.api().engine),
       volumeControllers: volumeControllers(() => options.api().engine),

@@ -149,6 +149,8 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'secretDrivers'
     | 'siteCertificates'
     | 'recoveryStore'
+    | 'sendAlert'
+    | 'ownFigures'
     | 'networkDrivers'
     | 'volumeControllers'
   >;

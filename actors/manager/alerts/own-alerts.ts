@@ -1,0 +1,91 @@
+import { subjects } from '../../../bus/subjects.ts';
+import { withResults } from '../../../domain/alerts/delivery.ts';
+import { AlertTracker } from '../../../domain/alerts/tracker.ts';
+import { type Alerting, alertingOf, type AlertState } from '../../../domain/model/alerting.ts';
+import { compact } from '../../../domain/spec/compact.ts';
+import type { View } from '../../../domain/store/view.ts';
+import { clusterTroubles } from '../../../domain/troubles/cluster.ts';
+import type { Trouble } from '../../../domain/troubles/trouble.ts';
+import { hostOfNode } from '../../../domain/volumes/copies.ts';
+import { tick } from '../../../lib/clock.ts';
+import { managersOf } from '../leadership/quorum.ts';
+import type { ManagerOptions } from '../ports.ts';
+import { isAlerting, lookEveryMs, sendDue } from './send.ts';
+
+interface OwnAlertsPorts
+  extends Pick<
+    ManagerOptions,
+    'nodeId' | 'bus' | 'clock' | 'wallNow' | 'report' | 'sendAlert' | 'ownFigures'
+  > {
+  readonly view: View;
+  readonly hasLeader: () => boolean;
+}
+
+const answerMs = 2_000;
+
+/** Sends the problems that the leader cannot know: its own absence, and this manager's disk and certificate. They are kept in memory only. */
+export class OwnAlerts {
+  readonly #ports: OwnAlertsPorts;
+  readonly #tracker = new AlertTracker();
+  #state: AlertState = { open: [], targets: [] };
+  #leaderLostAt: number | undefined;
+
+  constructor(ports: OwnAlertsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Until the scope ends. */
+  async run(scope: AbortSignal): Promise<void> {
+    const { bus, nodeId, clock, view } = this.#ports;
+    const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) => reply?.({}));
+    try {
+      for (; !scope.aborted; await tick(clock, lookEveryMs(view), scope))
+        if (isAlerting(view)) await this.#look(alertingOf(view) as Alerting);
+    } finally {
+      end();
+    }
+  }
+
+  async #look({ targets: stored, silencedUntil = 0 }: Alerting): Promise<void> {
+    const { view, wallNow } = this.#ports;
+    const [found, now] = [await this.#troubles(), wallNow()];
+    const open = this.#tracker.next(view, found, this.#state.open, now, now < silencedUntil);
+    const targets = stored.map(({ name, type, secret }) => ({
+      told: [],
+      ...this.#state.targets.find((one) => one.name === name),
+      name,
+      type,
+      secret,
+    }));
+    const results = await sendDue(this.#ports, view, { open, targets }, now);
+    this.#state = { open, targets: withResults({ open, targets }, results, wallNow()) };
+  }
+
+  async #troubles(): Promise<readonly Trouble[]> {
+    const { view, nodeId, wallNow, hasLeader, ownFigures } = this.#ports;
+    this.#leaderLostAt = hasLeader() ? undefined : (this.#leaderLostAt ?? wallNow());
+    const known = compact({ ...(await ownFigures?.()), view, leaderLostAt: this.#leaderLostAt });
+    // the leader reports a disk that the engine shares
+    const found = clusterTroubles(known, wallNow()).filter(
+      ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
+    );
+    const isShared = ({ name }: Trouble): boolean => name === 'The swarm';
+    const isSent = ({ kind }: Trouble): boolean =>
+      this.#state.open.some((alert) => alert.kind === kind);
+    const isFirst = found.some(isShared) && (await this.#isFirst());
+    const host = hostOfNode(view, nodeId);
+    return found.flatMap((one) => {
+      if (!isShared(one)) return { ...one, name: `Manager ${host}` };
+      return isFirst || isSent(one) ? { ...one, why: `${one.why} Reported by ${host}.` } : [];
+    });
+  }
+
+  /** Of the managers that reach each other, the one with the lowest ID speaks for all. */
+  async #isFirst(): Promise<boolean> {
+    const { view, bus, nodeId } = this.#ports;
+    const asked = managersOf(view)
+      .filter((id) => id < nodeId)
+      .map((id) => bus.request(subjects.manager(id, 'present'), {}, answerMs));
+    return (await Promise.allSettled(asked)).every(({ status }) => status === 'rejected');
+  }
+}

@@ -1,0 +1,59 @@
+import { heartbeatMs, withResults } from '../../../../domain/alerts/delivery.ts';
+import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
+import { type Alerting, alertingId, alertingOf } from '../../../../domain/model/alerting.ts';
+import { sameData } from '../../../../domain/same-data.ts';
+import { patchOf } from '../../../../domain/store/changes.ts';
+import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { isAlerting, lookEveryMs, sendDue } from '../../alerts/send.ts';
+import type { ManagerOptions } from '../../ports.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+interface AlertsPorts extends ReconcilerPorts, Pick<ManagerOptions, 'sendAlert'> {
+  readonly mayServe: () => boolean;
+}
+
+/** Sends the swarm's problems. A message is recorded after it was sent, so the next leader may repeat one, but loses none. */
+export function alertsOf(ports: AlertsPorts): ClusterReconciler {
+  const { view, now, mayServe } = ports;
+  const name = 'alerts';
+  const tracker = new AlertTracker();
+  let beatAt = 0;
+  const record = async (
+    fieldsOf: (present: Alerting) => Partial<Pick<Alerting, 'open' | 'targets'>>,
+  ): Promise<void> => {
+    const changesOf = (present: Alerting | undefined) =>
+      present && !sameData({ ...present, ...fieldsOf(present) }, present)
+        ? [patchOf('alerting', alertingId, fieldsOf(present))]
+        : [];
+    if (changesOf(alertingOf(view)).length > 0)
+      await commitPlan(ports, { part: name }, (state) => ({
+        changes: changesOf(alertingOf(state)),
+      }));
+  };
+  const work = async ({ open: before, silencedUntil = 0 }: Alerting): Promise<void> => {
+    const at = now();
+    const open = tracker.next(view, troubles({ view }, at), before, at, at < silencedUntil);
+    await record(() => ({ open }));
+    const isBeatDue = at >= beatAt + heartbeatMs;
+    if (isBeatDue) beatAt = at;
+    const results = await sendDue(ports, view, alertingOf(view) as Alerting, at, isBeatDue);
+    await record((present) => ({ targets: withResults(present, results, now()) }));
+  };
+  return {
+    name,
+    // its own writes do not wake it, which keeps messages apart
+    observe: (applied) =>
+      applied.some(
+        ({ kind, before, after }) =>
+          kind === 'recovery' ||
+          (kind === 'alerting' &&
+            (before?.targets.length !== after?.targets.length ||
+              after?.targets.some(({ test }) => test?.isDone === false))),
+      ),
+    async plan() {
+      if (!isAlerting(view)) return { gone: false, idle: true };
+      if (mayServe()) await work(alertingOf(view) as Alerting);
+      return { gone: false, idle: true, wakeAt: now() + lookEveryMs(view) };
+    },
+  };
+}
