@@ -22,6 +22,7 @@ import { addMigrateCommand } from './migrate/command.ts';
 import { addNodeCommands } from './node/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addProxyCommands } from './proxy/command.ts';
+import { addAlertCommands } from './alert/command.ts';
 import { addRecoveryCommands } from './recovery/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
 import { addTopCommand } from './top/command.ts';
@@ -45,6 +46,7 @@ export function addCommands(): void {
   addImageCommands(program);
   addVolumeCommands(program);
   addRecoveryCommands(program);
+  addAlertCommands(program);
   addProxyCommands(program);
   addRegistryCommands(program);
   addNodeCommands(program);

@@ -1,3 +1,4 @@
+import { targetsUsing } from '../alerts/target.ts';
 import { Fault } from '../errors.ts';
 import { dependenciesLevel, pluginsLevel } from '../format/levels.ts';
 import type { Dependency, DependencyKind } from '../model/dependency.ts';
@@ -63,6 +64,12 @@ export const removeOf = (kind: DependencyKind): Command =>
     if (kind === 'secret' && found.replacedBy === undefined && recoveryUsing(view, spec.Name))
       throw invalid(
         `secret '${spec.Name}' is in use by recovery: first run "natswarm recovery disable"`,
+      );
+    const [target] =
+      kind === 'secret' && found.replacedBy === undefined ? targetsUsing(view, spec.Name) : [];
+    if (target)
+      throw invalid(
+        `secret '${spec.Name}' is in use by an alert target: first run "natswarm alert rm ${target.name}"`,
       );
     return { changes: versions.map(({ id }) => ({ op: 'delete', kind, id })), result: {} };
   });

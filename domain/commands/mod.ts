@@ -1,4 +1,5 @@
 import * as actor from './actor.ts';
+import * as alert from './alert.ts';
 import * as client from './client.ts';
 import * as cluster from './cluster.ts';
 import type { Command } from './command.ts';
@@ -21,6 +22,7 @@ import * as volume from './volume.ts';
 /** Each command that one of these exports is served. */
 const modules: readonly object[] = [
   actor,
+  alert,
   client,
   cluster,
   home,

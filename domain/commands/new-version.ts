@@ -1,3 +1,4 @@
+import { destinationIn, targetsUsing } from '../alerts/target.ts';
 import { versionsLevel } from '../format/levels.ts';
 import { dataText, type Dependency, type DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
@@ -56,6 +57,8 @@ export const renewOf = (kind: DependencyKind): Command =>
       const updates = users.map((service) =>
         withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
       );
+      if (kind === 'secret' && restore === '')
+        for (const { type } of targetsUsing(view, Name)) destinationIn(dataText(Data), type);
       const warnings =
         kind === 'secret' && restore === '' ? recoveryWarnings(view, Name, Data) : {};
       const old = versions.filter((version) => version.id !== id);

@@ -1,0 +1,32 @@
+import { alertingOf } from '../../domain/model/alerting.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import type { Handlers } from './handler.ts';
+
+const timeOf = (at: number): string => new Date(at).toISOString();
+
+export const alertHandlers: Handlers = {
+  async 'alert.list'({ swarm, wallNow }) {
+    const { targets = [], open = [], silencedUntil = 0 } = alertingOf(await swarm.read()) ?? {};
+    return {
+      Targets: targets.map(({ name, type, secret, sentAt, failure, test }) =>
+        compact({
+          ID: name,
+          Type: type,
+          Secret: secret,
+          LastSentAt: sentAt === undefined ? undefined : timeOf(sentAt),
+          Error: failure?.error,
+          Test: test && compact({ ID: test.id, Done: test.isDone, Error: test.error }),
+        }),
+      ),
+      Alerts: open.map(({ id, kind, title, text, next, since }) => ({
+        ID: id,
+        Kind: kind,
+        Title: title,
+        Text: text,
+        Next: next,
+        Since: timeOf(since),
+      })),
+      ...(silencedUntil > wallNow() && { SilencedUntil: timeOf(silencedUntil) }),
+    };
+  },
+};

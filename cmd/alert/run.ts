@@ -1,0 +1,67 @@
+import { operationsAt } from '../../client/ask-daemon.ts';
+import { duration } from '../../dashboard/model/words.ts';
+import { durationIn } from '../../domain/duration.ts';
+import type { TargetType } from '../../domain/model/alerting.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { columns } from '../columns.ts';
+import { waitFor } from '../migrate/ask.ts';
+import { section } from '../recovery/status.ts';
+
+export interface AlertOptions {
+  readonly host?: string;
+  readonly secret: string;
+  readonly type?: TargetType;
+  readonly format?: string;
+}
+
+const testLimitS = 90;
+const ago = (time: string): string => `${duration(Math.max(0, Date.now() - Date.parse(time)))} ago`;
+
+export async function add(id: string, { host, secret, type }: AlertOptions): Promise<string> {
+  const { Type } = await operationsAt(host)('alert.add', { id, secret, type });
+  return `Added the ${Type} target ${id}. Try it with "natswarm alert test ${id}".`;
+}
+
+export async function remove(id: string, { host }: AlertOptions): Promise<string> {
+  return (await operationsAt(host)('alert.remove', { id })).ID;
+}
+
+export async function test(id: string, { host }: AlertOptions): Promise<string> {
+  const call = operationsAt(host);
+  await call('alert.test', { id });
+  const look = async () => {
+    const target = (await call('alert.list', {})).Targets.find(({ ID }) => ID === id);
+    if (target === undefined) throw new Error(`target ${id} was removed meanwhile`);
+    return target.Test?.Done ? target.Test : undefined;
+  };
+  const { Error: error } = await waitFor(`the response of ${id}`, look, testLimitS);
+  if (error !== undefined) throw new Error(`${id} has not accepted the test: ${error}`);
+  return `${id} has accepted the test message.`;
+}
+
+export async function silence(text: string, { host }: AlertOptions): Promise<string> {
+  const ms = durationIn(text);
+  if (ms === undefined) throw new Error(`expected a duration such as 30m, 2h or 3d, got "${text}"`);
+  const { Until } = await operationsAt(host)('alert.silence', { seconds: Math.ceil(ms / 1_000) });
+  return ms > 0 ? `No new alerts are sent until ${Until}.` : 'Alerts are sent again.';
+}
+
+export async function list({ host, format }: AlertOptions): Promise<string> {
+  const found = await operationsAt(host)('alert.list', {});
+  if (format === 'json') return JSON.stringify(found);
+  const { Targets, Alerts, SilencedUntil } = found;
+  const rows = Targets.map(({ ID, Type, Secret, LastSentAt, Error: error }) => {
+    const status = error ? `failing: ${error}` : LastSentAt ? 'ok' : 'not tested';
+    return [ID, Type, Secret, LastSentAt ? ago(LastSentAt) : 'never', status];
+  });
+  return [
+    ...columns([['NAME', 'TYPE', 'SECRET', 'LAST MESSAGE', 'STATUS'], ...rows]),
+    ...section(
+      'Open alerts:',
+      columns(Alerts.map(({ Title, Since, Next }) => [Title, ago(Since), Next])),
+    ),
+    ...(SilencedUntil ? ['', `Silenced until ${SilencedUntil}.`] : []),
+  ]
+    .map(printableLine)
+    .join('\n');
+}
