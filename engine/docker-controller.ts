@@ -49,11 +49,13 @@ import {
 import type { Images } from './docker-images.ts';
 import { checkTaskVolumes, withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import { asBody } from './engine-client.ts';
+import type { LogLimits } from './log-limit.ts';
 
 export interface Shared {
   readonly docker: Docker;
   readonly events: Pick<EngineEvents, 'now' | 'isUnchanged' | 'changed' | 'open'>;
   readonly images: Pick<Images, 'refresh' | 'fetch'>;
+  readonly logLimits: Pick<LogLimits, 'create' | 'forget'>;
   /** Devices and privileges that containers may have here. */
   readonly allowed: readonly string[];
   /** Bounds creates and starts: the engine's expensive calls. */
@@ -250,7 +252,7 @@ export class DockerController implements Controller {
     return this.#traced('create', async () => {
       try {
         const { id } = await this.#exclusive(async () => {
-          const made = await this.#shared.docker.createContainer(options);
+          const made = await this.#shared.logLimits.create(this.#task, options);
           this.#id = made.id;
           return made;
         }, scope);

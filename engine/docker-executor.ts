@@ -41,6 +41,7 @@ import { followEvents } from './engine-changes.ts';
 import { EngineClient } from './engine-client.ts';
 import { removeContainer } from './engine-containers.ts';
 import { DockerLocalNetworks } from './local-networks.ts';
+import { LogLimits } from './log-limit.ts';
 import { InstalledPlugins, PluginController } from './plugin-controller.ts';
 
 const readyRetry = { firstMs: 50, maxMs: 1_000 } as const;
@@ -106,6 +107,7 @@ class DockerExecutor implements Executor {
         report: options.report ?? (() => undefined),
         clock: systemClock,
       }),
+      logLimits: new LogLimits(docker),
       operations: new Queue(limits.engineOperationsMax, abortedError),
       isShuttingDown: options.isShuttingDown,
       allowed: options.allowed ?? [],
@@ -200,6 +202,7 @@ class DockerExecutor implements Executor {
   }
 
   async ready(scope: AbortSignal): Promise<void> {
+    this.#shared.logLimits.forget();
     for (let failures = 1; ; failures++) {
       if (scope.aborted) throw abortedError();
       try {

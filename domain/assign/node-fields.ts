@@ -3,13 +3,16 @@ import type { Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
 import { isProxyNetwork } from '../proxy/service.ts';
 import { isDrill } from '../recovery/drill.ts';
+import { logLimitIn } from '../spec/cluster-labels.ts';
 import type { View } from '../store/view.ts';
 import { taskStateRank } from '../task-state.ts';
 
 /** Adds the fields that a task's node needs, and that are not stored with the task. */
 export function withNodeFields(view: View, stored: Task): Task {
-  const task: Task = isDrill(view) ? { ...stored, isDrill: true } : stored;
-  const mayPull = taskStateRank[task.status.state] < taskStateRank.running;
+  const mayPull = taskStateRank[stored.status.state] < taskStateRank.running;
+  const logLimit = mayPull ? logLimitIn(view.cluster()?.spec.Labels ?? {}) : undefined;
+  const limited = logLimit ? { ...stored, logLimit } : stored;
+  const task: Task = isDrill(view) ? { ...limited, isDrill: true } : limited;
   const credentials = mayPull ? credentialsFor(view, task) : {};
   const isProxied = task.addresses?.some(({ networkId }) => isProxyNetwork(view, networkId));
   if (Object.keys(credentials).length === 0 && !isProxied) return task;

@@ -11,6 +11,8 @@ const settings = {
   /** How long a node whose daemon was stopped keeps its tasks, s. */
   'natswarm.stops.grace': { least: 0, most: 86_400 },
   'natswarm.images.cleanup': { least: 1, most: 99 },
+  'natswarm.logs.size': { least: 0, most: 100_000 },
+  'natswarm.logs.files': { least: 1, most: 1_000 },
 } as const;
 /** An upgrade of the daemon on a busy machine takes about ten seconds. */
 const stopGraceSDefault = 60;
@@ -33,6 +35,27 @@ export const nodesMax = (labels: Labels): number | undefined =>
 /** The disk usage above which nodes remove unused images; undefined for never. */
 export const cleanupPercent = (labels: Labels): number | undefined =>
   numberOf(labels, 'natswarm.images.cleanup');
+
+/** For containers whose logging is not configured otherwise. */
+export interface LogLimit {
+  /** Of each file; 0 for no limit. */
+  readonly megabytes: number;
+  readonly files: number;
+}
+export const defaultLogLimit: LogLimit = { megabytes: 20, files: 5 };
+
+/** Undefined for the default. */
+export function logLimitIn(labels: Labels): LogLimit | undefined {
+  const [megabytes, files] = [
+    numberOf(labels, 'natswarm.logs.size'),
+    numberOf(labels, 'natswarm.logs.files'),
+  ];
+  if (megabytes === undefined && files === undefined) return undefined;
+  return {
+    megabytes: megabytes ?? defaultLogLimit.megabytes,
+    files: files ?? defaultLogLimit.files,
+  };
+}
 
 export const joinsPerS = (labels: Labels): number =>
   numberOf(labels, 'natswarm.joins.rate') ?? limits.joinsPerS;

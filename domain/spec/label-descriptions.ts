@@ -291,6 +291,15 @@ export const labelDescriptions = {
     description:
       'Disk usage, in percent, above which nodes [remove unused images](images.md#automatic-cleanup).',
   },
+  'natswarm.logs.size': {
+    value: '0 to 100000; default: 20',
+    description:
+      'Size in MB of each [log file](maintenance.md#task-logs) of new containers. 0 removes the limit.',
+  },
+  'natswarm.logs.files': {
+    value: '1 to 1000; default: 5',
+    description: 'Number of log files of new containers.',
+  },
   'natswarm.nodes.max': {
     value: '1 to 1,000,000; default: unlimited',
     description:

@@ -18,6 +18,10 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   let fetched: string | undefined;
   const shared: Shared = {
     docker: client.docker,
+    logLimits: {
+      create: (_, options) => client.docker.createContainer(options),
+      forget: () => undefined,
+    },
     events: {
       open: () => undefined,
       now: () => count,
