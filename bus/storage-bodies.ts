@@ -92,6 +92,7 @@ const storageAsk = v.variant('ask', [
   // names no volume, so that a node does not learn which ones it could claim
   v.object({ ask: v.literal('list') }),
   v.object({ ask: v.literal('space') }),
+  v.object({ ask: v.literal('usage') }),
   v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
   snapshots,
   offer,
@@ -103,7 +104,8 @@ export const storageAskFrom = reader(storageAsk);
 
 export const storageReplies = {
   list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
-  space: v.object({ free: count, size: count }),
+  space: v.object({ free: count, size: count, inodes: count, freeInodes: count }),
+  usage: v.object({ images: count, buildCache: count, logs: count, volumes: count }),
   measure: v.object({
     sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),
     contents: v.exactOptional(perVolume(contents)),

@@ -67,6 +67,7 @@ export class StorageHandler {
       if (ask.ask === 'list') return { volumes: (await storage?.list()) ?? [] };
       if (storage === undefined) throw new Fault('FailedPrecondition', 'this node has no volumes');
       if (ask.ask === 'space') return storage.space();
+      if (ask.ask === 'usage') return storage.usage();
       if (ask.ask === 'measure') return this.#measure(storage, ask.volumes);
       if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))

@@ -22,6 +22,8 @@ import type {
 } from './spec.ts';
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
+import type { LowDisk } from '../engine-disk.ts';
+import type { LogLimit } from '../spec/cluster-labels.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
 export interface Meta {
@@ -205,6 +207,8 @@ export interface Node extends Stored {
   readonly barredUntil?: number;
   /** Names that another node had first. Constraints do not match them here (`domain/assign/namesakes.ts`). */
   readonly borrowed?: readonly NodeName[];
+  /** Set while the engine's disk is low. The scheduler then prefers other nodes. */
+  readonly lowDisk?: LowDisk | undefined;
   /** Its address on the ingress network, and its unique number there. */
   readonly mesh?: { readonly index: number; readonly address: string };
 }
@@ -357,6 +361,8 @@ export interface Task extends Stored {
   readonly otherBackups?: Readonly<Record<string, BackupTerms>>;
   /** In assignments only: the swarm is a drill, so containers get no outbound access. */
   readonly isDrill?: true;
+  /** Added for its node if the swarm's labels change the default. */
+  readonly logLimit?: LogLimit;
   /** In assignments only: the swarm's credential for the registry of its image, and its role on a proxy network. */
   readonly registryAuth?: string;
   readonly proxyRole?: 'proxy' | 'backend';

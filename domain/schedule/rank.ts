@@ -141,10 +141,10 @@ function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
 const ofService = (host: LoadedNode, { serviceId }: Ranking): number =>
   host.activeOf.get(serviceId) ?? 0;
 
-/** Ignores a small number of failures. */
+/** Ignores a small number of failures. A low disk counts for less than those that matter. */
 function failures(host: LoadedNode, { failureKey, now }: Ranking): number {
   const recent = host.recentFailures(failureKey, now);
-  return recent < failuresMax ? 0 : recent;
+  return (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
 }
 
 const compareCandidates = (a: Candidate, b: Candidate): number =>

@@ -3,7 +3,9 @@ import { isJob } from '../model/mode.ts';
 import { domainsOf, errorsOf } from '../proxy/status.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
+import { alertTroubles } from './alerts.ts';
 import { clusterTroubles } from './cluster.ts';
+import { diskTroubles } from './disks.ts';
 import { jobTroubles } from './jobs.ts';
 import { nodeTroubles } from './nodes.ts';
 import { PlaceSearch } from './place-search.ts';
@@ -25,11 +27,13 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
   if (view !== undefined)
     found.push(
       ...nodeTroubles(view, now),
+      ...diskTroubles(view),
       ...ofServices(view, now),
       ...volumeTroubles(view),
       ...recoveryTroubles(view, now),
       ...domainTroubles(view, now),
       ...portTroubles(view),
+      ...alertTroubles(view),
     );
   return found.sort(
     (a, b) =>
@@ -48,6 +52,9 @@ const domainTroubles = (view: View, now: number): readonly Trouble[] =>
           what: 'has a problem',
           why: `Cause: ${errorsOf(domain).join('. Also: ')}.`,
           ids: [],
+          serviceIds: (domain.Routes ?? []).flatMap(
+            ({ Service }) => view.serviceByName(Service)?.id ?? [],
+          ),
           missing: 0,
         }
       : [],

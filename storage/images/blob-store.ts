@@ -3,6 +3,7 @@ import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { limits } from '../../domain/limits.ts';
+import type { DiskSpace } from '../../domain/disk-room.ts';
 import { spaceOf } from '../disk-space.ts';
 import { Blob } from './blob.ts';
 
@@ -21,9 +22,9 @@ export class BlobStore {
   readonly #blobs = new Map<string, Kept>();
   /** Blobs that have passed the check for free space. Their files are sparse until they are filled. */
   readonly #reserved = new WeakSet<Blob>();
-  readonly #space: typeof spaceOf;
+  readonly #space: (path: string) => Promise<DiskSpace>;
 
-  constructor(dir: string, space = spaceOf) {
+  constructor(dir: string, space: (path: string) => Promise<DiskSpace> = spaceOf) {
     this.#dir = dir;
     this.#space = space;
     rmSync(dir, { recursive: true, force: true });

@@ -6,7 +6,7 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import type { DiskSpace } from '../../domain/disk-room.ts';
+import type { DiskUsage, EngineDisk } from '../../domain/engine-disk.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
@@ -19,6 +19,7 @@ import { engineRootDir } from '../../engine/engine-facts.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
+import { engineUsage } from '../../engine/engine-usage.ts';
 import { spaceOf } from '../disk-space.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
@@ -79,6 +80,8 @@ export class LocalVolumes implements VolumeStorage {
   /** Targets of moves that no restart of this machine has interrupted. */
   readonly #intact = new Set<string>();
   readonly #forever = sharedScope().signal;
+  #root: { readonly dir: string; readonly until: number } | undefined;
+  #usage: Promise<DiskUsage> | undefined;
 
   constructor(engine: EngineClient, peers: PeerPorts) {
     this.#engine = engine;
@@ -94,8 +97,18 @@ export class LocalVolumes implements VolumeStorage {
       .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
   }
 
-  async space(): Promise<DiskSpace> {
-    return spaceOf(join(await engineRootDir(this.#engine, this.#forever), 'volumes'));
+  /** The engine is asked for its directory rarely, because that is expensive. */
+  async space(): Promise<EngineDisk> {
+    if (this.#root === undefined || performance.now() > this.#root.until)
+      this.#root = {
+        dir: await engineRootDir(this.#engine, this.#forever),
+        until: performance.now() + 600_000,
+      };
+    return spaceOf(join(this.#root.dir, 'volumes'));
+  }
+
+  usage(): Promise<DiskUsage> {
+    return (this.#usage ??= engineUsage(this.#engine).finally(() => (this.#usage = undefined)));
   }
 
   async measure(name: string): Promise<Observation> {

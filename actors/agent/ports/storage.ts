@@ -1,5 +1,5 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
-import type { DiskSpace } from '../../../domain/disk-room.ts';
+import type { DiskUsage, EngineDisk } from '../../../domain/engine-disk.ts';
 import type { Observation } from '../../../domain/model/volume-home.ts';
 import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';
@@ -18,7 +18,9 @@ export interface VolumeStorage {
   /** The named volumes, each with whether its data is outside of this node. */
   list(): Promise<readonly (readonly [name: string, isShared: boolean])[]>;
   /** Of the disk on which new volumes are created. */
-  space(): Promise<DiskSpace>;
+  space(): Promise<EngineDisk>;
+  /** May take long. */
+  usage(): Promise<DiskUsage>;
   /** Resolves soon, with an earlier size if necessary. The rest is current. */
   measure(volume: string): Promise<Observation>;
   /** The complete backups of a volume, the oldest first. `settings` is the text of the secret. */

@@ -23,6 +23,7 @@ import { Dispatcher, type DispatcherPorts } from './dispatch/dispatcher.ts';
 import { networkFeedPart } from './network/network-feed.ts';
 import { proxyFeedPart } from './network/proxy-feed.ts';
 import type { TermPorts } from './ports.ts';
+import { alertsOf } from './reconcile/alerts.ts';
 import { allocatorOf } from './reconcile/allocator.ts';
 import { Autoscaler } from './reconcile/autoscaler.ts';
 import { CaReconciler } from './reconcile/ca.ts';
@@ -30,6 +31,7 @@ import { Certificates } from './reconcile/certificates.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
+import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
 import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
@@ -59,6 +61,7 @@ export interface LeaderPorts
       | 'volumeControllers'
       | 'siteCertificates'
       | 'recoveryStore'
+      | 'sendAlert'
     > {
   readonly replica: Replica;
   readonly committer: Committer;
@@ -73,6 +76,7 @@ export type LeaderEvent =
 const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconciler[] => [
   volumeHomesOf(ports),
   volumeSizesOf(ports),
+  nodeDisksOf(ports),
   new VolumeTransfers(ports),
   new VolumeVerifier(ports),
   recoveryJobsOf(ports),
@@ -142,6 +146,7 @@ export class Leader {
         ...storageReconcilers({ ...shared, scope: this.#scope.signal }),
         new Certificates(shared),
         imageCleanupOf(shared),
+        alertsOf(shared),
         stoppedHostsOf(shared),
       ],
       supervision: (name) => this.#supervision(name, 'transient'),

@@ -1,3 +1,4 @@
+import type { ManagerOptions } from '../../../actors/manager/ports.ts';
 import { EngineError, type Executor } from '../../../actors/agent/ports/executor.ts';
 import { termMs } from '../../../actors/manager/leadership/quorum.ts';
 import type { StateLog } from '../../../bus/ports.ts';
@@ -51,6 +52,7 @@ export interface ClusterPorts {
   readonly checks: readonly RecordCheck[];
   readonly wrapLog?: (log: StateLog) => StateLog;
   readonly wrapExecutor?: (executor: Executor) => Executor;
+  readonly sendAlert?: ManagerOptions['sendAlert'];
   readonly onTrace?: (line: string) => void;
   /** A failure that a test has brought about: the daemon has to get over it. */
   readonly tolerates?: (error: unknown) => boolean;
@@ -175,6 +177,8 @@ export class Cluster {
     };
     return engine;
   }
+  readonly sendAlert: NonNullable<ManagerOptions['sendAlert']> = async (to, message) =>
+    this.#ports.sendAlert?.(to, message) ?? {};
   wrapLog(log: StateLog): StateLog {
     return this.#ports.wrapLog?.(log) ?? log;
   }
@@ -331,6 +335,7 @@ function changeText({ kind, id, before, after }: Applied): string {
       return `volume ${id} ${after.transfer?.step ?? ''} ${after.copies.map(({ nodeId, state }) => `${short(nodeId)} ${state}`).join()}`;
     case 'domain':
     case 'proxy':
+    case 'alerting':
     case 'recovery':
     case 'registry':
     case 'actor':

@@ -327,6 +327,7 @@ export class SimHost {
       newUnlockKey: () => `SWMKEY-1-${this.#random.id()}`,
       probeHost: (addr) => process.guard(probeHost(cluster, addr)),
       ca: { tools: simulatedCa(this.#random), ask: () => Promise.resolve(undefined) },
+      sendAlert: (to, message) => process.guard(cluster.sendAlert(to, message)),
       checkpointEvery: cluster.options.checkpointEvery,
       registry: this.registry,
       diskRoom: () => this.diskRoom,

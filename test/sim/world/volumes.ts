@@ -50,7 +50,19 @@ export class SimVolumes implements VolumeStorage {
   readonly list: VolumeStorage['list'] = async () =>
     [...this.data.keys()].map((name) => [name, false]);
 
-  readonly space: VolumeStorage['space'] = async () => ({ free: this.isFull ? 0 : 1e9, size: 1e9 });
+  readonly space: VolumeStorage['space'] = async () => ({
+    free: this.isFull ? 0 : 1e9,
+    size: 1e9,
+    inodes: 0,
+    freeInodes: 0,
+  });
+
+  readonly usage: VolumeStorage['usage'] = async () => ({
+    images: 0,
+    buildCache: 0,
+    logs: 0,
+    volumes: 1e9,
+  });
 
   readonly measure: VolumeStorage['measure'] = async (name) => {
     const text = this.data.get(name);
@@ -118,10 +130,11 @@ export class SimVolumes implements VolumeStorage {
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, space, measure, offer, snapshots } = this;
+    const { list, space, usage, measure, offer, snapshots } = this;
     return {
       list,
       space,
+      usage,
       measure,
       offer,
       snapshots,

@@ -1,0 +1,39 @@
+import type { DiskSpace } from './disk-room.ts';
+
+/** The file system with the engine's data directory. */
+export interface EngineDisk extends DiskSpace {
+  /** Both are 0 on file systems without a fixed number of them. */
+  readonly inodes: number;
+  readonly freeInodes: number;
+}
+
+/** Bytes, by what uses them. */
+export type DiskUsage = { readonly [Name in keyof typeof consumers]?: number };
+
+/** Recorded for a node while its disk is low. */
+export interface LowDisk extends EngineDisk {
+  readonly since: number;
+  readonly usage: DiskUsage;
+}
+
+/** Each with its name, and the way to reduce it. */
+export const consumers = {
+  images: ['images', 'natswarm image prune'],
+  buildCache: ['the build cache', 'docker builder prune on that node'],
+  logs: ['container logs', 'docker service update --force SERVICE'],
+  volumes: ['volumes', 'natswarm volume move'],
+  leftovers: ['leftover copies of volumes', 'natswarm volume prune'],
+} as const;
+
+/** A disk stops being low only well above its limit. */
+const hysteresis = 1.25;
+
+/** Less than a tenth or 20 GB of the space, whichever is less, or less than a twentieth of the inodes. */
+export function lackOf(
+  { free, size, inodes, freeInodes }: EngineDisk,
+  wasLow: boolean,
+): 'disk space' | 'inodes' | undefined {
+  const factor = wasLow ? hysteresis : 1;
+  if (free < Math.min(size / 10, 20e9) * factor) return 'disk space';
+  return freeInodes < (inodes / 20) * factor ? 'inodes' : undefined;
+}
