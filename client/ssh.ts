@@ -104,6 +104,11 @@ export class SshConnection {
     );
   }
 
+  /** The next login to this destination opens a new connection. */
+  static forget(address: SshAddress): void {
+    connections.delete(destinationOf(address));
+  }
+
   async #logIn(address: SshAddress, { isBatch = false, signal }: LoginOptions): Promise<this> {
     const guard = startProcess(['/bin/sh', '-c', cleanup, 'sh', this.#dir], {
       detached: true,

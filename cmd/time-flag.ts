@@ -10,3 +10,10 @@ export function timeFlag(text: string): Date {
   if (!Number.isNaN(new Date(ms).getTime())) return new Date(ms);
   throw new InvalidArgumentError(`expected 90s, 30m, 2h, 3d or a time, got "${text}".`);
 }
+
+/** Parses the value of a flag such as `--timeout`, ms. */
+export function limitIn(text: string): number {
+  const ms = durationIn(text);
+  if (ms !== undefined && ms > 0) return ms;
+  throw new InvalidArgumentError('use a duration such as 90s or 10m');
+}

@@ -3,9 +3,11 @@ import { definitionOf, type OperationName } from '../../domain/operations/mod.ts
 import type { Transport } from '../../domain/operations/request.ts';
 import { isRecord } from '../../domain/same-data.ts';
 import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
+import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';
 import { forward, type Handlers } from './handler.ts';
 import { imageHandlers } from './image.ts';
+import { maintenanceHandlers } from './maintenance.ts';
 import { objectHandlers } from './objects.ts';
 import { proxyHandlers } from './proxy.ts';
 import { rebalance } from './rebalance.ts';
@@ -21,6 +23,8 @@ export const handlers: Handlers = {
   'service.rebalance': rebalance,
   ...volumeHandlers,
   ...recoveryHandlers,
+  ...alertHandlers,
+  ...maintenanceHandlers,
   ...proxyHandlers,
   ...imageHandlers,
   ...registryHandlers,

@@ -1,18 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { repeatable } from '../../daemon/option-values.ts';
-import { durationIn } from '../../domain/duration.ts';
 import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
+import { limitIn } from '../time-flag.ts';
 import { pruneOption, resolveImageOption } from './options.ts';
 import type { DeployOptions } from './deploy.ts';
 
 const waitMs = 600_000;
-
-function limitIn(text: string): number {
-  const ms = durationIn(text);
-  if (ms !== undefined && ms > 0) return ms;
-  throw new InvalidArgumentError('use a duration such as 90s or 10m');
-}
 
 function stackIn(text: string): string {
   if (!/\.ya?ml$/i.test(text)) return text;

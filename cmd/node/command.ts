@@ -2,15 +2,57 @@ import { type Command, Option } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
+import { limitIn } from '../time-flag.ts';
 import type { AddOptions } from './add.ts';
+import type { RebootOptions } from './reboot.ts';
+import type { RetireOptions } from './retire.ts';
 import type { UpgradeOptions } from './upgrade.ts';
 
 const verboseFlag = ['--verbose', "print the installer's full output"] as const;
 
+const trustOption = (): Option =>
+  new Option(
+    '--trust <DESTINATION>',
+    'record this SSH destination and send it passwords without confirmation; repeatable',
+  ).argParser(repeatable);
+
+const withMaintenanceOptions = (command: Command): Command =>
+  command
+    .option('--dry-run', 'only run the checks and show the plan')
+    .addOption(
+      new Option('--timeout <DURATION>', 'maximum time to wait for tasks in each step')
+        .argParser(limitIn)
+        .default(600_000, '10m'),
+    )
+    .addOption(trustOption())
+    .option(...hostFlag);
+
+function addMaintenanceCommands(node: Command): void {
+  withMaintenanceOptions(node.command('reboot'))
+    .argument('[NODE...]', 'node ID or hostname')
+    .description('reboot nodes one at a time, after moving or stopping their tasks')
+    .option('--all', 'reboot all nodes')
+    .action((nodes: string[], options: RebootOptions) =>
+      reporting(async () => (await import('./reboot.ts')).rebootNodes(nodes, options)),
+    );
+  withMaintenanceOptions(node.command('retire'))
+    .argument('<NODE>', 'node ID or hostname')
+    .description("move a node's volumes, images and tasks away, and remove it")
+    .option(
+      '--abandon <NAME>',
+      'path or volume whose data may be left behind; repeatable',
+      repeatable,
+    )
+    .option('-f, --force', 'do not prompt for confirmation')
+    .action((name: string, options: RetireOptions) =>
+      reporting(async () => (await import('./retire.ts')).retireNode(name, options)),
+    );
+}
+
 export function addNodeCommands(program: Command): void {
   const node = program
     .command('node')
-    .description('add and upgrade nodes over SSH')
+    .description('add, upgrade, reboot and retire nodes over SSH')
     .addHelpText('after', '\nUse "docker node" to list, update and remove nodes.');
   node
     .command('add')
@@ -34,14 +76,11 @@ export function addNodeCommands(program: Command): void {
     .argument('[NODE...]', 'node ID or hostname (default: all nodes)')
     .description('upgrade nodes to this version of natswarm, one at a time')
     .option('--reinstall', 'include nodes that already run this version')
-    .option(
-      '--trust <DESTINATION>',
-      'record this SSH destination and send it passwords without confirmation; repeatable',
-      repeatable,
-    )
+    .addOption(trustOption())
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((nodes: string[], options: UpgradeOptions) =>
       reporting(async () => (await import('./upgrade.ts')).upgradeNodes(nodes, options)),
     );
+  addMaintenanceCommands(node);
 }

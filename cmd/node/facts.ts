@@ -11,6 +11,7 @@ root=$(pidof -q dockerd && timeout 10 docker --host unix:///run/docker.sock info
 disk=\${root:-/var/lib/docker}; [ -e "$disk" ] || disk=/var/lib
 echo "freeKiB=$(df -Pk "$disk" | awk 'NR == 2 { print $4 }')"
 echo "volumes=$(cd "\${root:-/var/lib/docker}/volumes" 2>/dev/null && find . -mindepth 2 -maxdepth 2 -name _data ! -empty | cut -d/ -f2 | tr '\\n' ' ')"
+echo "boot=$(cat /proc/sys/kernel/random/boot_id)-$(cut -d ' ' -f 22 /proc/1/stat)"
 echo "hostname=$(uname -n)"
 echo "addresses=$(ip -oneline address | awk '{ sub("/.*", "", $4); printf "%s=%s ", $2, $4 }')"
 [ ! -r /etc/os-release ] || . /etc/os-release
@@ -43,6 +44,8 @@ export interface Facts {
   readonly freeKiB?: string;
   /** The engine's volumes that have data, separated by spaces. */
   readonly volumes?: string;
+  /** Changes with each boot, also that of a system container. */
+  readonly boot?: string;
   readonly hostname?: string;
   /** `INTERFACE=ADDRESS`, separated by spaces; empty without iproute2. */
   readonly addresses?: string;

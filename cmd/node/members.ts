@@ -49,23 +49,33 @@ function named(nodes: readonly Member[], name: string): Member {
 const rank = (node: Member): number =>
   node.ManagerStatus === undefined ? 3 : node.ManagerStatus.Leader ? 2 : Number(isReachable(node));
 
-/** The nodes to upgrade, in order. Throws if one has no valid destination, or runs a later release. */
-export function planUpgrade(
+export interface Step {
+  readonly node: Member;
+  readonly address: SshAddress;
+}
+
+/** The named nodes, or else all. */
+export const selectNodes = (
   nodes: readonly Member[],
   names: readonly string[],
-  version: string,
-  reinstall = false,
-): readonly { readonly node: Member; readonly address: SshAddress }[] {
-  const selected = names.length === 0 ? nodes : new Set(names.map((name) => named(nodes, name)));
-  const release = (text: string): string => /^\d+\.\d+\.\d+/.exec(text)?.[0] ?? '0';
+): readonly Member[] =>
+  names.length === 0 ? nodes : [...new Set(names.map((name) => named(nodes, name)))];
+
+/**
+ * Puts nodes in order. Throws if one has no valid destination, or if `check` throws for one.
+ * @param done such as `upgraded`
+ */
+export function stepsFor(
+  nodes: readonly Member[],
+  done: string,
+  check?: (node: Member) => void,
+): readonly Step[] {
   const problems: string[] = [];
-  const steps = [...selected]
-    .filter((node) => reinstall || !runsVersion(node, version) || !isHealthy(node))
-    .sort((a, b) => rank(a) - rank(b))
+  const steps = nodes
+    .toSorted((a, b) => rank(a) - rank(b))
     .flatMap((node) => {
       try {
-        if (isOlder(release(version), release(versionOf(node))))
-          throw new Error(`it runs ${release(versionOf(node))}; upgrade this client first`);
+        check?.(node);
         const destination = node.Spec.Labels?.[destinationLabel];
         if (!destination) throw new Error(`no SSH destination; run: ${labelCommand(node)}`);
         return { node, address: serverAddress(destination) };
@@ -74,8 +84,25 @@ export function planUpgrade(
         return [];
       }
     });
-  if (problems.length > 0) throw new Error(['no node was upgraded:', ...problems].join('\n  '));
+  if (problems.length > 0) throw new Error([`no node was ${done}:`, ...problems].join('\n  '));
   return steps;
+}
+
+/** The nodes to upgrade. Throws if one runs a later release. */
+export function planUpgrade(
+  nodes: readonly Member[],
+  names: readonly string[],
+  version: string,
+  reinstall = false,
+): readonly Step[] {
+  const release = (text: string): string => /^\d+\.\d+\.\d+/.exec(text)?.[0] ?? '0';
+  const due = selectNodes(nodes, names).filter(
+    (node) => reinstall || !runsVersion(node, version) || !isHealthy(node),
+  );
+  return stepsFor(due, 'upgraded', (node) => {
+    if (isOlder(release(version), release(versionOf(node))))
+      throw new Error(`it runs ${release(versionOf(node))}; upgrade this client first`);
+  });
 }
 
 /** Why restarting a node would lose the quorum. With one or two managers that is unavoidable, and allowed. */

@@ -55,12 +55,16 @@ export class Server {
    * Changes nothing on the server.
    * @param isBatch fails instead of prompting for an SSH or sudo password
    */
-  static async connect(address: SshAddress, isBatch = false): Promise<Server> {
+  static async connect(
+    address: SshAddress,
+    isBatch = false,
+    tell: (line: string) => unknown = progress,
+  ): Promise<Server> {
     const name = destinationOf(address);
-    progress(`${name}: checking the server`);
+    tell(`${name}: checking the server`);
     const ssh = await SshConnection.to(address, { isBatch });
     if (ssh.hasGreeting)
-      progress(
+      tell(
         `${name}: warning: the login shell prints text, so the docker CLI cannot connect to this server. Remove that output from ~/.bashrc or the shell's other startup files`,
       );
     const read = async (start: Start, script: string, input?: Buffer): Promise<Facts> =>

@@ -1,8 +1,10 @@
 import type * as v from 'valibot';
 import type { FieldsOf } from '../read-fields.ts';
+import { alertOperations } from './alert.ts';
 import { clientOperations } from './client.ts';
 import type { Definition } from './definition.ts';
 import { imageOperations } from './image.ts';
+import { maintenanceOperations } from './maintenance.ts';
 import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
 import { recoveryOperations } from './recovery.ts';
@@ -13,6 +15,8 @@ export const operations = {
   ...objectOperations,
   ...volumeOperations,
   ...recoveryOperations,
+  ...alertOperations,
+  ...maintenanceOperations,
   ...proxyOperations,
   ...imageOperations,
   ...clientOperations,

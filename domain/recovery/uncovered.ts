@@ -18,7 +18,8 @@ export interface Gap {
 const holdsNoData =
   /^\/(?:(?:var\/)?run|dev|proc|sys)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/;
 
-function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
+/** Why no tracked volume holds the mount's data. */
+export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
   const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
   const { Name: driver, Options } = VolumeOptions?.DriverConfig ?? {};
   if (Type === 'bind') {

@@ -1,4 +1,5 @@
 import { isGivenUp } from '../assign/node-state.ts';
+import { isRebooting } from '../maintenance/labels.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
@@ -11,6 +12,7 @@ const preferWaitMs = 15_000;
 
 /** Until when a task that prefers this node waits for it, ms. */
 export function awaitedUntil(node: Node | undefined): number {
+  if (isRebooting(node) && node?.spec.Availability === 'drain') return Number.POSITIVE_INFINITY;
   if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
     return 0;
   // a node that is not down yet becomes ready or down soon

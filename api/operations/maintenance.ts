@@ -1,0 +1,42 @@
+import { daemonFault } from '../../domain/errors.ts';
+import { limits } from '../../domain/limits.ts';
+import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
+import { isActive } from '../../domain/orchestrate/update-state.ts';
+import { senderIn } from '../call.ts';
+import { getNode } from '../resolve.ts';
+import type { Handlers } from './handler.ts';
+
+export const maintenanceHandlers: Handlers = {
+  async 'node.dependents'({ swarm }, request) {
+    const view = await swarm.read();
+    const { id } = getNode(view, request.id);
+    return {
+      Services: tenantsOf(view, id).map(({ service, tasks, kind }) => ({
+        Name: service.spec.Name,
+        Tasks: tasks.length,
+        Kind: kind,
+      })),
+      Volumes: volumesOn(view, id),
+      Unmovable: unmovableData(view, id).map(({ name, reason }) => ({
+        Name: name,
+        Reason: reason,
+      })),
+    };
+  },
+  async 'node.evacuate'({ swarm }, request, caller) {
+    const view = await swarm.read();
+    const { id, spec } = getNode(view, request.id);
+    if (spec.Availability === 'active')
+      throw daemonFault('FailedPrecondition', `node ${request.id} is active: pause it first`);
+    const leaving = tenantsOf(view, id).filter(({ kind }) => kind === 'stateless');
+    for (const { service, tasks } of leaving) {
+      const ids = tasks.slice(0, limits.movesMax).map((task) => task.id);
+      const isMoving =
+        isActive(service) ||
+        ids.some((task) => service.moving?.includes(task) && !service.updateStatus);
+      if (!isMoving)
+        await swarm.command('service.move', { id: service.id, tasks: ids, ...senderIn(caller) });
+    }
+    return { Services: leaving.map(({ service }) => service.spec.Name) };
+  },
+};

@@ -1,0 +1,125 @@
+import type { ApiInfo } from '../../api/view/info.ts';
+import { operationsOf } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
+import { counted, listed } from '../../domain/troubles/trouble.ts';
+import { type Ask, asker, progress, waitFor } from '../migrate/ask.ts';
+import { type Member, nameOfMember } from './members.ts';
+
+export interface MaintenanceOptions {
+  readonly host?: string;
+  readonly dryRun?: boolean;
+  readonly trust?: readonly string[];
+  /** How long each step may wait for tasks, ms. */
+  readonly timeout: number;
+}
+
+export type Dependents = ResponseOf<'node.dependents'>;
+type Counted = ApiService & {
+  readonly ServiceStatus?: { readonly RunningTasks: number; readonly DesiredTasks: number };
+};
+
+export const servicesText = ({ Services }: Dependents, ...kinds: readonly string[]): string =>
+  Services.filter(({ Kind }) => kinds.includes(Kind))
+    .map(({ Name }) => Name)
+    .join(', ');
+
+/** The steps that a reboot and a retirement share. Each can be repeated. */
+export class Maintenance {
+  /** A manager's API. It changes when that manager is rebooted or retired. */
+  host: DaemonHost;
+  readonly #limitS: number;
+
+  constructor(host: DaemonHost, { timeout }: MaintenanceOptions) {
+    this.host = host;
+    this.#limitS = timeout / 1_000;
+  }
+
+  readonly ask: Ask = (method, path, body) => asker(this.host)(method, path, body);
+  readonly call: Call<HttpOperation> = (name, request) => operationsOf(this.host)(name, request);
+
+  nodes(): Promise<readonly Member[]> {
+    return this.ask('GET', '/nodes');
+  }
+
+  async ownNodeId(): Promise<string> {
+    return (await this.ask<ApiInfo>('GET', '/info')).Swarm.NodeID;
+  }
+
+  /** @param labels undefined removes one */
+  async update(
+    { ID }: Member,
+    fields: Partial<Member['Spec']>,
+    labels: Readonly<Record<string, string | undefined>> = {},
+  ): Promise<void> {
+    const { Spec, Version } = await this.ask<Member>('GET', `/nodes/${ID}`);
+    await this.ask('POST', `/nodes/${ID}/update?version=${Version.Index}`, {
+      ...Spec,
+      ...fields,
+      Labels: { ...Spec.Labels, ...labels },
+    });
+  }
+
+  /** The services that lack tasks, or are being updated. */
+  async unsettled(): Promise<readonly string[]> {
+    const services = await this.ask<readonly Counted[]>('GET', '/services?status=true');
+    return services
+      .filter(({ Spec }) => Spec.Mode.Replicated ?? Spec.Mode.Global)
+      .filter(
+        ({ ServiceStatus: tasks, UpdateStatus: update }) =>
+          (tasks !== undefined && tasks.RunningTasks < tasks.DesiredTasks) ||
+          ['updating', 'rollback_started'].includes(update?.State ?? ''),
+      )
+      .map(({ Spec }) => Spec.Name);
+  }
+
+  /** @param ignored services that were not healthy before */
+  untilHealthy(ignored: readonly string[]): Promise<void> {
+    return this.#until('to run', async () =>
+      (await this.unsettled()).filter((name) => !ignored.includes(name)),
+    );
+  }
+
+  /** Moves the stateless tasks of a paused node, one after another as in an update. */
+  async evacuate(node: Member): Promise<void> {
+    const leaving = new Set<string>();
+    const remaining = async (): Promise<readonly string[]> => {
+      const { Services } = await this.call('node.evacuate', { id: node.ID });
+      for (const name of Services) leaving.add(name);
+      return Services;
+    };
+    await this.#until(`to leave ${nameOfMember(node)}`, remaining);
+    await this.#until('to run', async () =>
+      (await this.unsettled()).filter((name) => leaving.has(name)),
+    );
+  }
+
+  /** Stops the remaining tasks, each with its own signal and grace period. */
+  async drain(node: Member): Promise<void> {
+    await this.update(node, { Availability: 'drain' });
+    const path = `/tasks?filters=${encodeURIComponent(JSON.stringify({ node: [node.ID] }))}`;
+    await this.#until(`on ${nameOfMember(node)} to stop`, async () => {
+      const { length } = (await this.ask<readonly ApiTask[]>('GET', path)).filter(({ Status }) =>
+        ['starting', 'running'].includes(Status.State),
+      );
+      return length > 0 ? [counted(length, 'task')] : [];
+    });
+  }
+
+  /** Waits until `open` returns no names. */
+  async #until(what: string, open: () => Promise<readonly string[]>): Promise<void> {
+    let last = '';
+    const look = async (): Promise<true | undefined> => {
+      const names = listed(await open());
+      if (names !== last && names !== '') progress(`waiting for ${names} ${what}`);
+      last = names;
+      return names === '' || undefined;
+    };
+    await waitFor(`tasks ${what}`, look, this.#limitS).catch((error: Error) => {
+      throw error.message.startsWith('waited')
+        ? new Error(`waited ${this.#limitS} s for ${last} ${what}`)
+        : error;
+    });
+  }
+}

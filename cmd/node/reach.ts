@@ -1,0 +1,103 @@
+import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
+import { userMessage } from '../../client/user-message.ts';
+import { isConfirmed } from '../confirm.ts';
+import type { Ask } from '../migrate/ask.ts';
+import {
+  labelCommand,
+  type Member,
+  nameOfMember,
+  quorumObstacle,
+  serverAddress,
+  type Step,
+} from './members.ts';
+import { destinationsOf, record } from './record.ts';
+import { Server } from './server.ts';
+
+/** The checks before a node is upgraded, rebooted or retired. */
+
+export interface Reaching {
+  readonly manager: Ask;
+  readonly trust: readonly string[];
+  /** The last sentence of each error. */
+  readonly unchanged: string;
+  readonly obstacleOn?: (server: Server) => string | undefined;
+}
+
+/** Connects to the servers of all nodes, and checks that each is the node that it should be. */
+export async function reachAll(
+  steps: readonly Step[],
+  { manager, trust, unchanged, obstacleOn }: Reaching,
+): Promise<readonly (readonly [Server, Member])[]> {
+  const trusted = trust.map((destination) => destinationOf(serverAddress(destination)));
+  const checked: (readonly [Server, Member])[] = [];
+  for (const { node, address } of steps) {
+    const { server, isTrusted } = await connect(node, address, trusted).catch((error: unknown) => {
+      throw new Error(`${userMessage(error)}\n${unchanged}`);
+    });
+    const obstacle =
+      server.facts.nodeId === node.ID
+        ? obstacleOn?.(server)
+        : `this server is not node ${nameOfMember(node)}; run: ${labelCommand(node)}`;
+    if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
+    if (isTrusted) await record(server.name, node, manager);
+    checked.push([server, node]);
+  }
+  return checked;
+}
+
+/**
+ * The address comes from a label, which may lead anywhere, and the server there may claim any node ID. So it gets a password, and
+ * is recorded, only if the user has named it for this node.
+ */
+async function connect(
+  node: Member,
+  address: SshAddress,
+  trusted: readonly string[],
+): Promise<{ readonly server: Server; readonly isTrusted: boolean }> {
+  const destination = destinationOf(address);
+  const recorded = destinationsOf(node);
+  const isTrusted = [...recorded, ...trusted].includes(destination);
+  // without a terminal, there is no prompt for the sudo password
+  if (isTrusted || !process.stdin.isTTY)
+    return { server: await Server.connect(address), isTrusted };
+  try {
+    return { server: await Server.connect(address, true), isTrusted };
+  } catch (error) {
+    const warning = [
+      userMessage(error).replace(/\. [A-Z].*/s, '.'),
+      `The label of node ${nameOfMember(node)} names ${destination}, but this workstation has recorded ${recorded.join(', ') || 'no destination'} for it.`,
+      `Any password that you enter is sent to ${destination}.`,
+    ];
+    if (await isConfirmed(warning.join('\n'), 'continue'))
+      return { server: await Server.connect(address), isTrusted: true };
+    throw new Error(
+      `${destination} was not confirmed. If it is node ${nameOfMember(node)}, add --trust ${destination}; otherwise run: ${labelCommand(node)}`,
+      { cause: error },
+    );
+  }
+}
+
+/** Throws if a restart of the node would lose the quorum. Resolves with its unlock key, if it is a manager. */
+export async function beforeRestart(
+  server: Server,
+  { ID }: Member,
+  manager: Ask,
+): Promise<object | undefined> {
+  const nodes = await manager<readonly Member[]>('GET', '/nodes');
+  const obstacle = quorumObstacle(nodes, ID);
+  if (obstacle !== undefined) throw new Error(obstacle);
+  const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
+  if (managers.some((node) => node.ID === ID) && managers.length < 3)
+    server.say(
+      'with fewer than 3 managers, the API pauses during the restart; containers keep running',
+    );
+  // read from the server itself, so that a wrong destination cannot obtain it
+  return server.ask<object>('GET', '/swarm/unlockkey').catch(() => undefined);
+}
+
+export async function unlock(server: Server, key: object | undefined): Promise<void> {
+  if ((await server.swarm()).LocalNodeState !== 'locked') return;
+  if (key === undefined)
+    throw new Error(`the manager is locked; run "${server.docker} swarm unlock"`);
+  await server.ask('POST', '/swarm/unlock', key);
+}

@@ -1,0 +1,184 @@
+import { findHost } from '../../client/ask-daemon.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { pushLine } from '../commands/image.ts';
+import { followPush } from '../../sdk/image-push.ts';
+import { isConfirmed } from '../confirm.ts';
+import { progress, waitFor } from '../migrate/ask.ts';
+import { section } from '../recovery/status.ts';
+import { targetsBeside, moveVolumes } from '../volume/move.ts';
+import { VolumeClient } from '../volume/client.ts';
+import {
+  type Dependents,
+  Maintenance,
+  type MaintenanceOptions,
+  servicesText,
+} from './maintenance.ts';
+import {
+  isReachable,
+  type Member,
+  nameOfMember,
+  quorumObstacle,
+  selectNodes,
+  stepsFor,
+} from './members.ts';
+import { reachAll } from './reach.ts';
+import type { Server } from './server.ts';
+
+export interface RetireOptions extends MaintenanceOptions {
+  /** The paths and volumes whose data may be left behind. */
+  readonly abandon?: readonly string[];
+  readonly force?: boolean;
+}
+
+const unchanged = 'The node was not retired.';
+
+/** `natswarm node retire`. Each step finds out from the swarm what is left to do. */
+export async function retireNode(name: string, options: RetireOptions): Promise<string> {
+  const swarm = new Maintenance(await findHost(options.host), options);
+  const nodes = await swarm.nodes();
+  const [node] = selectNodes(nodes, [name]) as [Member];
+  const dependents = await swarm.call('node.dependents', { id: node.ID });
+  requireDispensable(dependents, options);
+  const isDown = node.Status.State === 'down';
+  if (
+    isDown &&
+    node.Spec.Availability === 'drain' &&
+    node.ManagerStatus === undefined &&
+    dependents.Volumes.length === 0
+  )
+    return options.dryRun
+      ? `${name} is empty and down, and would be removed.`
+      : remove(swarm, node);
+  if (isDown)
+    throw new Error(
+      `node ${name} is down, so nothing can be moved. Start it, or see "natswarm volume restore --from ${name}"`,
+    );
+  const others = nodes.filter((one) => one !== node && isReachable(one));
+  const obstacle =
+    node.ManagerStatus && others.length === 0
+      ? 'it is the last manager: promote another node first'
+      : quorumObstacle(nodes, node.ID);
+  if (obstacle) throw new Error(`${obstacle}\n${unchanged}`);
+  // a demoted node cannot remove itself
+  const successor = node.ID === (await swarm.ownNodeId()) ? others.slice(0, 1) : [];
+  const reach = async (one: Member): Promise<Server> => {
+    const reaching = { manager: swarm.ask, trust: options.trust ?? [], unchanged };
+    return (await reachAll(stepsFor([one], 'retired'), reaching))[0]?.[0] as Server;
+  };
+  const server = await reach(node);
+  for (const one of successor) swarm.host = (await reach(one)).host;
+  const images = await imagesOnlyOn(swarm, node);
+  const plan = planText(node, dependents, images);
+  if (options.dryRun) return `${plan}\n\n${unchanged}`;
+  progress(plan);
+  if (
+    !options.force &&
+    !(await isConfirmed('Its pinned services stop briefly.', 'retire this node'))
+  )
+    return unchanged;
+  await empty(swarm, node, images, options)
+    .then(() => leave(swarm, server, node))
+    .catch((error: unknown) => {
+      throw server.failure(error, 'The node gets no new tasks. Run the command again to continue.');
+    });
+  return remove(swarm, node);
+}
+
+function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
+  const data = dependents.Unmovable.filter(({ Name }) => !abandon.includes(Name));
+  const confined = servicesText(dependents, 'confined');
+  const lines = [
+    ...section(
+      'Only this node has this data. Copy it, and then add --abandon NAME for each:',
+      data.map(({ Name, Reason }) => `${Name}: ${Reason}`),
+    ),
+    ...section(
+      'These services fit no other node. Change their constraints or reservations:',
+      confined ? [confined] : [],
+    ),
+  ];
+  if (lines.length > 0)
+    throw new Error(['the node cannot be retired yet.', ...lines].map(printableLine).join('\n'));
+}
+
+async function imagesOnlyOn(swarm: Maintenance, { ID }: Member): Promise<readonly string[]> {
+  const all = await swarm.call('image.list', {});
+  const own = all.find(({ NodeID }) => NodeID === ID);
+  if (own === undefined || own.Error || own.More > 0)
+    throw new Error(`cannot list all images of the node: ${own?.Error ?? 'prune some'}`);
+  const elsewhere = new Set(
+    all.flatMap((one) =>
+      one === own ? [] : one.Images.map(({ Name, ID: id }) => `${Name} ${id}`),
+    ),
+  );
+  return own.Images.filter(({ Name, ID: id }) => !elsewhere.has(`${Name} ${id}`)).map(
+    ({ Name }) => Name,
+  );
+}
+
+function planText(node: Member, dependents: Dependents, images: readonly string[]): string {
+  return [
+    `Retire ${nameOfMember(node)}: ${node.ManagerStatus ? 'drain, demote' : 'drain'} and remove it.`,
+    ...section('Copy these images:', images),
+    ...section('Move these volumes:', dependents.Volumes),
+    ...section(
+      'Move these services:',
+      dependents.Services.filter(({ Kind }) => Kind !== 'global').map(({ Name }) => Name),
+    ),
+    ...section(
+      'Abandon this data:',
+      dependents.Unmovable.map(({ Name }) => Name),
+    ),
+  ]
+    .map(printableLine)
+    .join('\n');
+}
+
+async function empty(
+  swarm: Maintenance,
+  node: Member,
+  images: readonly string[],
+  options: RetireOptions,
+): Promise<void> {
+  const client = new VolumeClient(swarm.host);
+  const [heir] = await targetsBeside(client, node.ID);
+  if (heir === undefined) throw new Error('no other node is active');
+  const ignored = await swarm.unsettled();
+  if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
+  for (const image of images) {
+    client.progress(`copying image ${image}`);
+    const failed = (await followPush(swarm.call, image, { nodes: [heir] }, () => false)).find(
+      ({ State }) => State === 'failed',
+    );
+    if (failed) throw new Error(`image ${image} was not copied: ${pushLine(failed)}`);
+  }
+  await moveVolumes(client, '', { from: node.ID, ...(options.host && { host: options.host }) });
+  await swarm.evacuate(node);
+  // a deploy may have added something meanwhile
+  const left = await swarm.call('node.dependents', { id: node.ID });
+  requireDispensable(left, options);
+  if (left.Volumes.length > 0)
+    throw new Error(`it is still the home of ${left.Volumes.join(', ')}`);
+  await swarm.drain(node);
+  await swarm.untilHealthy(ignored);
+}
+
+async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {
+  const until = (what: string, isSo: (one: Member) => boolean) => {
+    const look = () =>
+      swarm.ask<Member>('GET', `/nodes/${node.ID}`).then(
+        (one) => isSo(one) || undefined,
+        () => undefined,
+      );
+    return waitFor(`${nameOfMember(node)} ${what}`, look, 120);
+  };
+  if (node.Spec.Role === 'manager') await swarm.update(node, { Role: 'worker' });
+  await until('to become a worker', ({ ManagerStatus }) => ManagerStatus === undefined);
+  await server.ask('POST', '/swarm/leave?force=true');
+  await until('to leave', ({ Status }) => Status.State !== 'ready');
+}
+
+async function remove(swarm: Maintenance, node: Member): Promise<string> {
+  await swarm.ask('DELETE', `/nodes/${node.ID}`);
+  return `Retired ${nameOfMember(node)}. Its disk keeps the old copies of its volumes; erase it before you give the server away.`;
+}

@@ -1,0 +1,71 @@
+import { isGlobal, isJob } from '../model/mode.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { reasonFor } from '../recovery/uncovered.ts';
+import { hasAffinity } from '../schedule/affinity.ts';
+import { filtersOf } from '../schedule/filter.ts';
+import { loadedNodes } from '../schedule/load.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { isOrphanedVolume } from '../volumes/claims.ts';
+import { homesOf, isHome } from '../volumes/copies.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+import { holdsData } from '../volumes/notices.ts';
+
+/** What depends on one node. */
+
+export interface Tenant {
+  readonly service: Service;
+  /** Those that run on the node. */
+  readonly tasks: readonly Task[];
+  /** `stateless` tasks can move. `pinned` ones follow their volumes. `confined` ones fit no other node, and `global` ones include jobs. */
+  readonly kind: 'stateless' | 'pinned' | 'confined' | 'global';
+}
+
+export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
+  const others = [...loadedNodes(view).byLoad()].filter(({ node }) => node.id !== nodeId);
+  return [...view.list('service')].flatMap((service) => {
+    const tasks = [...view.tasksOfService(service.id)].filter(
+      (task) => task.nodeId === nodeId && isWanted(task.desired) && task.status.state === 'running',
+    );
+    const [first] = tasks;
+    if (first === undefined) return [];
+    if (isGlobal(service) || isJob(service)) return { service, tasks, kind: 'global' };
+    if (tasks.some((task) => hasAffinity(view, task))) return { service, tasks, kind: 'pinned' };
+    const filters = filtersOf(first, view);
+    const fits = others.some((host) => filters.every((filter) => filter.accepts(host)));
+    return { service, tasks, kind: fits ? 'stateless' : 'confined' };
+  });
+}
+
+/** The tracked volumes whose home it is. */
+export const volumesOn = (view: View, nodeId: string): readonly string[] =>
+  [...view.list('home')]
+    .filter((home) => !isOrphanedVolume(view, home))
+    .filter((home) => homesOf(home).some((copy) => copy.nodeId === nodeId && copy.state === 'live'))
+    .map(({ id }) => id);
+
+/** The data on a node that no move takes along, by its path or volume name. */
+export function unmovableData(
+  view: View,
+  nodeId: string,
+): readonly { readonly name: string; readonly reason: string }[] {
+  const services = new Set(
+    [...view.tasksOfNode(nodeId)].flatMap(({ serviceId }) => view.service(serviceId) ?? []),
+  );
+  const mounts = [...services].flatMap((service) =>
+    mountsOf(service).flatMap((mount) => {
+      const reason = reasonFor(view, service, mount);
+      const isElsewhere = mount.Type === 'cluster' || reason?.startsWith('on network storage');
+      return reason && !isElsewhere
+        ? { name: mount.Source || mount.Target || '', reason: `${reason} (${service.spec.Name})` }
+        : [];
+    }),
+  );
+  const copies = [...view.list('home')].flatMap((home) =>
+    home.copies
+      .filter((copy) => copy.nodeId === nodeId && holdsData(copy) && copy.state !== 'moved')
+      .filter((copy) => !isHome(copy) || isOrphanedVolume(view, home))
+      .map(() => ({ name: home.id, reason: 'a leftover copy, whose data no other node has' })),
+  );
+  return [...mounts, ...copies];
+}

@@ -1,0 +1,38 @@
+import * as v from 'valibot';
+import { copiesLevel } from '../format/levels.ts';
+import { type Definitions, id } from './definition.ts';
+
+const common = {
+  permission: 'admin',
+  feature: [copiesLevel, 'reboots and retirements of nodes'],
+  request: { id },
+} as const;
+
+/** What `natswarm node reboot` and `retire` need from the swarm (docs/maintenance.md). */
+export const maintenanceOperations = {
+  'node.dependents': {
+    ...common,
+    summary: 'the services that run on a node, its volumes, and the data that no move takes along',
+    effect: 'read',
+    http: { route: 'GET /natswarm/nodes/{id}/dependents' },
+    response: v.object({
+      Services: v.array(
+        v.object({
+          Name: v.string(),
+          Tasks: v.number(),
+          Kind: v.picklist(['stateless', 'pinned', 'confined', 'global']),
+        }),
+      ),
+      Volumes: v.array(v.string()),
+      Unmovable: v.array(v.object({ Name: v.string(), Reason: v.string() })),
+    }),
+  },
+  'node.evacuate': {
+    ...common,
+    summary:
+      'begin to move the stateless tasks of a paused node by their update rules. Repeat it until no `Services` remain',
+    effect: 'destroy',
+    http: { route: 'POST /natswarm/nodes/{id}/evacuate' },
+    response: v.object({ Services: v.array(v.string()) }),
+  },
+} satisfies Definitions;
