@@ -19,6 +19,8 @@ has_tool() {
     rest-server) [ -x "$NATSWARM_BIN/restic-rest-server" ] ;;
     postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' ;;
     mariadb) [ -x /usr/sbin/mariadbd ] && have mariadb-check ;;
+    ntfy) [ -x "$NATSWARM_BIN/ntfy" ] ;;
+    smtp) /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null ;;
     musl) have musl-gcc ;;
     ssh) have ssh && have sshd && have sudo ;;
     python) have python3 ;;
@@ -55,6 +57,8 @@ install_tool() (
     rest-server) unpack_from_suite restic-rest-server ;;
     postgres) with_no_service_start from_apt postgresql ;;
     mariadb) from_apt mariadb-server-core mariadb-client-core ;;
+    ntfy) unpack_from_suite ntfy ;;
+    smtp) from_apt python3-aiosmtpd ;;
     musl) from_apt musl-tools ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;

@@ -50,10 +50,10 @@ export class SshHost extends SystemdMachine {
   }
 
   /** Part of `startSshHosts`. */
-  async up(fabric: Fabric, laptop: Laptop): Promise<void> {
+  async up(fabric: Fabric, laptop: Laptop, mayReboot: boolean): Promise<void> {
     const { dir, netns } = this.#namespaces;
     await mkdir(dir);
-    await this.boot(() => fabric.plug(this.name, netns, this.ip));
+    await this.boot(() => fabric.plug(this.name, netns, this.ip), mayReboot);
     await must([...this.entering, 'iptables-restore'], { input: firewall });
     await this.allow(22);
     await this.write('/etc/ssh/sshd_config', sshdConfig);
@@ -116,7 +116,7 @@ export class SshHosts {
 }
 
 /** The caller must call `down`. */
-export async function startSshHosts(count: number): Promise<SshHosts> {
+export async function startSshHosts(count: number, mayReboot = false): Promise<SshHosts> {
   await sweep();
   const hosts = new SshHosts(count);
   const { dir, fabric, laptop, all } = hosts;
@@ -125,7 +125,7 @@ export async function startSshHosts(count: number): Promise<SshHosts> {
     await writeFile(join(dir, OWNER_FILE), JSON.stringify(thisOwner([])));
     await fabric.up();
     await laptop.install();
-    await settled(all.map((host) => host.up(fabric, laptop)));
+    await settled(all.map((host) => host.up(fabric, laptop, mayReboot)));
   } catch (error) {
     await hosts.down();
     throw error;

@@ -30,11 +30,12 @@ mkdir "$dir/files/upper" "$dir/files/work"
 mount -t overlay -o "lowerdir=/,upperdir=$dir/files/upper,workdir=$dir/files/work" overlay "$root"
 cd "$root"
 
-mount -t proc proc proc
-# what is not the network's belongs to the real machine
+mount_proc='mount -t proc proc proc
+# what is not the network’s belongs to the real machine
 mount --bind proc/sys proc/sys
 mount --bind proc/sys/net proc/sys/net
-mount -o remount,bind,ro proc/sys
+mount -o remount,bind,ro proc/sys'
+eval "$mount_proc"
 mount -t sysfs sysfs sys
 mount -t tmpfs -o mode=755 tmpfs sys/fs/cgroup
 for group in "$cgroups"/*/; do
@@ -76,5 +77,11 @@ echo "$HOSTNAME" >etc/hostname
 mkdir old
 pivot_root . old
 umount -l old
-exec env -i container=test PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-  /lib/systemd/systemd --unit=machine.target --log-target=journal --show-status=no
+systemd=(env -i container=test PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+  /lib/systemd/systemd --unit=machine.target --log-target=journal --show-status=no)
+[ -n "${MAY_REBOOT:-}" ] || exec "${systemd[@]}"
+# A reboot ends the namespace of processes. The files stay, and so does the state of the network.
+while :; do
+  unshare --mount --pid --fork --kill-child=KILL bash -ec "$mount_proc"'
+    mount -t tmpfs -o mode=755 tmpfs run && mkdir run/lock && exec "$@"' boot "${systemd[@]}" || sleep 1
+done

@@ -29,6 +29,7 @@ let counter = 0;
 export class SystemdMachine {
   readonly #host: Engine;
   #systemd: ChildProcess | undefined;
+  #mayReboot = false;
 
   /** Use `startSystemd`. */
   constructor(host: Engine) {
@@ -36,12 +37,16 @@ export class SystemdMachine {
   }
 
   /** @param plug creates `eth0`; by default it leads nowhere */
-  async boot(plug?: () => Promise<void>): Promise<void> {
+  async boot(plug?: () => Promise<void>, mayReboot = false): Promise<void> {
+    this.#mayReboot = mayReboot;
     await this.#host.boot();
     await plug?.();
     const { netns, dir, enter } = this.#host;
     const [program = '', ...args] = enter;
-    this.#systemd = spawn(program, [...args, script, netns, dir], { stdio: 'ignore' });
+    this.#systemd = spawn(program, [...args, script, netns, dir], {
+      stdio: 'ignore',
+      env: { ...process.env, MAY_REBOOT: mayReboot ? '1' : '' },
+    });
     this.#systemd.unref();
     // before systemd runs, systemctl ends well and prints nothing
     const isUp = async (): Promise<boolean> =>
@@ -80,10 +85,12 @@ export class SystemdMachine {
     await rm(this.#host.dir, { recursive: true, force: true });
   }
 
-  /** The processes between are nsenter and unshare. */
+  /** The processes between are nsenter and unshare, and for reboots a shell and another unshare. */
   #init(): number {
-    const [unshare = 0] = childrenOf(this.#systemd?.pid ?? 0);
-    return unshare === 0 ? 0 : (childrenOf(unshare)[0] ?? 0);
+    let pid = this.#systemd?.pid ?? 0;
+    for (let depth = this.#mayReboot ? 4 : 2; depth > 0 && pid > 0; depth--)
+      pid = childrenOf(pid)[0] ?? 0;
+    return pid;
   }
 }
 

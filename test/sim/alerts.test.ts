@@ -1,0 +1,181 @@
+// When alerts are sent, on the simulated clock.
+
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { attemptsMax, type Delivery } from '../../domain/alerts/delivery.ts';
+import { subjectOf } from '../../domain/alerts/formats.ts';
+import { alertingOf } from '../../domain/model/alerting.ts';
+import type { Service } from '../../domain/model/objects.ts';
+import { range } from '../support/tier.ts';
+import { drawOptions } from './options.ts';
+import { boot } from './world/boot.ts';
+import { Cluster } from './world/cluster.ts';
+import type { SimHost } from './world/daemon.ts';
+
+const minute = 60_000;
+let cluster: Cluster;
+let received: string[];
+let respond: () => Delivery;
+let worker: SimHost;
+
+async function must(name: string, body: object): Promise<void> {
+  let outcome: { readonly kind: string } | undefined;
+  void cluster.command(name, body).then((one) => (outcome = one));
+  await cluster.run(minute, () => outcome !== undefined);
+  expect(outcome).not.toHaveProperty('message');
+}
+
+const web = (): Service => cluster.audit.store.serviceByName('web') as Service;
+const change = (fields: object): Promise<void> =>
+  must('service.update', {
+    id: web().id,
+    version: web().meta.version,
+    spec: { ...web().spec, ...fields },
+  });
+
+function powerOff(host: SimHost): void {
+  host.kill();
+  host.engine.powerOff();
+}
+function powerOn(host: SimHost): void {
+  host.engine.up();
+  host.start();
+}
+
+/** One message arrives within two minutes, and no other in the next five. */
+async function expectOne(text: RegExp): Promise<void> {
+  await cluster.run(2 * minute, () => received.length > 0);
+  expect(received).toEqual([expect.stringMatching(text)]);
+  await cluster.run(5 * minute);
+  expect(received.splice(0)).toHaveLength(1);
+}
+
+describe.each([1])('seed %i', (seed) => {
+  beforeEach(async () => {
+    [received, respond] = [[], () => ({})];
+    const options = {
+      ...drawOptions(seed),
+      nodes: 5,
+      managers: 3,
+      heartbeatPeriodMs: 5_000,
+      clockSkewMs: 0,
+      engineCallMs: 20,
+    };
+    cluster = new Cluster(
+      { ...options, busLatencyMs: [1, 5], logDelayMs: [1, 5] },
+      {
+        checks: [],
+        async sendAlert(_, message) {
+          received.push(`${subjectOf(message)}. ${message.alerts[0]?.text}`);
+          return respond();
+        },
+      },
+    );
+    await boot(cluster);
+    await cluster.run(10_000);
+    worker = cluster.hosts.find(({ isManager }) => !isManager) as SimHost;
+    await must('secret.create', {
+      spec: { Name: 'url', Data: btoa('https://ntfy.example.org/ops') },
+    });
+    await must('alert.add', { id: 'ops', secret: 'url' });
+    const TaskTemplate = { ContainerSpec: { Image: 'steady:1' } };
+    await must('service.create', {
+      spec: { Name: 'web', TaskTemplate, Mode: { Replicated: { Replicas: 10 } } },
+    });
+    await cluster.run(2 * minute);
+  });
+  afterEach(() => cluster.end());
+
+  test('a lost node with 30 tasks that fit nowhere else is one message', async () => {
+    const TaskTemplate = {
+      ContainerSpec: { Image: 'steady:1' },
+      Placement: { Constraints: [`node.id==${worker.id}`] },
+    };
+    await must('service.create', {
+      spec: { Name: 'local', TaskTemplate, Mode: { Replicated: { Replicas: 30 } } },
+    });
+    await cluster.run(3 * minute);
+    powerOff(worker);
+    await expectOne(/is down.*As a result, local has 0\/30/);
+    powerOn(worker);
+    await expectOne(/Resolved: \w+ is down/);
+  });
+
+  test('a surviving manager reports that the quorum is lost', async () => {
+    const [first, second] = cluster.managers as [SimHost, SimHost];
+    for (const host of [first, second]) host.kill();
+    await expectOne(/The swarm has no leader/);
+    for (const host of [first, second]) host.start();
+    await expectOne(/Resolved: The swarm has no leader/);
+  });
+
+  test('a leader that is lost between a message and its record repeats only that one', async () => {
+    respond = () => {
+      const { leader } = cluster;
+      respond = () => ({});
+      leader?.kill();
+      cluster.clock.setTimeout(() => leader?.start(), 3_000);
+      return {};
+    };
+    powerOff(worker);
+    await cluster.run(8 * minute);
+    expect(received).toEqual(Array(2).fill(expect.stringContaining(`${worker.id} is down`)));
+  });
+
+  test.each([20, 55])(
+    'a change of the leader %i s into a problem loses no alert',
+    async (seconds) => {
+      powerOff(worker);
+      await cluster.run(seconds * 1_000);
+      const leader = cluster.leader as SimHost;
+      leader.kill();
+      await cluster.run(5_000);
+      leader.start();
+      await expectOne(/is down/);
+    },
+  );
+
+  test('a silence holds alerts back until it expires', async () => {
+    await must('alert.silence', { seconds: 600 });
+    powerOff(worker);
+    await cluster.run(9.5 * minute);
+    expect(received).toEqual([]);
+    await expectOne(/is down/);
+  });
+
+  test('a failing target gets bounded attempts, and its news after a test has passed', async () => {
+    respond = () => ({ error: 'HTTP status 429', retryAfterMs: 2 * minute });
+    powerOff(worker);
+    await cluster.run(2.9 * minute);
+    expect(received).toHaveLength(1);
+    expect(alertingOf(cluster.audit.store)?.targets[0]?.failure?.error).toContain('429');
+    await cluster.run(240 * minute);
+    // its own failure is a second alert
+    expect(received).toHaveLength(1 + attemptsMax);
+    [received, respond] = [[], () => ({})];
+    await must('alert.test', { id: 'ops' });
+    await cluster.run(2 * minute);
+    expect(received.filter((text) => text.includes('is down'))).toHaveLength(1);
+  });
+
+  test('a day of deploys, scaling, drains, upgrades and elections sends nothing', async () => {
+    for (const hour of range(0, 24)) {
+      const end = cluster.clock.now() + 60 * minute;
+      const TaskTemplate = { ContainerSpec: { Image: `steady:${hour + 2}` } };
+      await change({ TaskTemplate, Mode: { Replicated: { Replicas: 5 + (hour % 7) } } });
+      await cluster.run(2 * minute);
+      for (const Availability of ['drain', 'active']) {
+        const { id, spec, meta } = cluster.audit.store.node(worker.id) ?? {};
+        await must('node.update', { id, version: meta?.version, spec: { ...spec, Availability } });
+        await cluster.run(3 * minute);
+      }
+      for (const host of cluster.hosts) {
+        host.stop();
+        await cluster.run(15_000);
+        host.start();
+        await cluster.run(20_000);
+      }
+      await cluster.run(end - cluster.clock.now());
+    }
+    expect(received).toEqual([]);
+  });
+});
