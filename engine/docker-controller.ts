@@ -48,7 +48,6 @@ import {
 } from './docker-facts.ts';
 import type { Images } from './docker-images.ts';
 import { checkTaskVolumes, withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
-import { asBody } from './engine-client.ts';
 import type { LogLimits } from './log-limit.ts';
 
 export interface Shared {
@@ -245,14 +244,10 @@ export class DockerController implements Controller {
           HostConfig.Mounts,
         ),
       };
-    const options = asBody<ContainerCreateOptions>(
-      { ...body, HostConfig },
-      { name: containerName(this.#task) },
-    );
     return this.#traced('create', async () => {
       try {
         const { id } = await this.#exclusive(async () => {
-          const made = await this.#shared.logLimits.create(this.#task, options);
+          const made = await this.#shared.logLimits.create(this.#task, { ...body, HostConfig });
           this.#id = made.id;
           return made;
         }, scope);

@@ -1,6 +1,8 @@
 import type Docker from 'dockerode';
 import type { Task } from '../domain/model/objects.ts';
 import { defaultLogLimit } from '../domain/spec/cluster-labels.ts';
+import { containerName } from '../domain/model/objects.ts';
+import { asBody } from './engine-client.ts';
 
 /** Limits the logs of containers for which neither their service nor the engine configures logging. */
 export class LogLimits {
@@ -17,23 +19,27 @@ export class LogLimits {
     this.#isEngineConfigured = undefined;
   }
 
-  async create(
-    { spec, logLimit = defaultLogLimit }: Task,
-    options: Docker.ContainerCreateOptions,
-  ): Promise<Docker.Container> {
-    if (spec.LogDriver !== undefined || logLimit.megabytes === 0 || this.#isEngineConfigured)
-      return this.#docker.createContainer(options);
+  async create(task: Task, body: { readonly HostConfig: object }): Promise<Docker.Container> {
+    const { megabytes, files } = task.logLimit ?? defaultLogLimit;
+    const create = (more: object = {}): Promise<Docker.Container> => {
+      const HostConfig = { ...body.HostConfig, ...more };
+      return this.#docker.createContainer(
+        asBody<Docker.ContainerCreateOptions>(
+          { ...body, HostConfig },
+          { name: containerName(task) },
+        ),
+      );
+    };
+    if (task.spec.LogDriver !== undefined || megabytes === 0 || this.#isEngineConfigured)
+      return create();
     if (this.#isEngineConfigured === undefined) {
-      const made = await this.#docker.createContainer(options);
+      const made = await create();
       const { Type, Config } = (await made.inspect()).HostConfig.LogConfig ?? {};
       this.#isEngineConfigured = Type !== 'json-file' || Object.keys(Config ?? {}).length > 0;
       if (this.#isEngineConfigured) return made;
       await made.remove({ v: true });
     }
-    const Config = { 'max-size': `${logLimit.megabytes}m`, 'max-file': `${logLimit.files}` };
-    return this.#docker.createContainer({
-      ...options,
-      HostConfig: { ...options.HostConfig, LogConfig: { Type: 'json-file', Config } },
-    });
+    const Config = { 'max-size': `${megabytes}m`, 'max-file': `${files}` };
+    return create({ LogConfig: { Type: 'json-file', Config } });
   }
 }

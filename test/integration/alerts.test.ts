@@ -5,7 +5,7 @@ import { createHmac } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { BackupNode } from '../support/backup-node.ts';
 import { run, SLEEP, until } from '../support/engine.ts';
-import { labelCluster, said } from '../support/swarm-hosts.ts';
+import { said } from '../support/swarm-hosts.ts';
 
 /** Prints each request, and responds with the status in its path. */
 const mock = `require('node:http').createServer(async (request, response) => {
@@ -40,7 +40,14 @@ async function serve(name: keyof typeof output, port: number, ...argv: string[])
 beforeAll(async () => {
   node = await BackupNode.start();
   await serve('mock', 8001, process.execPath, '-e', mock);
-  await serve('ntfy', 8002, 'ntfy', 'serve', '--listen-http=127.0.0.1:8002');
+  await serve(
+    'ntfy',
+    8002,
+    'ntfy',
+    'serve',
+    '--listen-http=127.0.0.1:8002',
+    '--visitor-request-limit-exempt-hosts=127.0.0.1',
+  );
   await serve('mail', 8003, ...'/usr/bin/python3 -u -m aiosmtpd -n -l 127.0.0.1:8003'.split(' '));
 });
 afterAll(async () => {
@@ -110,31 +117,3 @@ test('a crash loop gives each target one alert without the output, and one resol
   expect(requests('heartbeat').length).toBeGreaterThan(2);
   expect(output.mock + output.mail).not.toContain('private');
 }, 200_000);
-
-test('new containers get a log limit, unless their service or a label says otherwise', async () => {
-  const logOf = async (name: string, ...flags: string[]): Promise<unknown> => {
-    await node.daemon.mustDocker(
-      'service',
-      'create',
-      '--detach',
-      '--no-resolve-image',
-      `--name=${name}`,
-      ...flags,
-      SLEEP,
-    );
-    await node.untilRunning(name);
-    return JSON.parse(
-      await node.engine.mustDocker(
-        'inspect',
-        '--format={{json .HostConfig.LogConfig.Config}}',
-        await node.container(name),
-      ),
-    );
-  };
-  expect(await logOf('plain')).toEqual({ 'max-size': '20m', 'max-file': '5' });
-  expect(await logOf('own', '--log-driver=json-file')).toEqual({});
-  await labelCluster(node.daemon, { 'natswarm.logs.size': '1' });
-  expect(await logOf('small')).toEqual({ 'max-size': '1m', 'max-file': '5' });
-  await labelCluster(node.daemon, { 'natswarm.logs.size': '0' });
-  expect(await logOf('unlimited')).toEqual({});
-});

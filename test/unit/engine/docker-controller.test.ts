@@ -7,6 +7,7 @@ import type { Task } from '../../../domain/model/objects.ts';
 import { Queue } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
 import { exited, inspected, reply, running, ScriptedEngine, taskOf } from './builders.ts';
+import { LogLimits } from '../../../engine/log-limit.ts';
 
 /** Events happen when the test says so; images are what the test says. */
 function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
@@ -18,10 +19,7 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   let fetched: string | undefined;
   const shared: Shared = {
     docker: client.docker,
-    logLimits: {
-      create: (_, options) => client.docker.createContainer(options),
-      forget: () => undefined,
-    },
+    logLimits: new LogLimits(client.docker),
     events: {
       open: () => undefined,
       now: () => count,
