@@ -1,10 +1,5 @@
 import type Docker from 'dockerode';
-import type {
-  Container,
-  ContainerCreateOptions,
-  ContainerInfo,
-  ContainerInspectInfo,
-} from 'dockerode';
+import type { Container, ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import {
   type ContainerExit,
   type ContainerRun,
