@@ -1,4 +1,3 @@
-import type { View } from '../store/view.ts';
 import type { TroubleKind } from '../troubles/trouble.ts';
 import type { Stored } from './objects.ts';
 
@@ -52,6 +51,11 @@ export interface DeliveryFailure {
   readonly messageId: string;
   readonly attempts: number;
   readonly retryAt: number;
+}
+
+/** The part of the store's view that is needed here. The store's own type depends on this file. */
+interface View {
+  get(kind: 'alerting', id: string): Alerting | undefined;
 }
 
 export const alertingOf = (view: View): Alerting | undefined => view.get('alerting', alertingId);

@@ -27,6 +27,15 @@ const journal = async (): Promise<string> =>
     'cat /var/lib/docker/volumes/data/_data/log',
   );
 
+/** Requests the site through one host. Resolves with the failures, apart from those between its shutdown and its return. */
+async function visit(name: string, ip: string, isOver: () => boolean): Promise<readonly string[]> {
+  const script = `for i in 1 2 3 4 5; do curl -sf -m 2 http://${ip}:8080/ || echo failed; sleep 0.1; done`;
+  let responses = '';
+  while (!isOver()) responses += (await run(script)).stdout;
+  // the host's own reboot is one unbroken series
+  return (responses.match(/(?:failed\n)+/g) ?? []).slice(1).map((series) => `${name}: ${series}`);
+}
+
 beforeAll(async () => {
   hosts = await startSshHosts(3, true);
   await hosts.loadImage();
@@ -59,7 +68,13 @@ test('a dry run shows the plan, and changes nothing', async () => {
 
 test('all nodes reboot, and a volume that only prefers its node stays there', async () => {
   const [before, home] = [await boots(), await homeOfDb()];
-  expect(await must('natswarm node reboot --all')).toContain('Rebooted 3 nodes');
+  let isOver = false;
+  const reboots = must('natswarm node reboot --all').finally(() => (isOver = true));
+  const failures = await Promise.all(
+    hosts.all.map(({ name, ip }) => visit(name, ip, () => isOver)),
+  );
+  expect(await reboots).toContain('Rebooted 3 nodes');
+  expect(failures).toEqual([[], [], []]);
   expect((await boots()).filter((boot) => before.includes(boot))).toEqual([]);
   const ask = (script: string) => must(`DOCKER_HOST=ssh://root@s1/run/natswarm.sock ${script}`);
   expect(await ask("docker node ls --format '{{.Status}} {{.Availability}}' | uniq")).toBe(

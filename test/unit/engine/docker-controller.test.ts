@@ -19,7 +19,14 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   let fetched: string | undefined;
   const shared: Shared = {
     docker: client.docker,
-    logLimits: new LogLimits(client.docker),
+    logLimits: {
+      create: (task, body) =>
+        new LogLimits(client.docker).create(
+          { ...task, logLimit: { megabytes: 0, files: 1 } },
+          body,
+        ),
+      forget: () => undefined,
+    },
     events: {
       open: () => undefined,
       now: () => count,
