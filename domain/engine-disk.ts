@@ -1,20 +1,4 @@
-import type { DiskSpace } from './disk-room.ts';
-
-/** The file system with the engine's data directory. */
-export interface EngineDisk extends DiskSpace {
-  /** Both are 0 on file systems without a fixed number of them. */
-  readonly inodes: number;
-  readonly freeInodes: number;
-}
-
-/** Bytes, by what uses them. */
-export type DiskUsage = { readonly [Name in keyof typeof consumers]?: number };
-
-/** Recorded for a node while its disk is low. */
-export interface LowDisk extends EngineDisk {
-  readonly since: number;
-  readonly usage: DiskUsage;
-}
+import type { EngineDisk } from './model/disks.ts';
 
 /** Each with its name, and the way to reduce it. */
 export const consumers = {

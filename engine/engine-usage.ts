@@ -1,6 +1,6 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DiskUsage } from '../domain/engine-disk.ts';
+import type { DiskUsage } from '../domain/model/disks.ts';
 import type { EngineClient } from './engine-client.ts';
 import { engineRootDir } from './engine-facts.ts';
 

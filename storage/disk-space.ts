@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises';
-import type { EngineDisk } from '../domain/engine-disk.ts';
+import type { EngineDisk } from '../domain/model/disks.ts';
 
 /** Space of the file system of a path. Rejects if the path does not exist. */
 export async function spaceOf(path: string): Promise<EngineDisk> {

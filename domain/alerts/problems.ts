@@ -1,3 +1,4 @@
+import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import { isRebooting } from '../maintenance/labels.ts';
 import type { View } from '../store/view.ts';
@@ -15,7 +16,11 @@ export interface Problem extends Trouble {
   readonly isPlanned: boolean;
 }
 
-const ofNode: readonly TroubleKind[] = ['manager-unreachable', 'node-down', 'node-resting'];
+const ofNode: readonly string[] = [
+  'manager-unreachable',
+  'node-down',
+  'node-resting',
+] satisfies TroubleKind[];
 const ofTasks: readonly TroubleKind[] = ['service-short', 'tasks-failing', 'update-stopped'];
 const ofLostNode: readonly TroubleKind[] = [
   'service-short',
@@ -64,7 +69,7 @@ export function isAtWork(view: View, subject: string): boolean {
   );
 }
 
-type Cause = Pick<Problem, 'kind' | 'subjects'> & { readonly since: number };
+type Cause = Pick<Alert, 'kind' | 'subjects' | 'since'>;
 
 /** @param since when the problem began */
 export function followsFrom(problem: Problem, since: number, cause: Cause): boolean {

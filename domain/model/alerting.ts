@@ -1,4 +1,3 @@
-import type { TroubleKind } from '../troubles/trouble.ts';
 import type { Stored } from './objects.ts';
 
 export const alertingId = 'alerting';
@@ -18,7 +17,8 @@ export interface AlertState {
 /** One cause, as it was described when it became an alert. */
 export interface Alert {
   readonly id: string;
-  readonly kind: TroubleKind;
+  /** That of its trouble. */
+  readonly kind: string;
   readonly title: string;
   readonly text: string;
   /** The next command to run. */

@@ -22,8 +22,7 @@ import type {
 } from './spec.ts';
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
-import type { LowDisk } from '../engine-disk.ts';
-import type { LogLimit } from '../spec/cluster-labels.ts';
+import type { LogLimit, LowDisk } from './disks.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
 export interface Meta {

@@ -1,5 +1,6 @@
 /** Settings from labels of the cluster, for which Docker's spec has no field. */
 import { limits } from '../limits.ts';
+import type { LogLimit } from '../model/disks.ts';
 import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
@@ -36,12 +37,6 @@ export const nodesMax = (labels: Labels): number | undefined =>
 export const cleanupPercent = (labels: Labels): number | undefined =>
   numberOf(labels, 'natswarm.images.cleanup');
 
-/** For containers whose logging is not configured otherwise. */
-export interface LogLimit {
-  /** Of each file; 0 for no limit. */
-  readonly megabytes: number;
-  readonly files: number;
-}
 export const defaultLogLimit: LogLimit = { megabytes: 20, files: 5 };
 
 /** Undefined for the default. */

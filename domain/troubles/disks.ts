@@ -1,4 +1,5 @@
-import { consumers, type DiskUsage, lackOf } from '../engine-disk.ts';
+import { consumers, lackOf } from '../engine-disk.ts';
+import type { DiskUsage } from '../model/disks.ts';
 import type { View } from '../store/view.ts';
 import { hostOfNode } from '../volumes/copies.ts';
 import type { Trouble } from './trouble.ts';

@@ -6,7 +6,7 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import type { DiskUsage, EngineDisk } from '../../domain/engine-disk.ts';
+import type { DiskUsage, EngineDisk } from '../../domain/model/disks.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';

@@ -1,5 +1,5 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
-import type { DiskUsage, EngineDisk } from '../../../domain/engine-disk.ts';
+import type { DiskUsage, EngineDisk } from '../../../domain/model/disks.ts';
 import type { Observation } from '../../../domain/model/volume-home.ts';
 import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';

@@ -1,4 +1,5 @@
-import { type DiskUsage, lackOf, type LowDisk } from '../../../../domain/engine-disk.ts';
+import { lackOf } from '../../../../domain/engine-disk.ts';
+import type { DiskUsage, LowDisk } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';

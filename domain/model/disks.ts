@@ -1,0 +1,27 @@
+/** The file system with the engine's data directory. */
+export interface EngineDisk {
+  /** Bytes. */
+  readonly free: number;
+  readonly size: number;
+  /** Both are 0 on file systems without a fixed number of them. */
+  readonly inodes: number;
+  readonly freeInodes: number;
+}
+
+/** Bytes, by what uses them. */
+export type DiskUsage = {
+  readonly [Name in 'images' | 'buildCache' | 'logs' | 'volumes' | 'leftovers']?: number;
+};
+
+/** Recorded for a node while its disk is low. */
+export interface LowDisk extends EngineDisk {
+  readonly since: number;
+  readonly usage: DiskUsage;
+}
+
+/** For containers whose logging is not configured otherwise. */
+export interface LogLimit {
+  /** Of each file; 0 for no limit. */
+  readonly megabytes: number;
+  readonly files: number;
+}
