@@ -9,7 +9,10 @@ import type { Handlers } from './handler.ts';
 export const maintenanceHandlers: Handlers = {
   async 'node.dependents'({ swarm }, request) {
     const view = await swarm.read();
-    const { id } = getNode(view, request.id);
+    const { id, status } = getNode(view, request.id);
+    const present = (await swarm.inventories()).get(id);
+    if (present === undefined && status.state === 'ready')
+      throw daemonFault('Unavailable', `node ${request.id} does not list its volumes`);
     return {
       Services: tenantsOf(view, id).map(({ service, tasks, kind }) => ({
         Name: service.spec.Name,
@@ -17,7 +20,7 @@ export const maintenanceHandlers: Handlers = {
         Kind: kind,
       })),
       Volumes: volumesOn(view, id),
-      Unmovable: unmovableData(view, id).map(({ name, reason }) => ({
+      Unmovable: unmovableData(view, id, present ?? new Map()).map(({ name, reason }) => ({
         Name: name,
         Reason: reason,
       })),

@@ -52,7 +52,8 @@ export async function list({ host, format }: AlertOptions): Promise<string> {
   const { Targets, Alerts, SilencedUntil } = found;
   const rows = Targets.map(({ ID, Type, Secret, LastSentAt, Error: error }) => {
     const status = error ? `failing: ${error}` : LastSentAt ? 'ok' : 'not tested';
-    return [ID, Type, Secret, LastSentAt ? ago(LastSentAt) : 'never', status];
+    const last = LastSentAt && (Type === 'heartbeat' && !error ? 'each minute' : ago(LastSentAt));
+    return [ID, Type, Secret, last ?? 'never', status];
   });
   return [
     ...columns([['NAME', 'TYPE', 'SECRET', 'LAST MESSAGE', 'STATUS'], ...rows]),

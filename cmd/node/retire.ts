@@ -38,8 +38,8 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   const nodes = await swarm.nodes();
   const [node] = selectNodes(nodes, [name]) as [Member];
   const dependents = await swarm.call('node.dependents', { id: node.ID });
-  requireDispensable(dependents, options);
   const isDown = node.Status.State === 'down';
+  if (!isDown || node.Spec.Availability === 'drain') requireDispensable(dependents, options);
   if (
     isDown &&
     node.Spec.Availability === 'drain' &&

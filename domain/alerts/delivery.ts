@@ -75,8 +75,8 @@ function delivered(
     : target.test;
   if (error === undefined) {
     const known = [...beside(told, alerts), ...(status === 'firing' ? alerts : [])];
-    // a heartbeat writes nothing to the state
-    const sentAt = status === 'heartbeat' ? target.sentAt : now;
+    // only the first of a series of heartbeats is written to the state
+    const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
     return compact({ ...target, test, told: known, sentAt, failure: undefined });
   }
   if (status === 'heartbeat' && failure?.error === error) return target;

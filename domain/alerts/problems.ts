@@ -2,8 +2,8 @@ import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import { isRebooting } from '../maintenance/labels.ts';
 import type { View } from '../store/view.ts';
-import { isTerminal, isWanted } from '../task-state.ts';
-import type { Trouble, TroubleKind } from '../troubles/trouble.ts';
+import { isFailure, isTerminal, isWanted } from '../task-state.ts';
+import { failureWindowMs, type Trouble, type TroubleKind } from '../troubles/trouble.ts';
 import { activeBackupOf } from '../volumes/backup.ts';
 import { hostOfNode } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
@@ -38,6 +38,9 @@ function subjectsOf({ kind, ids, name }: Trouble): readonly string[] {
 /** It was just deployed or scaled, or waits for the backup or the move of a volume. */
 function isBusy(view: View, id: string, since: number): boolean {
   const service = view.service(id);
+  const tasks = [...view.tasksOfService(id)];
+  // its restart policy has given up
+  if (tasks.length > 0 && !tasks.some(({ desired }) => isWanted(desired))) return false;
   if (service === undefined || since - service.meta.updatedAt < 60_000) return true;
   return mountsOf(service).some(
     ({ Source = '' }) => view.get('home', Source)?.transfer ?? activeBackupOf(view, Source),
@@ -59,7 +62,7 @@ export const problemOf = (view: View, trouble: Trouble): Problem => ({
 });
 
 /** Whether it is a job whose next run has begun. That hides its failure, but does not resolve it. */
-export function isAtWork(view: View, subject: string): boolean {
+function isAtWork(view: View, subject: string): boolean {
   const job = view.service(/^(?:backup|job)-failed\/(.*)/.exec(subject)?.[1] ?? '');
   if (job === undefined || !isJob(job) || jobRunOf(job) === 0) return false;
   const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
@@ -67,6 +70,15 @@ export function isAtWork(view: View, subject: string): boolean {
     run.length === 0 ||
     run.some(({ desired, status }) => isWanted(desired) && !isTerminal(status.state))
   );
+}
+
+/** Whether its absence proves nothing yet: an update also ends a restart loop, until the new tasks have failed as often. */
+export function isUndecided(view: View, { kind, subjects }: Alert, now: number): boolean {
+  const hasFailedLately = (subject: string): boolean =>
+    [...view.tasksOfService(view.service(subject.slice('service/'.length))?.id ?? '')].some(
+      ({ status }) => isFailure(status.state) && now - status.at < failureWindowMs,
+    );
+  return subjects.some(kind === 'tasks-failing' ? hasFailedLately : (one) => isAtWork(view, one));
 }
 
 type Cause = Pick<Alert, 'kind' | 'subjects' | 'since'>;

@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { listed, type Trouble } from '../troubles/trouble.ts';
 import {
   followsFrom,
-  isAtWork,
+  isUndecided,
   nextCommand,
   type Problem,
   problemOf,
@@ -66,7 +66,7 @@ export class AlertTracker {
     now: number,
   ): readonly Alert[] {
     const gone = alerts.filter(
-      ({ subjects }) => !subjects.some((one) => present.has(one) || isAtWork(view, one)),
+      (alert) => !alert.subjects.some((one) => present.has(one)) && !isUndecided(view, alert, now),
     );
     this.#goneAt = new Map(gone.map(({ id }) => [id, this.#goneAt.get(id) ?? now]));
     return alerts.filter(({ id }) => now - (this.#goneAt.get(id) ?? now) < waitMs.gone);

@@ -1,13 +1,14 @@
 import { isGlobal, isJob } from '../model/mode.ts';
-import type { Service, Task } from '../model/objects.ts';
+import type { Node, Service, Task } from '../model/objects.ts';
 import { reasonFor } from '../recovery/uncovered.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
-import { homesOf, isHome } from '../volumes/copies.ts';
+import { homesOf, isHome, volumeOfCopy } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { holdsData } from '../volumes/notices.ts';
 
@@ -44,15 +45,24 @@ export const volumesOn = (view: View, nodeId: string): readonly string[] =>
     .filter((home) => homesOf(home).some((copy) => copy.nodeId === nodeId && copy.state === 'live'))
     .map(({ id }) => id);
 
-/** The data on a node that no move takes along, by its path or volume name. */
+/**
+ * The data on a node that no move takes along, by its path or volume name.
+ * @param present the node's named volumes, and whether each is on shared storage
+ */
 export function unmovableData(
   view: View,
   nodeId: string,
+  present: ReadonlyMap<string, boolean>,
 ): readonly { readonly name: string; readonly reason: string }[] {
-  const services = new Set(
-    [...view.tasksOfNode(nodeId)].flatMap(({ serviceId }) => view.service(serviceId) ?? []),
-  );
-  const mounts = [...services].flatMap((service) =>
+  const node = view.node(nodeId) as Node;
+  // one without tasks may have run wherever its constraints allow
+  const services = [...view.list('service')].filter(({ id, spec }) => {
+    const tasks = [...view.tasksOfService(id)];
+    return tasks.length > 0
+      ? tasks.some((task) => task.nodeId === nodeId)
+      : nodeMatches(parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []), node);
+  });
+  const mounts = services.flatMap((service) =>
     mountsOf(service).flatMap((mount) => {
       const reason = reasonFor(view, service, mount);
       const isElsewhere = mount.Type === 'cluster' || reason?.startsWith('on network storage');
@@ -67,5 +77,14 @@ export function unmovableData(
       .filter((copy) => !isHome(copy) || isOrphanedVolume(view, home))
       .map(() => ({ name: home.id, reason: 'a leftover copy, whose data no other node has' })),
   );
-  return [...mounts, ...copies];
+  const known = new Set([
+    ...mounts.map(({ name }) => name),
+    ...[...view.list('home')].flatMap((home) =>
+      home.copies.flatMap((copy) => (copy.nodeId === nodeId ? volumeOfCopy(home, copy) : [])),
+    ),
+  ]);
+  const others = [...present].flatMap(([name, isShared]) =>
+    isShared || known.has(name) ? [] : { name, reason: 'a volume that the swarm does not track' },
+  );
+  return [...mounts, ...copies, ...others];
 }

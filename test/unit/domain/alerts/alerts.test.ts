@@ -14,6 +14,7 @@ import type { Alert } from '../../../../domain/model/alerting.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { forced } from '../../../../domain/volumes/backup-job.ts';
 import { RecoveryWorld, volume } from '../recovery/world.ts';
 
 /** The open alerts after each period, in minutes. */
@@ -133,6 +134,23 @@ describe('alerts', () => {
     expect(after(1)).toEqual([]);
   });
 
+  test('an update resolves a restart loop only when no task has failed for a while', () => {
+    const world = new RecoveryWorld();
+    const id = world.serve('web', []);
+    for (let i = 0; i < 3; i++) world.task(world.service(id), 'failed', { desired: 'shutdown' });
+    const after = watch(world);
+    expect(after(2)).toMatchObject([{ kind: 'tasks-failing' }]);
+    world.update(id, forced(world.service(id).spec));
+    world.task(world.service(id), 'running', { nodeId: 'n1' });
+    expect([after(5).length, after(5).length]).toEqual([1, 0]);
+  });
+
+  test('a new service that has exited for good gets no time to start', () => {
+    const world = new RecoveryWorld();
+    world.task(world.service(world.serve('web', [])), 'failed', { desired: 'shutdown' });
+    expect(watch(world)(2)).toMatchObject([{ kind: 'service-short' }]);
+  });
+
   test('a deploy may take a quarter of an hour to start', () => {
     const world = new RecoveryWorld();
     world.task(world.service(world.serve('web', [])), 'preparing');
@@ -204,7 +222,15 @@ test('the dependents of a node', () => {
     'confined',
   ]);
   expect(volumesOn(world.store, 'n1')).toEqual(['data']);
-  expect(unmovableData(world.store, 'n1')).toEqual([
-    { name: '/srv/files', reason: 'writable bind mount (web)' },
+  world.serve('idle', [{ Type: 'bind', Source: '/srv/idle', Target: '/idle' }]);
+  const present = new Map([
+    ['data', false],
+    ['plain', false],
+    ['nfs', true],
+  ]);
+  expect(unmovableData(world.store, 'n1', present).map(({ name }) => name)).toEqual([
+    '/srv/files',
+    '/srv/idle',
+    'plain',
   ]);
 });
