@@ -47,12 +47,13 @@ function isBusy(view: View, id: string, since: number): boolean {
   );
 }
 
-function isPlanned(view: View, { kind, ids, since = 0 }: Trouble): boolean {
+function isPlanned(view: View, { kind, ids, missing, since = 0 }: Trouble): boolean {
   if (ofNode.includes(kind)) return ids.every((id) => isRebooting(view.node(id)));
   if (ofLostNode.includes(kind) || kind === 'no-leader')
     if ([...view.list('node')].some(isRebooting)) return true;
   if (kind === 'service-short') return ids.every((id) => isBusy(view, id, since));
-  return kind === 'backup-failed' && ids.some((id) => isAtWork(view, `${kind}/${id}`));
+  // it waits for its turn
+  return kind === 'backup-failed' && ids.length > 0 && missing === 0;
 }
 
 export const problemOf = (view: View, trouble: Trouble): Problem => ({
@@ -72,14 +73,21 @@ function isAtWork(view: View, subject: string): boolean {
   );
 }
 
-/** Whether its absence proves nothing yet: an update also ends a restart loop, until the new tasks have failed as often. */
-export function isUndecided(view: View, { kind, subjects }: Alert, now: number): boolean {
-  const hasFailedLately = (subject: string): boolean =>
-    [...view.tasksOfService(view.service(subject.slice('service/'.length))?.id ?? '')].some(
-      ({ status }) => isFailure(status.state) && now - status.at < failureWindowMs,
-    );
-  return subjects.some(kind === 'tasks-failing' ? hasFailedLately : (one) => isAtWork(view, one));
+/** Whether the service's tasks have yet to show that they keep running. */
+function isOnProbation(view: View, subject: string, now: number): boolean {
+  const service = view.service(subject.slice('service/'.length));
+  return [...view.tasksOfService(service?.id ?? '')].some(({ desired, status, specVersion }) =>
+    isFailure(status.state)
+      ? specVersion === service?.specVersion && now - status.at < failureWindowMs
+      : isWanted(desired) && (status.state !== 'running' || now - status.at < 60_000),
+  );
 }
+
+/** Whether its absence proves nothing yet: an update also ends a restart loop, until the new tasks have failed as often. */
+export const isUndecided = (view: View, { kind, subjects }: Alert, now: number): boolean =>
+  subjects.some((one) =>
+    kind === 'tasks-failing' ? isOnProbation(view, one, now) : isAtWork(view, one),
+  );
 
 type Cause = Pick<Alert, 'kind' | 'subjects' | 'since'>;
 

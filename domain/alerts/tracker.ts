@@ -45,7 +45,7 @@ export class AlertTracker {
     const fresh = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)
-      .map((one) => ({ ...one, since: one.since ?? this.#firstSeen(one) }));
+      .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#firstSeen(one)) }));
     const effectsOf = (cause: Parameters<typeof followsFrom>[2]): readonly Problem[] =>
       fresh.filter((one) => followsFrom(one, one.since, cause));
     const explained = new Set([...open, ...fresh].flatMap(effectsOf));

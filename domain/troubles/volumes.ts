@@ -1,10 +1,13 @@
+import { jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { isDown } from '../network/table.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import type { View } from '../store/view.ts';
+import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
 import { copiesIn, homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { homeProblem } from '../volumes/outage.ts';
+import { failureText } from './failure.ts';
 import { jobTroubles } from './jobs.ts';
 import { patienceMs, type Trouble } from './trouble.ts';
 
@@ -54,7 +57,27 @@ export function backupTroubles(view: View, job: Service, now: number): readonly 
     since: meta.createdAt,
     why: `It cannot start: ${status.err ?? 'its volume is in use'}.`,
   }));
-  return [...overdue, ...jobTroubles(view, job, now)]
+  return [...overdue, ...jobTroubles(view, job, now), ...lastAttempt(view, job)]
     .slice(0, 1)
     .map((trouble) => ({ ...trouble, kind: 'backup-failed' }));
+}
+
+/** Reports a backup whose retry has failed too, without waiting for its last attempt. */
+function lastAttempt(view: View, job: Service): readonly Trouble[] {
+  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  const [first, second] = run
+    .filter(({ status }) => isFailure(status.state))
+    .sort((a, b) => a.status.at - b.status.at);
+  if (!first || !second || run.some(({ status }) => status.state === 'complete')) return [];
+  return [
+    {
+      kind: 'backup-failed',
+      name: job.spec.Name,
+      what: 'has failed twice',
+      since: first.status.at,
+      why: `${failureText(second)}. One more attempt follows.`,
+      ids: [job.id],
+      missing: 1,
+    },
+  ];
 }

@@ -134,15 +134,33 @@ describe('alerts', () => {
     expect(after(1)).toEqual([]);
   });
 
-  test('an update resolves a restart loop only when no task has failed for a while', () => {
+  test('a backup is reported when its retry has failed too', () => {
+    const world = new RecoveryWorld();
+    world.serve('db', [volume('data')], 'n1', { Mode: { Replicated: { Replicas: 0 } } });
+    world.enable();
+    const job = world.named('data-backup');
+    const after = watch(world);
+    world.task(job, 'failed', { desired: 'shutdown' });
+    world.task(job, 'ready');
+    expect(after(1)).toEqual([]);
+    world.task(job, 'failed', { desired: 'shutdown' });
+    expect(after(0.6)).toMatchObject([{ title: 'data-backup has failed twice' }]);
+  });
+
+  test.each([
+    ['running', 0],
+    ['failed', 1],
+  ] as const)('a restart loop whose update is %s leaves %i alerts', (state, count) => {
     const world = new RecoveryWorld();
     const id = world.serve('web', []);
     for (let i = 0; i < 3; i++) world.task(world.service(id), 'failed', { desired: 'shutdown' });
     const after = watch(world);
     expect(after(2)).toMatchObject([{ kind: 'tasks-failing' }]);
     world.update(id, forced(world.service(id).spec));
-    world.task(world.service(id), 'running', { nodeId: 'n1' });
-    expect([after(5).length, after(5).length]).toEqual([1, 0]);
+    world.task(world.service(id), state, { nodeId: 'n1' });
+    const loops = (minutes: number) =>
+      after(minutes).filter(({ kind }) => kind === 'tasks-failing');
+    expect([loops(0.8).length, loops(1).length]).toEqual([1, count]);
   });
 
   test('a new service that has exited for good gets no time to start', () => {
