@@ -55,6 +55,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   'Manage the cluster': [
     'node add root@server1 --init',
     'node upgrade',
+    'node df',
     'node reboot --all',
     'node retire server3',
     'rebalance --dry-run',

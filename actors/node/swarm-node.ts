@@ -31,7 +31,7 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
-import { inventoriesOf, snapshotsOn } from '../manager/remote/storage.ts';
+import { disksOf, inventoriesOf, snapshotsOn } from '../manager/remote/storage.ts';
 import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
@@ -339,6 +339,7 @@ export class SwarmNode {
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
   readonly inventories = async () => inventoriesOf(this.#reach.bus, await this.read());
+  readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 
   watch(listener: (changes: readonly Applied[]) => void): () => void {

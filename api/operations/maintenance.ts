@@ -1,3 +1,4 @@
+import { lackOf } from '../../domain/engine-disk.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
@@ -7,6 +8,20 @@ import { getNode } from '../resolve.ts';
 import type { Handlers } from './handler.ts';
 
 export const maintenanceHandlers: Handlers = {
+  async 'node.disks'({ swarm }) {
+    const disks = await swarm.disks();
+    return [...(await swarm.read()).list('node')].map(({ id, description, lowDisk }) => {
+      const disk = disks.get(id);
+      const Disk = disk && {
+        Size: disk.size,
+        Free: disk.free,
+        Inodes: disk.inodes,
+        FreeInodes: disk.freeInodes,
+        Low: lackOf(disk, lowDisk !== undefined) !== undefined,
+      };
+      return { NodeID: id, Hostname: description?.hostname ?? '', ...(Disk && { Disk }) };
+    });
+  },
   async 'node.dependents'({ swarm }, request) {
     const view = await swarm.read();
     const { id, status } = getNode(view, request.id);

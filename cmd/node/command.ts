@@ -1,9 +1,11 @@
 import { type Command, Option } from 'commander';
-import { hostFlag } from '../../client/host.ts';
+import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
+import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
 import type { AddOptions } from './add.ts';
+import type { DfOptions } from './df.ts';
 import type { RebootOptions } from './reboot.ts';
 import type { RetireOptions } from './retire.ts';
 import type { UpgradeOptions } from './upgrade.ts';
@@ -28,6 +30,11 @@ const withMaintenanceOptions = (command: Command): Command =>
     .option(...hostFlag);
 
 function addMaintenanceCommands(node: Command): void {
+  daemonCommand(node, 'df', "show the free space and inodes of each engine's data directory")
+    .addOption(formatOption())
+    .action((options: DfOptions) =>
+      reporting(async () => (await import('./df.ts')).listDisks(options)),
+    );
   withMaintenanceOptions(node.command('reboot'))
     .argument('[NODE...]', 'node ID or hostname')
     .description('reboot nodes one at a time, after moving or stopping their tasks')

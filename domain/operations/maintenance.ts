@@ -8,8 +8,32 @@ const common = {
   request: { id },
 } as const;
 
-/** What `natswarm node reboot` and `retire` need from the swarm (docs/maintenance.md). */
+/** What `natswarm node df`, `reboot` and `retire` need from the swarm (docs/maintenance.md). */
 export const maintenanceOperations = {
+  'node.disks': {
+    summary: 'the free space and inodes of each engine’s data directory',
+    permission: 'read',
+    effect: 'read',
+    feature: [copiesLevel, 'reports of disks'],
+    http: { route: 'GET /natswarm/disks' },
+    request: {},
+    response: v.array(
+      v.object({
+        NodeID: v.string(),
+        Hostname: v.string(),
+        /** Absent if the node is down, too old, or does not respond. */
+        Disk: v.exactOptional(
+          v.object({
+            Size: v.number(),
+            Free: v.number(),
+            Inodes: v.number(),
+            FreeInodes: v.number(),
+            Low: v.boolean(),
+          }),
+        ),
+      }),
+    ),
+  },
   'node.dependents': {
     ...common,
     summary: 'the services that run on a node, its volumes, and the data that no move takes along',

@@ -64,6 +64,9 @@ test('a low disk is reported with its largest consumers, until it has room again
   );
   await until(async () => (await doctor()).includes('Largest'), 60_000, 'the report');
   expect(await doctor()).toMatch(/Largest: volumes, \d+ MiB.*container logs, \d+ MiB/s);
+  expect(said(await node.daemon.natswarm({}, 'node', 'df'))).toMatch(
+    /^one +400 MiB +1\d(\.\d)? MiB +\d+% +low$/m,
+  );
   await onNode('rm', filler);
   await until(async () => !(await doctor()).includes('Largest'), 60_000, 'the end of the report');
 }, 200_000);

@@ -10,9 +10,10 @@ import { subjects } from '../../../bus/subjects.ts';
 import { refusalBody } from '../../../bus/wire-fault.ts';
 import { readAs } from '../../../bus/wire.ts';
 import { daemonFault } from '../../../domain/errors.ts';
-import { homesLevel, levelOf } from '../../../domain/format/levels.ts';
+import { copiesLevel, homesLevel, levelOf } from '../../../domain/format/levels.ts';
 import { limits } from '../../../domain/limits.ts';
 import { groupBy } from '../../../domain/maps.ts';
+import type { EngineDisk } from '../../../domain/model/disks.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.ts';
 import { isDown } from '../../../domain/network/table.ts';
@@ -61,6 +62,23 @@ export async function inventoriesOf(bus: StorageBus, view: View): Promise<Invent
       ),
     ),
   );
+}
+
+/** The engines' disks, of the nodes that report them. Never rejects. */
+export async function disksOf(
+  bus: StorageBus,
+  view: View,
+): Promise<ReadonlyMap<string, EngineDisk>> {
+  const disks = new Map<string, EngineDisk>();
+  const turns = new Queue(limits.imageNodesAskedMax);
+  await Promise.allSettled(
+    [...view.list('node')]
+      .filter(({ id, description }) => isNodeUp(view, id) && levelOf(description) >= copiesLevel)
+      .map(({ id }) =>
+        turns.run(async () => disks.set(id, await askStorage(bus, id, { ask: 'space' }))),
+      ),
+  );
+  return disks;
 }
 
 /** Asks the nodes about these copies. Never rejects. */

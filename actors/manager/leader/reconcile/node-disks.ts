@@ -1,12 +1,10 @@
 import { lackOf } from '../../../../domain/engine-disk.ts';
-import type { DiskUsage, LowDisk } from '../../../../domain/model/disks.ts';
+import type { DiskUsage, EngineDisk } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
-import type { Node } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { isHome, isNodeUp } from '../../../../domain/volumes/copies.ts';
-import { askStorage, type StorageBus } from '../../remote/storage.ts';
-import { inTurn } from '../../remote/trees.ts';
+import { isHome } from '../../../../domain/volumes/copies.ts';
+import { askStorage, disksOf, type StorageBus } from '../../remote/storage.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** ms. The engine reads all files to find what uses a disk, so that is repeated rarely. */
@@ -28,30 +26,24 @@ export function nodeDisksOf(
   const { bus, view, now } = ports;
   const name = 'node-disks';
   let measuredAt = 0;
-  /** A node that does not respond stays as it is. */
-  const look = async ({ id, lowDisk }: Node, isUsageDue: boolean): Promise<LowDisk | undefined> => {
-    const disk = await askStorage(bus, id, { ask: 'space' }).catch(() => undefined);
-    if (disk === undefined) return lowDisk;
-    if (lackOf(disk, lowDisk !== undefined) === undefined) return undefined;
-    if (lowDisk && !isUsageDue) return lowDisk;
+  const look = async (id: string, disk: EngineDisk, isUsageDue: boolean) => {
+    const known = view.node(id)?.lowDisk;
+    if (lackOf(disk, known !== undefined) === undefined)
+      return known ? [{ id, lowDisk: undefined }] : [];
+    if (known && !isUsageDue) return [];
     const usage = await askStorage(bus, id, { ask: 'usage' }, usageLimitMs).catch(() => ({}));
-    return { ...disk, since: lowDisk?.since ?? now(), usage: withLeftovers(view, id, usage) };
+    const since = known?.since ?? now();
+    return [{ id, lowDisk: { ...disk, since, usage: withLeftovers(view, id, usage) } }];
   };
   return {
     name,
     observe: () => false,
     async plan() {
-      const isAble = ({ id, description }: Node): boolean =>
-        isNodeUp(view, id) &&
-        Math.min(levelOf(description), levelOf(view.cluster())) >= copiesLevel;
-      const nodes = new Map([...view.list('node')].filter(isAble).map((node) => [node.id, node]));
       const isUsageDue = now() >= measuredAt + everyMs.usage;
       if (isUsageDue) measuredAt = now();
-      const found = await inTurn([...nodes.keys()], async (id) => ({
-        id,
-        lowDisk: await look(nodes.get(id) as Node, isUsageDue),
-      }));
-      const changed = found.filter(({ id, lowDisk }) => lowDisk !== nodes.get(id)?.lowDisk);
+      // a node that does not respond stays as it is
+      const disks = levelOf(view.cluster()) >= copiesLevel ? [...(await disksOf(bus, view))] : [];
+      const changed = (await Promise.all(disks.map((one) => look(...one, isUsageDue)))).flat();
       if (changed.length > 0)
         await commitPlan(ports, { part: name }, (state) => ({
           changes: changed.flatMap(({ id, lowDisk }) =>
@@ -59,7 +51,8 @@ export function nodeDisksOf(
           ),
         }));
       // large swarms are asked less often
-      return { gone: false, idle: true, wakeAt: now() + Math.max(everyMs.space, nodes.size * 200) };
+      const wakeAt = now() + Math.max(everyMs.space, view.count('node') * 200);
+      return { gone: false, idle: true, wakeAt };
     },
   };
 }
