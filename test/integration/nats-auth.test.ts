@@ -197,6 +197,7 @@ describe('what a worker may do', () => {
     'natswarm.v1.node.worker1.assign',
     'natswarm.v1.node.worker2.assign',
     'natswarm.v1.leader',
+    'natswarm.v1.manager.manager1.present',
     'natswarm.v1.command.service.create',
     '_INBOX_worker2.x',
     'log.append',

@@ -133,6 +133,42 @@ test('readers see the status of recovery, and only administrators get its key', 
   expect(await bus('recovery.status', {})).toMatchObject({ Enabled: false });
 });
 
+test('readers see alerts and disks; only administrators change targets and empty nodes', async () => {
+  await bus('secret.create', { spec: { Name: 'url', Data: btoa('http://127.0.0.1:1/hunter2') } });
+  await bus('alert.add', { id: 'ops', secret: 'url', type: 'slack' });
+  await http('alert.test', { id: 'ops' });
+  await http('alert.silence', { seconds: 60 });
+  const reader = await programs.letIn('watcher', 'read');
+  const error = async () => (await reader.call('alert.list', {})).Targets[0]?.Test?.Error;
+  await until(async () => (await error()) !== undefined, 10_000, 'the result of the test');
+  expect(JSON.stringify(await http('alert.list', {}))).not.toContain('hunter2');
+  const [{ NodeID: id = '', Disk } = {}] = await reader.call('node.disks', {});
+  expect([Disk?.Size, Disk?.Size]).toEqual([
+    expect.any(Number),
+    (await http('node.disks', {}))[0]?.Disk?.Size,
+  ]);
+  expect(await bus('node.dependents', { id })).toMatchObject({ Volumes: ['data'] });
+  await expect(http('node.evacuate', { id })).rejects.toThrow('pause it first');
+  for (const [name, request] of [
+    ['alert.add', { id: 'a', secret: 'url' }],
+    ['alert.remove', { id: 'ops' }],
+    ['alert.test', { id: 'ops' }],
+    ['alert.silence', { seconds: 1 }],
+    ['node.dependents', { id }],
+    ['node.evacuate', { id }],
+  ] as const)
+    await expect(reader.request(name, request)).rejects.toMatchObject({ code: 'PermissionDenied' });
+  for (const [name, request] of [
+    ['alert.add', { id: 'a\r\nBcc: x', secret: 'url', type: 'slack' }],
+    ['alert.add', { id: 'a', secret: 'key' }],
+    ['alert.add', { id: 'a', secret: 'url', type: '__proto__' }],
+    ['alert.silence', { seconds: 1e9 }],
+    ['alert.silence', { seconds: -1 }],
+  ] as const)
+    await expect(admin.request(name, request)).rejects.toMatchObject({ code: 'InvalidArgument' });
+  await bus('alert.remove', { id: 'ops' });
+});
+
 test('a client that is limited to a stack claims no path of another’s domain', async () => {
   // the proxy has no node, and its CA no listener
   const settings = { directory: 'https://127.0.0.1:1/', constraints: ['node.id==none'] };

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { StorageHandler } from '../../../../actors/agent/storage-handler.ts';
 import {
+  askStorage,
   inventoriesOf,
   observeCopies,
   snapshotsOn,
@@ -87,6 +88,17 @@ test.each([
   const home = { id: 'data', copies: [copy] };
   const reportsOn = await observeCopies({ request: async () => body }, store, [[home, copy]]);
   expect(reportsOn(home)(copy)).toBeUndefined();
+});
+
+test.each([
+  ['space', { free: -1, size: 1, inodes: 0, freeInodes: 0 }],
+  ['space', { free: 1, size: '<b>', inodes: 0, freeInodes: 0 }],
+  ['usage', { images: Number.NaN, buildCache: 0, logs: 0, volumes: 0 }],
+  ['usage', { images: 0, buildCache: 0, logs: '@everyone', volumes: 0 }],
+] as const)('the report of %s %j is refused', async (ask, body) => {
+  await expect(askStorage({ request: async () => body }, 'n1', { ask })).rejects.toThrow(
+    'malformed',
+  );
 });
 
 const snapshot = { id: 'a', at: 0, method: 'stop', history: 'h' };
