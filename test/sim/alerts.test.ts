@@ -3,9 +3,13 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { attemptsMax, type Delivery } from '../../domain/alerts/delivery.ts';
 import { subjectOf } from '../../domain/alerts/formats.ts';
+import { AlertTracker } from '../../domain/alerts/tracker.ts';
 import { alertingOf } from '../../domain/model/alerting.ts';
+import { jobRunOf } from '../../domain/model/mode.ts';
 import type { Service } from '../../domain/model/objects.ts';
+import { troubles } from '../../domain/troubles/troubles.ts';
 import { range } from '../support/tier.ts';
+import { Scenario } from './combination/scenario.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
@@ -49,40 +53,73 @@ async function expectOne(text: RegExp): Promise<void> {
   expect(received.splice(0)).toHaveLength(1);
 }
 
-describe.each([1])('seed %i', (seed) => {
-  beforeEach(async () => {
-    [received, respond] = [[], () => ({})];
-    const options = {
-      ...drawOptions(seed),
-      nodes: 5,
-      managers: 3,
-      heartbeatPeriodMs: 5_000,
-      clockSkewMs: 0,
-      engineCallMs: 20,
-    };
-    cluster = new Cluster(
-      { ...options, busLatencyMs: [1, 5], logDelayMs: [1, 5] },
-      {
-        checks: [],
-        async sendAlert(_, message) {
-          received.push(`${subjectOf(message)}. ${message.alerts[0]?.text}`);
-          return respond();
-        },
+async function start(managers: number): Promise<void> {
+  [received, respond] = [[], () => ({})];
+  const options = {
+    ...drawOptions(1),
+    nodes: managers + 2,
+    managers,
+    heartbeatPeriodMs: 5_000,
+    clockSkewMs: 0,
+    engineCallMs: 20,
+  };
+  cluster = new Cluster(
+    { ...options, busLatencyMs: [1, 5], logDelayMs: [1, 5] },
+    {
+      checks: [],
+      async sendAlert(_, message) {
+        received.push(`${subjectOf(message)}. ${message.alerts[0]?.text}`);
+        return respond();
       },
-    );
-    await boot(cluster);
-    await cluster.run(10_000);
-    worker = cluster.hosts.find(({ isManager }) => !isManager) as SimHost;
-    await must('secret.create', {
-      spec: { Name: 'url', Data: btoa('https://ntfy.example.org/ops') },
-    });
-    await must('alert.add', { id: 'ops', secret: 'url' });
-    const TaskTemplate = { ContainerSpec: { Image: 'steady:1' } };
-    await must('service.create', {
-      spec: { Name: 'web', TaskTemplate, Mode: { Replicated: { Replicas: 10 } } },
-    });
-    await cluster.run(2 * minute);
+    },
+  );
+  await boot(cluster);
+  await cluster.run(10_000);
+  worker = cluster.hosts.find(({ isManager }) => !isManager) as SimHost;
+  await must('secret.create', {
+    spec: { Name: 'url', Data: btoa('https://ntfy.example.org/ops') },
   });
+  await must('alert.add', { id: 'ops', secret: 'url' });
+  const TaskTemplate = { ContainerSpec: { Image: 'steady:1' } };
+  await must('service.create', {
+    spec: { Name: 'web', TaskTemplate, Mode: { Replicated: { Replicas: 10 } } },
+  });
+  await cluster.run(2 * minute);
+}
+
+test.each([3, 5])('one of the survivors of %i managers reports the lost quorum', async (count) => {
+  await start(count);
+  const lost = cluster.managers.slice(0, (count + 1) / 2);
+  for (const host of lost) host.kill();
+  await expectOne(/The swarm has no leader/);
+  for (const host of lost) host.start();
+  await expectOne(/Resolved: The swarm has no leader/);
+  cluster.end();
+});
+
+test('a day of hourly backups that stop their service sends nothing', async () => {
+  const plain = { canaries: 0, hasCheck: false, hasWindow: false, autoscales: false };
+  const scenario = new Scenario(1, {
+    ...plain,
+    isGlobal: false,
+    isRouted: false,
+    policy: 'pinned',
+  });
+  const { world } = scenario;
+  await scenario.run(2 * minute);
+  const tracker = new AlertTracker();
+  for (let hour = 0; hour < 24; hour++) {
+    world.send('home.backup', { id: 'data-1', secret: 'restic', method: 'stop' });
+    for (const end = world.now + 60 * minute; world.now < end; await scenario.run(4_999)) {
+      const found = troubles({ view: world.store }, world.now);
+      expect(tracker.next(world.store, found, [], world.now, false)).toEqual([]);
+    }
+  }
+  expect(jobRunOf(world.store.serviceByName('data-1-backup') as Service)).toBe(24);
+});
+
+describe('three managers', () => {
+  beforeEach(() => start(3));
   afterEach(() => cluster.end());
 
   test('a lost node with 30 tasks that fit nowhere else is one message', async () => {
@@ -98,14 +135,6 @@ describe.each([1])('seed %i', (seed) => {
     await expectOne(/is down.*As a result, local has 0\/30/);
     powerOn(worker);
     await expectOne(/Resolved: \w+ is down/);
-  });
-
-  test('a surviving manager reports that the quorum is lost', async () => {
-    const [first, second] = cluster.managers as [SimHost, SimHost];
-    for (const host of [first, second]) host.kill();
-    await expectOne(/The swarm has no leader/);
-    for (const host of [first, second]) host.start();
-    await expectOne(/Resolved: The swarm has no leader/);
   });
 
   test('a leader that is lost between a message and its record repeats only that one', async () => {
