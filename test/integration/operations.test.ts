@@ -142,11 +142,9 @@ test('readers see alerts and disks; only administrators change targets and empty
   const error = async () => (await reader.call('alert.list', {})).Targets[0]?.Test?.Error;
   await until(async () => (await error()) !== undefined, 10_000, 'the result of the test');
   expect(JSON.stringify(await http('alert.list', {}))).not.toContain('hunter2');
-  const [{ NodeID: id = '', Disk } = {}] = await reader.call('node.disks', {});
-  expect([Disk?.Size, Disk?.Size]).toEqual([
-    expect.any(Number),
-    (await http('node.disks', {}))[0]?.Disk?.Size,
-  ]);
+  const disks = [await reader.call('node.disks', {}), await http('node.disks', {})];
+  expect(disks.flat().map(({ Disk }) => Number(Disk?.Free) > 0)).toEqual([true, true]);
+  const id = String(disks[0]?.[0]?.NodeID);
   expect(await bus('node.dependents', { id })).toMatchObject({ Volumes: ['data'] });
   await expect(http('node.evacuate', { id })).rejects.toThrow('pause it first');
   for (const [name, request] of [
