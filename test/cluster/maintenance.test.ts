@@ -1,7 +1,16 @@
 // Three managers are rebooted, and one is retired, from a laptop. The tests build on each other.
 
+import { join } from 'node:path';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
-import { BASH, type CommandResult, SLEEP } from '../support/engine.ts';
+import { buildDatabase, postgres, postgresBin } from '../support/databases.ts';
+import {
+  BASH,
+  type CommandResult,
+  loadImages,
+  SLEEP,
+  startEngine,
+  until,
+} from '../support/engine.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
 import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
@@ -15,6 +24,11 @@ const run = (script: string): Promise<CommandResult> =>
 const create = (flags: string, script: string): Promise<string> =>
   must(
     `docker service create --quiet --no-resolve-image --update-monitor=1s ${flags} ${SLEEP} sh -c '${script}'`,
+  );
+/** Kills the command when it has printed the pattern. */
+const killAt = (command: string, pattern: string): Promise<string> =>
+  must(
+    `${command} >log 2>&1 & until grep -qi '${pattern}' log; do kill -0 $! || { cat log; exit 1; }; sleep 0.05; done; kill -9 $!`,
   );
 const boots = (): Promise<string[]> =>
   Promise.all(hosts.all.map((host) => host.must('cut', '-d', ' ', '-f22', '/proc/1/stat')));
@@ -39,6 +53,15 @@ async function visit(name: string, ip: string, isOver: () => boolean): Promise<r
 beforeAll(async () => {
   hosts = await startSshHosts(3, true);
   await hosts.loadImage();
+  const [builder, archive] = [await startEngine({ name: 'builder' }), join(hosts.dir, 'pg.tar')];
+  try {
+    await loadImages(builder);
+    await buildDatabase(builder, postgres(), 'database:1');
+    await builder.mustDocker('save', '--output', archive, 'database:1');
+  } finally {
+    await builder.stop();
+  }
+  await hosts.loadImage(archive);
   await must(
     'natswarm node add --init --manager root@s1 root@s2 root@s3 && docker swarm update --autolock=true',
   );
@@ -55,7 +78,7 @@ beforeAll(async () => {
     '--name=db --mount=src=data,dst=/data',
     'trap "echo stop >>/data/log; exit" TERM; echo start >>/data/log; sleep 9999 & wait',
   );
-});
+}, 400_000);
 afterAll(() => hosts?.down());
 
 test('a dry run shows the plan, and changes nothing', async () => {
@@ -84,7 +107,22 @@ test('all nodes reboot, and a volume that only prefers its node stays there', as
   expect([await homeOfDb(), await journal()]).toEqual([home, 'start\nstop\nstart']);
 }, 600_000);
 
-test('retire refuses to abandon a bind mount, and then moves the volume and a local image', async () => {
+test('a reboot that is killed continues without a second boot', async () => {
+  const [, , before] = await boots();
+  await killAt('natswarm node reboot s3', 'rebooting');
+  const isBack = async (): Promise<boolean> =>
+    (await boots().then(
+      (all) => all[2] !== before,
+      () => false,
+    )) && (await must("docker node inspect s3 --format '{{.Status.State}}'")) === 'ready';
+  await until(isBack, 60_000, 'the boot');
+  const booted = await boots();
+  expect(await must('natswarm node reboot s3')).toContain('Rebooted 1 node');
+  expect(await boots()).toEqual(booted);
+  expect(await must("docker node inspect s3 --format '{{.Spec.Availability}}'")).toBe('active');
+}, 600_000);
+
+test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local image, although it is killed', async () => {
   const home = await homeOfDb();
   const server = hosts.host(Number(home.slice(1)));
   await mustRunLong(server, `mkdir /srv/files && docker commit $(docker create ${SLEEP}) only:1`);
@@ -97,11 +135,28 @@ test('retire refuses to abandon a bind mount, and then moves the volume and a lo
     stderr: expect.stringMatching(/\/srv\/files: writable bind mount[^]*fit no other node/),
   });
   await must('docker service rm files');
-  expect(await must(`natswarm node retire ${home} --force`)).toContain(`Retired ${home}`);
+  await must(`docker service create --quiet --no-resolve-image --name=pg --publish=5432:5432 --constraint=node.hostname==${home} \\
+    --mount=src=pg,dst=${postgres().dataDir} database:1 && docker service update --quiet --constraint-rm=node.hostname==${home} pg`);
+  const via = hosts.all.find((host) => host !== server)?.ip;
+  const sql = (query: string) =>
+    run(`timeout 3 ${postgresBin()}/psql -h ${via} -U postgres -Atc '${query}'`);
+  await until(async () => (await sql('create table t (n int)')).code === 0, 30_000, 'PostgreSQL');
+  const [acknowledged, lines] = [[] as number[], await journal()];
+  let isOver = false;
+  const retire = `natswarm node retire ${home} --force`;
+  const retired = killAt(retire, '^pg: ')
+    .then(() => must(retire))
+    .finally(() => (isOver = true));
+  for (let n = 1; !isOver; n++)
+    if ((await sql(`insert into t values (${n})`)).code === 0) acknowledged.push(n);
+  expect(await retired).toContain(`Retired ${home}`);
+  expect(acknowledged.length).toBeGreaterThan(10);
+  const rows = (await sql('select n from t')).stdout.split('\n').map(Number);
+  expect(acknowledged.filter((n) => !rows.includes(n))).toEqual([]);
   await must(
     `docker context use $(docker context create other --docker host=ssh://root@${home === 's1' ? 's2' : 's1'}/run/natswarm.sock)`,
   );
   expect(await must("docker node ls --format '{{.Hostname}}'")).not.toContain(home);
   expect(await must('natswarm image ls')).toContain('only:1');
-  expect(await journal()).toBe('start\nstop\nstart\nstop\nstart');
+  expect(await journal()).toBe(`${lines}\nstop\nstart`);
 }, 600_000);

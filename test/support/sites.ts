@@ -11,7 +11,7 @@ import { type Host, type Hosts, startHosts } from './hosts.ts';
 import { loadTraefik, through, TRAEFIK, withHeaders } from './https.ts';
 import { Pebble } from './pebble.ts';
 import { projectRoot } from './project-files.ts';
-import { join as joinSwarm, swarmOfManagers } from './swarm-hosts.ts';
+import { join as joinSwarm, type Role, swarmOfManagers } from './swarm-hosts.ts';
 import { mustRun } from './volumes.ts';
 
 const program = readFileSync(join(projectRoot, 'test/support/site-app.js'), 'utf8');
@@ -64,7 +64,8 @@ export class SiteSwarm {
     return new SiteSwarm(await startHosts(size));
   }
 
-  async start(): Promise<void> {
+  /** @param role of the other hosts */
+  async start(role: Role = 'worker'): Promise<void> {
     const { hosts, manager, pebble } = this;
     await Promise.all([
       hosts.loadImage(),
@@ -74,7 +75,7 @@ export class SiteSwarm {
       loadTraefik(manager),
     ]);
     await swarmOfManagers([manager]);
-    for (const worker of hosts.all.slice(1)) await joinSwarm(worker, manager, 'worker');
+    for (const host of hosts.all.slice(1)) await joinSwarm(host, manager, role);
     await mustRun(manager, 'proxy', 'enable', ...pebble.flags, `--image=${TRAEFIK}`);
   }
 
