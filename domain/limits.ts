@@ -390,11 +390,11 @@ export const limits = {
   volumeSparesMax: 32,
   replacedCopiesMax: 8,
   /** Snapshots in one listing, and how long it may take over HTTP and for a bus client, ms. */
-  alertTargetsMax: 10,
-  alertsOpenMax: 50,
   snapshotsListedMax: 1_000,
   snapshotsTimeoutMs: 50_000,
   clientSnapshotsTimeoutMs: 11_000,
   /** How long the record of a volume without copies stays, ms. */
   emptyHomeKeptMs: 3_600_000,
+  alertTargetsMax: 10,
+  alertsOpenMax: 50,
 } as const;

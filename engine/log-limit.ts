@@ -1,7 +1,6 @@
 import type Docker from 'dockerode';
-import type { Task } from '../domain/model/objects.ts';
+import { containerName, type Task } from '../domain/model/objects.ts';
 import { defaultLogLimit } from '../domain/spec/cluster-labels.ts';
-import { containerName } from '../domain/model/objects.ts';
 import { asBody } from './engine-client.ts';
 
 /** Limits the logs of containers for which neither their service nor the engine configures logging. */
