@@ -8,7 +8,7 @@ import { median } from './statistics.ts';
 const services = 200;
 const rounds = 5;
 const crashers = 10;
-const entry = join(import.meta.dirname, '../support/simulated-daemon.js');
+export const entry = join(import.meta.dirname, '../support/simulated-daemon.js');
 
 /**
  * CPU of a daemon that has nothing to do: 200 services of one task each, simulated containers, `idlePercent` of one core
@@ -36,40 +36,13 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
   return withManager('idle', act, { netns: '', entry });
 }
 
-/** Two such managers side by side, of which one has an alert target. Each round lasts 30 s, after a minute of warming up. */
-export function benchAlerts(progress: (line: string) => void): Promise<Record<string, number>> {
-  const compare = async (off: Daemon, on: Daemon): Promise<Record<string, number>> => {
-    for (const daemon of [off, on]) await fill(daemon);
-    await on.api('POST', '/secrets/create', { Name: 'url', Data: btoa('http://127.0.0.1:1/ops') });
-    const added = await on.api('POST', '/natswarm/alerts/ops/add', { Secret: 'url', Type: 'ntfy' });
-    if (added.status >= 300) throw new Error(added.text);
-    await sleep(60_000);
-    const [without, withAlerts] = await Promise.all([
-      measure(off, 'alerts off', progress, 30_000),
-      measure(on, 'alerts on', progress, 30_000),
-    ]);
-    return {
-      onPercent: median(withAlerts),
-      offPercent: median(without),
-      offLowestPercent: Math.min(...without),
-      offHighestPercent: Math.max(...without),
-    };
-  };
-  const options = { netns: '', entry };
-  return withManager(
-    'off',
-    (off) => withManager('on', (on) => compare(off.daemon, on.daemon), options),
-    options,
-  );
-}
-
-async function fill(daemon: Daemon): Promise<void> {
+export async function fill(daemon: Daemon): Promise<void> {
   for (let n = 0; n < services; n++) await create(daemon, `idle-${n}`, 'sleep:1', {});
   await until(async () => (await running(daemon)) === services, 60_000, 'all tasks');
   await sleep(3_000);
 }
 
-async function measure(
+export async function measure(
   daemon: Daemon,
   what: string,
   progress: (line: string) => void,

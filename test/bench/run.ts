@@ -10,7 +10,7 @@ type Bench = (progress: (line: string) => void) => Promise<Record<string, number
 /** Each in a file of its own, loaded only when it runs. */
 const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>> = {
   actors: () => import('./actors.ts'),
-  alerts: async () => ({ bench: (await import('./idle.ts')).benchAlerts }),
+  alerts: () => import('./alerts.ts'),
   allocate: () => import('./allocate.ts'),
   chaos: () => import('./chaos.ts'),
   commands: () => import('./commands.ts'),

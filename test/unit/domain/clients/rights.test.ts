@@ -38,7 +38,8 @@ const questions = [...busOperations].flatMap(([operation, definition]) => {
   return asked.map((service) => ({ operation, definition, service }));
 });
 
-const look = /^((service|task|node|volume)\.(list|get)|proxy\.list|recovery\.status)$/;
+const look =
+  /^((service|task|node|volume)\.(list|get)|proxy\.list|recovery\.status|alert\.list|node\.disks)$/;
 /** As released: an operation that came later belongs to none of these permissions. */
 const onService = /^service\.(get|create|update|remove|patch|scale|load|rollback|logs)$/;
 
