@@ -22,6 +22,14 @@ export interface Tenant {
   readonly kind: 'stateless' | 'pinned' | 'confined' | 'global';
 }
 
+const isAllowedOn = ({ spec }: Service, node: Node): boolean =>
+  nodeMatches(parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []), node);
+
+/** By its constraints, even if it cannot run there now. */
+const isConfinedTo = (view: View, service: Service, nodeId: string): boolean =>
+  (service.spec.Mode.Replicated?.Replicas ?? 0) > 0 &&
+  [...view.list('node')].every((node) => isAllowedOn(service, node) === (node.id === nodeId));
+
 export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
   const others = [...loadedNodes(view).byLoad()].filter(({ node }) => node.id !== nodeId);
   return [...view.list('service')].flatMap((service) => {
@@ -29,6 +37,7 @@ export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
       (task) => task.nodeId === nodeId && isWanted(task.desired) && task.status.state === 'running',
     );
     const [first] = tasks;
+    if (isConfinedTo(view, service, nodeId)) return { service, tasks, kind: 'confined' };
     if (first === undefined) return [];
     if (isGlobal(service) || isJob(service)) return { service, tasks, kind: 'global' };
     if (tasks.some((task) => hasAffinity(view, task))) return { service, tasks, kind: 'pinned' };
@@ -56,11 +65,11 @@ export function unmovableData(
 ): readonly { readonly name: string; readonly reason: string }[] {
   const node = view.node(nodeId) as Node;
   // one without tasks may have run wherever its constraints allow
-  const services = [...view.list('service')].filter(({ id, spec }) => {
-    const tasks = [...view.tasksOfService(id)];
+  const services = [...view.list('service')].filter((service) => {
+    const tasks = [...view.tasksOfService(service.id)];
     return tasks.length > 0
       ? tasks.some((task) => task.nodeId === nodeId)
-      : nodeMatches(parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []), node);
+      : isAllowedOn(service, node);
   });
   const mounts = services.flatMap((service) =>
     mountsOf(service).flatMap((mount) => {

@@ -234,9 +234,11 @@ test('the dependents of a node', () => {
     world.create({ Name: 'here', TaskTemplate: confined }),
   ])
     world.task(world.service(id), 'running', { nodeId: 'n1' });
+  world.create({ Name: 'drained', TaskTemplate: confined });
   expect(tenantsOf(world.store, 'n1').map(({ kind }) => kind)).toEqual([
     'pinned',
     'stateless',
+    'confined',
     'confined',
   ]);
   expect(volumesOn(world.store, 'n1')).toEqual(['data']);
