@@ -2,6 +2,7 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
 import { counted, listed } from '../../domain/troubles/trouble.ts';
 import { type Ask, asker, progress, waitFor } from '../migrate/ask.ts';
@@ -74,11 +75,29 @@ export class Maintenance {
       .map(({ Spec }) => Spec.Name);
   }
 
-  /** @param ignored services that were not healthy before */
-  untilHealthy(ignored: readonly string[]): Promise<void> {
+  /** The services that run on the node and lack nothing. */
+  async healthyOn({ ID: id }: Member): Promise<readonly string[]> {
+    const [{ Services }, unsettled] = [
+      await this.call('node.dependents', { id }),
+      await this.unsettled(),
+    ];
+    return Services.map(({ Name }) => Name).filter((name) => !unsettled.includes(name));
+  }
+
+  untilHealthy(names: readonly string[]): Promise<void> {
     return this.#until('to run', async () =>
-      (await this.unsettled()).filter((name) => !ignored.includes(name)),
+      (await this.unsettled()).filter((name) => names.includes(name)),
     );
+  }
+
+  /** Starts those of these services whose restart policy leaves them stopped after a drain. */
+  async revive(names: readonly string[]): Promise<void> {
+    for (const id of (await this.unsettled()).filter((name) => names.includes(name))) {
+      const { Spec } = await this.ask<{ readonly Spec: ServiceSpec }>('GET', `/services/${id}`);
+      const { RestartPolicy, ForceUpdate } = Spec.TaskTemplate;
+      const patch = { TaskTemplate: { ForceUpdate: ForceUpdate + 1 } };
+      if (RestartPolicy?.Condition === 'none') await this.call('service.patch', { id, patch });
+    }
   }
 
   /** Moves the stateless tasks of a paused node, one after another as in an update. */
@@ -90,9 +109,7 @@ export class Maintenance {
       return Services;
     };
     await this.#until(`to leave ${nameOfMember(node)}`, remaining);
-    await this.#until('to run', async () =>
-      (await this.unsettled()).filter((name) => leaving.has(name)),
-    );
+    await this.untilHealthy([...leaving]);
   }
 
   /** Stops the remaining tasks, each with its own signal and grace period. */

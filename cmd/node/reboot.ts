@@ -1,8 +1,9 @@
 import { findHost } from '../../client/ask-daemon.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { rebootLabels } from '../../domain/maintenance/labels.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
-import { waitFor } from '../migrate/ask.ts';
+import { counted, listed } from '../../domain/troubles/trouble.ts';
+import { Interruption } from '../compose/interruption.ts';
+import { progress, waitFor } from '../migrate/ask.ts';
 import { Maintenance, type MaintenanceOptions, servicesText } from './maintenance.ts';
 import {
   type Member,
@@ -13,6 +14,7 @@ import {
   stepsFor,
 } from './members.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';
+import { destinationsOf } from './record.ts';
 import { outputOf, Server } from './server.ts';
 import { untilReady } from './wait.ts';
 
@@ -22,7 +24,7 @@ export interface RebootOptions extends MaintenanceOptions {
 
 const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
   Spec.Labels?.[rebootLabels[name]];
-const bootLimitS = 900;
+const limitS = { boot: 900, daemon: 120 } as const;
 
 /** `natswarm node reboot`. Node labels record its progress. */
 export async function rebootNodes(
@@ -30,12 +32,14 @@ export async function rebootNodes(
   options: RebootOptions,
 ): Promise<string> {
   if (names.length > 0 === (options.all === true))
-    throw new Error('name the nodes to reboot, or add --all');
+    throw new Error('either name the nodes to reboot, or add --all');
   const swarm = new Maintenance(await findHost(options.host), options);
   const nodes = await swarm.nodes();
   const selected = selectNodes(nodes, names);
   const begun = selected.filter((node) => labelOf(node, 'boot') !== undefined);
   const ownId = await swarm.ownNodeId();
+  if (options.all && begun.length > 0)
+    progress(`Continuing the interrupted reboot of ${listed(begun.map(nameOfMember))} only.`);
   const steps = stepsFor(options.all && begun.length > 0 ? begun : selected, 'rebooted', (node) => {
     if (node.ID === ownId && swarm.host.tunnel === undefined && swarm.host.url.startsWith('unix:'))
       throw new Error('this command runs on that node; run it on a workstation or another manager');
@@ -51,22 +55,26 @@ export async function rebootNodes(
     trust: options.trust ?? [],
     unchanged: 'No node was rebooted.',
   });
-  const plans = await Promise.all(checked.map(([, node]) => planFor(swarm, node)));
-  if (options.dryRun) return [...plans, 'No node was rebooted.'].join('\n');
+  if (options.dryRun) {
+    const plans = await Promise.all(checked.map(([, node]) => planFor(swarm, node)));
+    return [...plans, 'No node was rebooted.'].join('\n');
+  }
+  const interruption = new Interruption('Interrupted. Run the command again to continue.');
   for (const [{ facts }, node] of checked)
     if (!begun.includes(node)) await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
   const total = counted(checked.length, 'node');
-  for (const [done, [server, node]] of checked.entries())
+  for (const [done, [server, node]] of checked.entries()) {
+    const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
+    interruption.enter(`Interrupted ${advice}`);
     await reboot(swarm, server, node, node.ID === ownId).catch((error: unknown) => {
-      throw server.failure(
-        error,
-        `Stopped after rebooting ${done} of ${total}. Run the command again to continue.`,
-      );
+      throw server.failure(error, `Stopped ${advice}`);
     });
+  }
   return `Rebooted ${total}. To spread the tasks again, run "natswarm rebalance".`;
 }
 
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {
+  if (labelOf(node, 'availability')) return `${nameOfMember(node)}: finish its interrupted reboot`;
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const [moving, stopping] = [
     servicesText(dependents, 'stateless'),
@@ -84,35 +92,48 @@ async function reboot(
 ): Promise<void> {
   const Availability = (labelOf(node, 'availability') ??
     node.Spec.Availability) as Member['Spec']['Availability'];
-  const { Services } = await swarm.call('node.dependents', { id: node.ID });
-  // after an interruption, nothing tells which ones this command has stopped
-  const ignored = labelOf(node, 'availability') ? [] : await swarm.unsettled();
+  const awaited = labelOf(node, 'availability')
+    ? (labelOf(node, 'services')?.split(',') ?? [])
+    : await swarm.healthyOn(node);
   let server = before;
   if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
-    await beforeRestart(before, node, swarm.ask);
+    const key = await beforeRestart(before, node, swarm.ask);
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
-    await swarm.update(node, { Availability: held }, { [rebootLabels.availability]: Availability });
-    if (Services.length > 0) await swarm.evacuate(node);
+    const labels = {
+      [rebootLabels.availability]: Availability,
+      [rebootLabels.services]: awaited.join(),
+    };
+    await swarm.update(node, { Availability: held }, labels);
+    await swarm.evacuate(node);
     await swarm.drain(node);
-    server = await restart(before, await beforeRestart(before, node, swarm.ask));
+    const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
+    if (obstacle !== undefined) throw new Error(obstacle);
+    server = await restart(before);
+    await untilStarted(server, key);
     if (isOwn) swarm.host = server.host;
+  } else {
+    // only a server that the user has named gets the key
+    const isRecorded = destinationsOf(node).includes(server.name);
+    await untilStarted(server, isRecorded ? await swarm.ask('GET', '/swarm/unlockkey') : undefined);
   }
   await untilReady(server, swarm.ask);
   // its tasks can only return to an active node
   if (Availability !== 'drain') {
     await swarm.update(node, { Availability: 'active' });
-    await swarm.untilHealthy(ignored);
+    await swarm.revive(awaited);
+    await swarm.untilHealthy(awaited).catch((error: Error) => {
+      throw new Error(
+        `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${nameOfMember(node)}"`,
+      );
+    });
   }
-  await swarm.update(
-    node,
-    { Availability },
-    { [rebootLabels.boot]: undefined, [rebootLabels.availability]: undefined },
-  );
+  const removed = Object.values(rebootLabels).map((label) => [label, undefined] as const);
+  await swarm.update(node, { Availability }, Object.fromEntries(removed));
   server.say('rebooted and ready');
 }
 
-/** Resolves with the server once its daemon responds after the boot. */
-async function restart(before: Server, key: object | undefined): Promise<Server> {
+/** Resolves with the server after its boot. */
+async function restart(before: Server): Promise<Server> {
   before.say('rebooting');
   const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
   if (outcome.code !== sshFailed) outputOf(outcome, 'systemctl reboot');
@@ -121,11 +142,19 @@ async function restart(before: Server, key: object | undefined): Promise<Server>
     const server = await Server.connect(address, !process.stdin.isTTY, () => undefined).catch(
       () => undefined,
     );
-    if (server && server.facts.boot !== before.facts.boot && server.facts.swarmState) return server;
+    if (server && server.facts.boot !== before.facts.boot) return server;
     SshConnection.forget(address);
     return undefined;
   };
-  const server = await waitFor(`${before.name} to boot`, look, bootLimitS);
+  return waitFor(`${before.name} to boot`, look, limitS.boot);
+}
+
+async function untilStarted(server: Server, key: object | undefined): Promise<void> {
+  const look = () => server.swarm().catch(() => undefined);
+  await waitFor(`natswarm on ${server.name} to start`, look, limitS.daemon).catch(() => {
+    throw new Error(
+      'the server has booted, but natswarm does not run; see "systemctl status natswarm" there',
+    );
+  });
   await unlock(server, key);
-  return server;
 }

@@ -1,4 +1,6 @@
+import { relative } from 'node:path';
 import { findHost } from '../../client/ask-daemon.ts';
+import { knownServers } from '../../client/known-servers.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { pushLine } from '../commands/image.ts';
 import { followPush } from '../../sdk/image-push.ts';
@@ -37,6 +39,12 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   const swarm = new Maintenance(await findHost(options.host), options);
   const nodes = await swarm.nodes();
   const [node] = selectNodes(nodes, [name]) as [Member];
+  const others = nodes.filter((one) => one !== node && isReachable(one));
+  const obstacle =
+    node.ManagerStatus && others.length === 0
+      ? 'it is the last manager: promote another node first'
+      : quorumObstacle(nodes, node.ID);
+  if (obstacle) throw new Error(`${obstacle}\n${unchanged}`);
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const isDown = node.Status.State === 'down';
   if (!isDown || node.Spec.Availability === 'drain') requireDispensable(dependents, options);
@@ -51,24 +59,21 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
       : remove(swarm, node);
   if (isDown)
     throw new Error(
-      `node ${name} is down, so nothing can be moved. Start it, or see "natswarm volume restore --from ${name}"`,
+      `node ${name} is down, so nothing can be moved. Start it. If it is lost, restore its volumes with "natswarm volume restore --from ${name}", and run "docker node rm --force ${name}"`,
     );
-  const others = nodes.filter((one) => one !== node && isReachable(one));
-  const obstacle =
-    node.ManagerStatus && others.length === 0
-      ? 'it is the last manager: promote another node first'
-      : quorumObstacle(nodes, node.ID);
-  if (obstacle) throw new Error(`${obstacle}\n${unchanged}`);
   // a demoted node cannot remove itself
-  const successor = node.ID === (await swarm.ownNodeId()) ? others.slice(0, 1) : [];
+  const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
   const reach = async (one: Member): Promise<Server> => {
     const reaching = { manager: swarm.ask, trust: options.trust ?? [], unchanged };
     return (await reachAll(stepsFor([one], 'retired'), reaching))[0]?.[0] as Server;
   };
   const server = await reach(node);
-  for (const one of successor) swarm.host = (await reach(one)).host;
+  const heir = successor && (await reach(successor));
+  if (heir) swarm.host = heir.host;
   const images = await imagesOnlyOn(swarm, node);
   const plan = planText(node, dependents, images);
+  if (node.ManagerStatus && others.length === 2)
+    progress('Warning: the two remaining managers tolerate no failure. Add a third one.');
   if (options.dryRun) return `${plan}\n\n${unchanged}`;
   progress(plan);
   if (
@@ -81,11 +86,14 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     .catch((error: unknown) => {
       throw server.failure(error, 'The node gets no new tasks. Run the command again to continue.');
     });
-  return remove(swarm, node);
+  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${heir?.name} --init".`;
+  return [await remove(swarm, node), ...(heir ? [advice] : [])].join('\n');
 }
 
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
-  const data = dependents.Unmovable.filter(({ Name }) => !abandon.includes(Name));
+  const data = dependents.Unmovable.filter(
+    ({ Name }) => !abandon.some((one) => relative(one, Name) === ''),
+  );
   const confined = servicesText(dependents, 'confined');
   const lines = [
     ...section(
@@ -93,7 +101,7 @@ function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOpti
       data.map(({ Name, Reason }) => `${Name}: ${Reason}`),
     ),
     ...section(
-      'These services fit no other node. Change their constraints or reservations:',
+      'These services fit no other node. Activate or add one, or change their constraints, reservations, host ports or replicas:',
       confined ? [confined] : [],
     ),
   ];
@@ -143,7 +151,7 @@ async function empty(
   const client = new VolumeClient(swarm.host);
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
-  const ignored = await swarm.unsettled();
+  const awaited = await swarm.healthyOn(node);
   if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
   for (const image of images) {
     client.progress(`copying image ${image}`);
@@ -160,7 +168,7 @@ async function empty(
   if (left.Volumes.length > 0)
     throw new Error(`it is still the home of ${left.Volumes.join(', ')}`);
   await swarm.drain(node);
-  await swarm.untilHealthy(ignored);
+  await swarm.untilHealthy(awaited);
 }
 
 async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {
@@ -180,5 +188,6 @@ async function leave(swarm: Maintenance, server: Server, node: Member): Promise<
 
 async function remove(swarm: Maintenance, node: Member): Promise<string> {
   await swarm.ask('DELETE', `/nodes/${node.ID}`);
+  knownServers().update((all) => all.filter(({ nodeId }) => nodeId !== node.ID));
   return `Retired ${nameOfMember(node)}. Its disk keeps the old copies of its volumes; erase it before you give the server away.`;
 }

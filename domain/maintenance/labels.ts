@@ -6,6 +6,8 @@ export const rebootLabels = {
   boot: 'reboot.boot',
   /** Its turn has come; this availability is restored afterwards. */
   availability: 'reboot.availability',
+  /** The services that are awaited afterwards, separated by commas. */
+  services: 'reboot.services',
 } as const;
 
 export const isRebooting = (node: Node | undefined): boolean =>

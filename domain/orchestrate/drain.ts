@@ -1,6 +1,7 @@
 import { isGivenUp } from '../assign/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { isRebooting } from '../maintenance/labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
@@ -17,6 +18,8 @@ export function staysForNow(builder: ServicePlanBuilder, task: Task): boolean {
   const node = builder.nodeOf(task);
   const isLeaving =
     node?.spec.Availability === 'drain' && !isGivenUp(node) && task.status.state === 'running';
+  // before a reboot, all tasks that can move have left
+  if (isRebooting(node)) return false;
   if (!isLeaving || !mayReplaceFirst(builder) || hasFailedSuccessor(builder, task)) return false;
   const until = builder.stuckSince + limits.drainWaitMs;
   if (until <= builder.now) return false;

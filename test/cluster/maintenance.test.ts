@@ -41,13 +41,12 @@ const journal = async (): Promise<string> =>
     'cat /var/lib/docker/volumes/data/_data/log',
   );
 
-/** Requests the site through one host. Resolves with the failures, apart from those between its shutdown and its return. */
-async function visit(name: string, ip: string, isOver: () => boolean): Promise<readonly string[]> {
-  const script = `for i in 1 2 3 4 5; do curl -sf -m 2 http://${ip}:8080/ || echo failed; sleep 0.1; done`;
-  let responses = '';
-  while (!isOver()) responses += (await run(script)).stdout;
-  // the host's own reboot is one unbroken series
-  return (responses.match(/(?:failed\n)+/g) ?? []).slice(1).map((series) => `${name}: ${series}`);
+/** Requests the site through one host. Resolves with the times at which requests have failed, ms. */
+async function visit(ip: string, isOver: () => boolean): Promise<readonly number[]> {
+  const script = `for i in 1 2 3 4 5; do curl -sf -o /dev/null -m 2 http://${ip}:8080/ || date +%s%3N; sleep 0.1; done`;
+  let times = '';
+  while (!isOver()) times += (await run(script)).stdout;
+  return times.split('\n').filter(Boolean).map(Number);
 }
 
 beforeAll(async () => {
@@ -71,7 +70,7 @@ beforeAll(async () => {
       'systemctl add-wants machine.target ssh.service docker.service natswarm.service',
     );
   await create(
-    '--name=web --replicas=2 --publish=8080:80 --stop-grace-period=1s',
+    '--name=web --replicas=2 --publish=8080:80 --stop-grace-period=1s --health-cmd="wget -qO- 127.0.0.1" --health-interval=2s',
     'mkdir /w; echo ok >/w/index.html; exec busybox httpd -f -h /w',
   );
   await create(
@@ -92,12 +91,17 @@ test('a dry run shows the plan, and changes nothing', async () => {
 test('all nodes reboot, and a volume that only prefers its node stays there', async () => {
   const [before, home] = [await boots(), await homeOfDb()];
   let isOver = false;
-  const reboots = must('natswarm node reboot --all').finally(() => (isOver = true));
-  const failures = await Promise.all(
-    hosts.all.map(({ name, ip }) => visit(name, ip, () => isOver)),
-  );
-  expect(await reboots).toContain('Rebooted 3 nodes');
-  expect(failures).toEqual([[], [], []]);
+  const stamp = 'while read -r line; do echo "$(date +%s%3N) $line"; done';
+  const reboots = must(`natswarm node reboot --all 2>&1 | ${stamp}`).finally(() => (isOver = true));
+  const failures = await Promise.all(hosts.all.map(({ ip }) => visit(ip, () => isOver)));
+  const log = await reboots;
+  expect(log).toContain('Rebooted 3 nodes');
+  const timeOf = (line: string): number => Number(new RegExp(`(\\d+) ${line}`).exec(log)?.[1]);
+  const lost = hosts.all.map(({ name }, i) => {
+    const [from, to] = [timeOf(`root@${name}: rebooting`), timeOf(`root@${name}: rebooted`)];
+    return failures[i]?.filter((at) => !(at >= from && at <= to));
+  });
+  expect({ log, lost }).toEqual({ log, lost: [[], [], []] });
   expect((await boots()).filter((boot) => before.includes(boot))).toEqual([]);
   const ask = (script: string) => must(`DOCKER_HOST=ssh://root@s1/run/natswarm.sock ${script}`);
   expect(await ask("docker node ls --format '{{.Status}} {{.Availability}}' | uniq")).toBe(
@@ -107,9 +111,13 @@ test('all nodes reboot, and a volume that only prefers its node stays there', as
   expect([await homeOfDb(), await journal()]).toEqual([home, 'start\nstop\nstart']);
 }, 600_000);
 
-test('a reboot that is killed continues without a second boot', async () => {
+test('a reboot that is killed continues without a second boot, and starts what it has stopped', async () => {
+  const onS3 = '--constraint=node.hostname==s3 --stop-grace-period=0s';
+  await create(`--name=once --restart-condition=none ${onS3}`, 'sleep 9999');
+  await create(`--name=first --update-order=start-first ${onS3}`, 'sleep 9999');
+  await create('--name=broken --detach --constraint=node.labels.absent==1', 'sleep 9999');
   const [, , before] = await boots();
-  await killAt('natswarm node reboot s3', 'rebooting');
+  await killAt('natswarm node reboot s3 --timeout=25s', 'rebooting');
   const isBack = async (): Promise<boolean> =>
     (await boots().then(
       (all) => all[2] !== before,
@@ -120,6 +128,8 @@ test('a reboot that is killed continues without a second boot', async () => {
   expect(await must('natswarm node reboot s3')).toContain('Rebooted 1 node');
   expect(await boots()).toEqual(booted);
   expect(await must("docker node inspect s3 --format '{{.Spec.Availability}}'")).toBe('active');
+  expect(await must("docker service ls -f name=once --format '{{.Replicas}}'")).toBe('1/1');
+  await must('docker service rm once first broken');
 }, 600_000);
 
 test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local image, although it is killed', async () => {
