@@ -41,9 +41,9 @@ const journal = async (): Promise<string> =>
     'cat /var/lib/docker/volumes/data/_data/log',
   );
 
-/** Requests the site through one host. Resolves with the times at which requests have failed, ms. */
+/** Requests the site through one host. Resolves with the times at which failed requests were sent, ms. */
 async function visit(ip: string, isOver: () => boolean): Promise<readonly number[]> {
-  const script = `for i in 1 2 3 4 5; do curl -sf -o /dev/null -m 2 http://${ip}:8080/ || date +%s%3N; sleep 0.1; done`;
+  const script = `for i in 1 2 3 4 5; do at=$(date +%s%3N); curl -sf -o /dev/null -m 2 http://${ip}:8080/ || echo $at; sleep 0.1; done`;
   let times = '';
   while (!isOver()) times += (await run(script)).stdout;
   return times.split('\n').filter(Boolean).map(Number);
@@ -101,7 +101,7 @@ test('all nodes reboot, and a volume that only prefers its node stays there', as
     const [from, to] = [timeOf(`root@${name}: rebooting`), timeOf(`root@${name}: rebooted`)];
     return failures[i]?.filter((at) => !(at >= from && at <= to));
   });
-  expect({ log, lost }).toEqual({ log, lost: [[], [], []] });
+  expect(lost.flat().map((at) => `lost at ${at}:\n${log}`)).toEqual([]);
   expect((await boots()).filter((boot) => before.includes(boot))).toEqual([]);
   const ask = (script: string) => must(`DOCKER_HOST=ssh://root@s1/run/natswarm.sock ${script}`);
   expect(await ask("docker node ls --format '{{.Status}} {{.Availability}}' | uniq")).toBe(
