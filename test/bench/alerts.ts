@@ -9,7 +9,7 @@ export function bench(progress: (line: string) => void): Promise<Record<string, 
   const compare = async (off: Daemon, on: Daemon): Promise<Record<string, number>> => {
     for (const daemon of [off, on]) await fill(daemon);
     await on.api('POST', '/secrets/create', { Name: 'url', Data: btoa('http://127.0.0.1:1/ops') });
-    const added = await on.api('POST', '/natswarm/alerts/ops/add', { Secret: 'url', Type: 'ntfy' });
+    const added = await on.api('POST', '/natswarm/alerts/ops/add', { secret: 'url', type: 'ntfy' });
     if (added.status >= 300) throw new Error(added.text);
     await sleep(60_000);
     const [without, withAlerts] = await Promise.all([
