@@ -11,7 +11,7 @@ import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
-import { exitedServices } from './progress.ts';
+import { exitedServices } from '../domain/stacks/progress.ts';
 import type { StackApi } from './stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
 import { deployedAs, withDataPlaced } from './stateful.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { groupBy } from '../domain/maps.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
-import { progressOf } from './progress.ts';
+import { progressOf } from '../domain/stacks/progress.ts';
 import type { StackApi } from './stack-api.ts';
 import { userMessage } from '../client/user-message.ts';
 import { failureReport, type Named } from './failure.ts';

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { printableText } from '../domain/printable.ts';
-import type { ServiceProgress } from './progress.ts';
+import type { ServiceProgress } from '../domain/stacks/progress.ts';
 import type { StackApi } from './stack-api.ts';
 
 export type Named = readonly [name: string, ServiceProgress];

@@ -2,7 +2,7 @@ import { type ApiService, type ApiTask, filtered } from '../../domain/model/dock
 import { timeoutSignal } from '../../lib/clock.ts';
 import { askJson } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { exitedServices, mayHaveExited } from '../../compose/progress.ts';
+import { exitedServices, mayHaveExited } from '../../domain/stacks/progress.ts';
 import type { Finding } from './finding.ts';
 
 const timeoutMs = 10_000;

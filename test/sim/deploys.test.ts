@@ -5,7 +5,7 @@ import { serviceStatus, serviceView } from '../../api/view/service.ts';
 import { taskView } from '../../api/view/task.ts';
 import type { Fields } from '../../compose/kept-fields.ts';
 import { partsOf } from '../../compose/parts.ts';
-import { progressOf } from '../../compose/progress.ts';
+import { progressOf } from '../../domain/stacks/progress.ts';
 import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import type { Task } from '../../domain/model/objects.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { exitedServices, progressOf } from '../../../compose/progress.ts';
+import { exitedServices, progressOf } from '../../../domain/stacks/progress.ts';
 import type { ApiService, ApiTask } from '../../../domain/model/docker-api.ts';
 
 const service = (

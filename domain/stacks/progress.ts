@@ -1,9 +1,9 @@
-import { compareText } from '../domain/ids.ts';
-import { groupBy } from '../domain/maps.ts';
-import { convergenceOf, isUpdatePaused, taskCounts } from '../domain/model/convergence.ts';
-import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
-import { isDeadRoute } from '../domain/proxy/ports.ts';
-import { mayFinish } from '../domain/spec/compose-labels.ts';
+import { compareText } from '../ids.ts';
+import { groupBy } from '../maps.ts';
+import { convergenceOf, isUpdatePaused, taskCounts } from '../model/convergence.ts';
+import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { isDeadRoute } from '../proxy/ports.ts';
+import { mayFinish } from '../spec/compose-labels.ts';
 
 export interface ServiceProgress {
   readonly state: 'done' | 'waiting' | 'failed';
