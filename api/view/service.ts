@@ -3,6 +3,7 @@ import { isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import type { ContainerSpec, ServiceSpec, TaskSpec } from '../../domain/model/spec.ts';
+import { taskTally } from '../../domain/model/task-tally.ts';
 import { insertDefaults } from '../../domain/spec/defaults.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import { filled, goTime, metaOf } from './meta.ts';
@@ -136,28 +137,9 @@ export function localImagesView({ spec }: Service) {
 /** The iteration of a job or of its task; the first one has no number. */
 export const iterationView = (run: number) => filled('Index', unsignedOf(run - 1));
 
-/** ServiceStatus, for lists with `status=true`. For a job, only its last run counts. */
-export function serviceStatus(service: Service, tasks: Iterable<Task>) {
-  const { Mode } = readServiceSpec(service.spec);
-  const isOfJob = isJob({ spec: { Mode } });
-  const complete = new Set<number | string>();
-  let running = 0;
-  let wanted = 0;
-  for (const task of tasks) {
-    if (isOfJob && task.run !== jobRunOf(service)) continue;
-    const { state } = fieldsOrNone(task.status);
-    if (state === 'running' && !task.isStranded) running += 1;
-    // a slot may have two finished tasks if the node of the first was lost for a while
-    if (state === 'complete') complete.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
-    if (isOfJob ? task.desired === 'complete' && state !== 'complete' : task.desired === 'running')
-      wanted += 1;
-  }
-  return {
-    RunningTasks: running,
-    DesiredTasks: Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.MaxConcurrent ?? wanted,
-    CompletedTasks: isOfJob ? complete.size : 0,
-  };
-}
+/** ServiceStatus, for lists with `status=true`. */
+export const serviceStatus = (service: Service, tasks: Iterable<Task>) =>
+  taskTally(readServiceSpec(service.spec).Mode, service, tasks);
 
 /** The value for the filter `mode`. */
 export function modeOf(service: Service): string {
