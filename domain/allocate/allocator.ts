@@ -133,6 +133,7 @@ export class Allocator {
       case 'domain':
       case 'proxy':
       case 'alerting':
+      case 'release':
       case 'recovery':
       case 'registry':
       case 'home':

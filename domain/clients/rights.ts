@@ -24,7 +24,7 @@ export const rightsThereAre =
   'read, logs, services, actors, admin, service:NAME, stack:NAME, events:KIND, and operations such as service.scale or service.scale:NAME';
 
 /** `docker stack deploy` sets it on each service. */
-const stackLabel = 'com.docker.stack.namespace';
+export const stackLabel = 'com.docker.stack.namespace';
 const stackForm = /^[\w-]{1,63}$/;
 /** Ignores labels that are not valid names. */
 export function stackOf(labels: Labels | undefined): string | undefined {
@@ -59,7 +59,7 @@ const words: ReadonlySet<string> = new Set([
   actors,
   logs,
   ...operationRights,
-  ...'service task node network secret config client cluster volume proxy domain registry'
+  ...'service task node network secret config client cluster volume proxy domain registry release'
     .split(' ')
     .map((kind) => `events:${kind}`),
 ]);

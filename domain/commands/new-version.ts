@@ -9,7 +9,8 @@ import { fileWarning, recoveryUsing } from '../recovery/repository.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
-import type { Change } from '../store/changes.ts';
+import { retainedContents } from '../stacks/history.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { type Command, command, field } from './command.ts';
@@ -23,8 +24,9 @@ import { withSpec } from './service.ts';
  * their own rules, so `docker service rollback` restores the previous version. Jobs without a schedule are not updated, because that
  * would run them. Unused versions are deleted. Only name and data of the spec are used.
  * `keep` retains the replaced version even if it is unused. `restore` is the ID of a retained version that gets the name back.
+ * @param cause releases keep the secrets that a deploy replaces, but not those that a rotation does
  */
-export const renewOf = (kind: DependencyKind): Command =>
+export const renewOf = (kind: DependencyKind, cause: 'rotation' | 'deploy' = 'rotation'): Command =>
   command(
     `${kind}.renew`,
     { spec: field.raw, restore: field.text, noRoll: field.flag, keep: field.flag },
@@ -52,7 +54,7 @@ export const renewOf = (kind: DependencyKind): Command =>
               usesOther(service.spec, kind, known.spec.Name, id),
           );
       const made: Change = restore
-        ? { op: 'patch', kind, id, fields: { replacedBy: undefined } }
+        ? { op: 'patch', kind, id, fields: { replacedBy: undefined, isWithdrawn: undefined } }
         : { op: 'put', kind, object: { id, spec: { ...known.spec, Data } } };
       const updates = users.map((service) =>
         withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
@@ -61,17 +63,28 @@ export const renewOf = (kind: DependencyKind): Command =>
         for (const { type } of targetsUsing(view, Name)) destinationIn(dataText(Data), type);
       const warnings =
         kind === 'secret' && restore === '' ? recoveryWarnings(view, Name, Data) : {};
+      const withdraws = kind === 'secret' && cause === 'rotation' && id !== known.id;
       const old = versions.filter((version) => version.id !== id);
+      const held = withdraws ? [] : heldByReleases(view, old);
+      const kept = body.keep ? [...held, known] : held;
       return {
         changes: [
           ...(id === known.id ? [] : [made]),
           ...updates,
-          ...retire(view, kind, old, id, new Set(users), body.keep ? known : undefined),
+          ...(withdraws && view.count('release') > 0 ? old.map(withdrawn) : []),
+          ...retire(view, kind, old, id, new Set(users), kept),
         ],
         result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
       };
     },
   );
+
+const withdrawn = ({ id }: Dependency): Change => patchOf('secret', id, { isWithdrawn: true });
+
+function heldByReleases(view: View, versions: readonly Dependency[]): readonly Dependency[] {
+  const ids = new Set(retainedContents(view).flatMap(({ files }) => files.map(({ id }) => id)));
+  return versions.filter(({ id, isWithdrawn }) => ids.has(id) && !isWithdrawn);
+}
 
 /** Throws if the secret is that of recovery, and its new content would end the backups. */
 function recoveryWarnings(
@@ -91,7 +104,7 @@ function retire(
   versions: readonly Dependency[],
   newest: string,
   updated: ReadonlySet<Service>,
-  kept: Dependency | undefined,
+  kept: readonly Dependency[],
 ): readonly Change[] {
   const containers = new Set<ContainerSpec>();
   for (const service of view.list('service')) {
@@ -104,7 +117,8 @@ function retire(
     if (!isTerminal(status.state)) containers.add(spec.ContainerSpec);
   const used = new Set([...containers].flatMap((one) => referencesOf(one).map(({ id }) => id)));
   return versions.flatMap((version): readonly Change[] => {
-    if (!used.has(version.id) && version !== kept) return [{ op: 'delete', kind, id: version.id }];
+    if (!used.has(version.id) && !kept.includes(version))
+      return [{ op: 'delete', kind, id: version.id }];
     const fields = { replacedBy: newest };
     return version.replacedBy === undefined ? [{ op: 'patch', kind, id: version.id, fields }] : [];
   });

@@ -1,5 +1,6 @@
 import type { ContainerSpec } from '../model/spec.ts';
 import { isImageReference, shortImageName } from '../spec/image.ts';
+import { retainedContents } from '../stacks/history.ts';
 import type { View } from '../store/view.ts';
 import { aliasOf } from './offer.ts';
 
@@ -10,6 +11,9 @@ function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
       spec.TaskTemplate,
       previousSpec?.TaskTemplate,
     ]),
+    ...retainedContents(view).flatMap(({ services }) =>
+      services.map(({ spec }) => spec.TaskTemplate),
+    ),
     ...Array.from(view.list('task'), ({ spec }) => spec),
   ]);
   return [...templates].flatMap((one) =>

@@ -5,6 +5,7 @@ import type { Cluster, Network, Node } from '../model/objects.ts';
 import type { Domain, ProxySettings } from '../model/proxy.ts';
 import type { Alerting } from '../model/alerting.ts';
 import type { Recovery } from '../model/recovery.ts';
+import type { Release } from '../model/release.ts';
 import type { ClusterVolume } from '../model/volume.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { actorKind } from './actor.ts';
@@ -65,6 +66,10 @@ export const table = {
   recovery: kindRow<Recovery>()({ hasVersionOfSpec: false, indexes: {} }),
   alerting: kindRow<Alerting>()({ hasVersionOfSpec: false, indexes: {} }),
   registry: registryKind,
+  release: kindRow<Release>()({
+    hasVersionOfSpec: false,
+    indexes: { stack: ({ stack }) => stack },
+  }),
   request: requestKind,
   secret: dependencyKind,
   service: serviceKind,

@@ -19,6 +19,8 @@ export interface Dependency extends Stored {
   readonly spec: DependencySpec;
   /** ID of the newest version, on an older one that services or tasks still use. Older versions are found by ID only. */
   readonly replacedBy?: string;
+  /** On an older version of a secret: a rotation has replaced it, so no release keeps or restores it. */
+  readonly isWithdrawn?: true;
 }
 
 /** Decodes base64-encoded UTF-8; `domain/` has no Buffer. */

@@ -31,6 +31,7 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'domain':
     case 'proxy':
     case 'alerting':
+    case 'release':
     case 'recovery':
     case 'registry':
     case 'home':

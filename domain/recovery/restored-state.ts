@@ -3,6 +3,7 @@ import { groupBy } from '../maps.ts';
 import { isGlobal, isJob, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Recovery, SavedImage } from '../model/recovery.ts';
+import type { Release } from '../model/release.ts';
 import type { SwarmRestore } from '../model/swarm-restore.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
@@ -38,6 +39,8 @@ export function restoredState(view: View, restored: Restored): Objects {
     service: services.map((service) => restoredService(view, service, restore)),
     task: services.flatMap((service) => keptTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
+    // a rollback in a drill would bring back what the drill leaves out
+    release: restore.isDrill ? [] : all.release.map(restoredRelease),
     // their storage belongs to the real swarm, and a drill must not attach or delete it
     volume: restore.isDrill ? [] : all.volume,
     secret: all.secret.map((one) =>
@@ -48,6 +51,9 @@ export function restoredState(view: View, restored: Restored): Objects {
     recovery: all.recovery.map((recovery) => restoredRecovery(view, recovery, restored)),
   };
 }
+
+const restoredRelease = (release: Release): Release =>
+  release.work ? compact({ ...release, outcome: 'cancelled' as const, work: undefined }) : release;
 
 /** A scheduled run that was interrupted is not repeated: the next one comes at its time. */
 function dropsRun(view: View, service: Service): boolean {

@@ -63,8 +63,18 @@ async function recordedBy(version: string): Promise<Recorded> {
 /** Object's keys in order, so that equal states have equal texts. */
 const digestOf = (store: Store): string => {
   // the recorded digests are of versions without these kinds
-  const { volume: _, home, domain, proxy, recovery, alerting, registry, ...objects } = store.dump();
-  expect([home, domain, proxy, recovery, alerting, registry].flat()).toEqual([]);
+  const {
+    volume: _,
+    home,
+    domain,
+    proxy,
+    recovery,
+    alerting,
+    release,
+    registry,
+    ...objects
+  } = store.dump();
+  expect([home, domain, proxy, recovery, alerting, release, registry].flat()).toEqual([]);
   const ordered = (_: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))

@@ -38,6 +38,7 @@ const withoutNewKinds = ({
   home,
   recovery,
   alerting,
+  release,
   ...objects
 }: Objects): Written['objects'] => ({
   ...objects,
@@ -45,6 +46,7 @@ const withoutNewKinds = ({
   ...(home.length > 0 && { home }),
   ...(recovery.length > 0 && { recovery }),
   ...(alerting.length > 0 && { alerting }),
+  ...(release.length > 0 && { release }),
 });
 
 export function encodeCheckpoint({ objects, ...state }: CheckpointState): Uint8Array {

@@ -86,6 +86,7 @@ export class AcknowledgedCheck {
         kind === 'domain' ||
         kind === 'proxy' ||
         kind === 'alerting' ||
+        kind === 'release' ||
         kind === 'recovery' ||
         kind === 'registry'
       )

@@ -336,6 +336,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'domain':
     case 'proxy':
     case 'alerting':
+    case 'release':
     case 'recovery':
     case 'registry':
     case 'actor':

@@ -1,0 +1,79 @@
+import type { DependencyKind } from './dependency.ts';
+import type { Network, Stored } from './objects.ts';
+import type { ServiceSpec } from './spec.ts';
+
+/** `recorded`: it ran before the stack's history began. `cancelled`: the stack was removed, or the swarm restored, meanwhile. */
+export const outcomes = [
+  'running',
+  'rolling-back',
+  'succeeded',
+  'recorded',
+  'failed',
+  'rolled-back',
+  'replaced',
+  'cancelled',
+] as const;
+export type Outcome = (typeof outcomes)[number];
+
+/** What a stack consists of. It has the IDs of secrets and configs, but not their contents. */
+export interface StackContent {
+  readonly services: readonly { readonly id: string; readonly spec: ServiceSpec }[];
+  readonly files: readonly FileVersion[];
+  readonly networks: readonly Pick<Network, 'id' | 'spec'>[];
+}
+
+export interface FileVersion {
+  readonly kind: DependencyKind;
+  readonly name: string;
+  readonly id: string;
+  /** Of a config's content, to recognise it under another ID. */
+  readonly digest?: number;
+}
+
+/** One deploy or rollback of a stack. The stack is the set of its releases. */
+export interface Release extends Stored {
+  readonly stack: string;
+  readonly number: number;
+  /** It changes at most the scale of the release with its number, and is not part of the history. */
+  readonly isRepeat?: true;
+  /** The release that a rollback restores. */
+  readonly restores?: number;
+  /** As the client states them. */
+  readonly author?: string;
+  readonly commit?: string;
+  readonly key?: string;
+  /** As the manager has verified it. */
+  readonly sender?: string;
+  readonly content: StackContent;
+  readonly outcome: Outcome;
+  readonly failure?: ReleaseFailure;
+  /** What the rollback after a failure has done, and what it could not do. */
+  readonly undone?: { readonly steps: readonly string[]; readonly errors: readonly string[] };
+  /** Present until it has ended. This is the stack's lock. */
+  readonly work?: ReleaseWork;
+  /** When its present phase times out. All times are in ms. */
+  readonly deadline?: number;
+  /** Since when all services run, and since when one has failed. */
+  readonly runningSince?: number;
+  readonly failingSince?: number;
+  readonly endedAt?: number;
+  /** On the newest release: since when the stack has no services. */
+  readonly removedAt?: number;
+}
+
+export interface ReleaseFailure {
+  /** Completes a sentence about the services. */
+  readonly what: string;
+  readonly services: readonly { readonly name: string; readonly text: string }[];
+}
+
+export interface ReleaseWork {
+  /** No client waits for its outcome. */
+  readonly isDetached: boolean;
+  /** IDs of stopped services that are removed when it has succeeded. */
+  readonly pruned: readonly string[];
+  /** Present if a failure is rolled back. */
+  readonly before?: StackContent;
+  /** That rollback removes them. */
+  readonly created: readonly { readonly kind: DependencyKind | 'network'; readonly id: string }[];
+}

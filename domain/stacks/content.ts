@@ -1,0 +1,101 @@
+import { stackOf } from '../clients/rights.ts';
+import { compareText } from '../ids.ts';
+import { type Dependency, type DependencyKind, dependencyKinds } from '../model/dependency.ts';
+import type { Service } from '../model/objects.ts';
+import type { FileVersion, StackContent } from '../model/release.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { textDigest } from '../network/table-digest.ts';
+import { claimsOf, routeSecretOf } from '../proxy/routes.ts';
+import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
+import { referencesOf } from '../spec/dependency.ts';
+import { clusterNetworks } from '../spec/networks.ts';
+import { scaleRuleOf } from '../spec/scale-labels.ts';
+import type { View } from '../store/view.ts';
+
+/** By name. */
+export const servicesOf = (view: View, stack: string): readonly Service[] =>
+  [...view.list('service')]
+    .filter(({ spec }) => stackOf(spec.Labels) === stack)
+    .sort((a, b) => compareText(a.spec.Name, b.spec.Name));
+
+export const newestOf = (view: View, kind: DependencyKind, name: string): Dependency | undefined =>
+  [...view.where(kind, 'name', name.toLowerCase())][0];
+
+export const versionOf = (kind: DependencyKind, { id, spec }: Dependency): FileVersion => ({
+  kind,
+  name: spec.Name,
+  id,
+  ...(kind === 'config' && { digest: textDigest(spec.Data) }),
+});
+
+function filesOf(view: View, spec: ServiceSpec): readonly (readonly [DependencyKind, string])[] {
+  const ofRoutes = claimsOf(view, spec)
+    .flatMap(({ secret, auth }) => [secret, auth])
+    .flatMap((name) => (name && routeSecretOf(view, spec, name)?.id) || []);
+  return [
+    ...referencesOf(spec.TaskTemplate.ContainerSpec).map(({ kind, id }) => [kind, id] as const),
+    ...ofRoutes.map((id) => ['secret', id] as const),
+  ];
+}
+
+/**
+ * The stack as it is now.
+ * @param excluded IDs of services
+ */
+export function contentOf(
+  view: View,
+  stack: string,
+  excluded: readonly string[] = [],
+): StackContent {
+  const services = servicesOf(view, stack)
+    .filter(({ id }) => !excluded.includes(id))
+    .map(({ id, spec }) => ({ id, spec }));
+  const kinds = new Map(
+    services.flatMap(({ spec }) => filesOf(view, spec)).map(([kind, id]) => [id, kind]),
+  );
+  const networkIds = new Set(services.flatMap(({ spec }) => clusterNetworks(spec.TaskTemplate)));
+  return {
+    services,
+    files: [...kinds].flatMap(([id, kind]) => {
+      const found = view.get(kind, id);
+      return found ? versionOf(kind, found) : [];
+    }),
+    networks: [...networkIds].flatMap((id) => {
+      const found = view.get('network', id);
+      return found ? { id, spec: found.spec } : [];
+    }),
+  };
+}
+
+/** Adds the stack's secrets and configs that none of its services uses. */
+export function withUnusedFiles(view: View, stack: string, content: StackContent): StackContent {
+  const unused = dependencyKinds.flatMap((kind) =>
+    [...view.list(kind)]
+      .filter(({ spec, replacedBy }) => !replacedBy && stackOf(spec.Labels) === stack)
+      .filter(({ id }) => !content.files.some((file) => file.id === id))
+      .map((one) => versionOf(kind, one)),
+  );
+  return { ...content, files: [...content.files, ...unused] };
+}
+
+/** A spec without credentials, forced updates and the number of replicas that autoscaling has set. */
+export function comparable(spec: ServiceSpec, ignoresScale = false): ServiceSpec {
+  const { TaskTemplate: template, Mode } = spec;
+  const ContainerSpec = compact({ ...template.ContainerSpec, PullOptions: undefined });
+  const isScaled = Mode.Replicated && (ignoresScale || scaleRuleOf(spec));
+  return {
+    ...spec,
+    Mode: isScaled ? { Replicated: { Replicas: 1 } } : Mode,
+    TaskTemplate: { ...template, ContainerSpec, ForceUpdate: 0 },
+  };
+}
+
+/** Apart from their scale. */
+export function isSameContent(a: StackContent, b: StackContent): boolean {
+  const essence = ({ services, files }: StackContent): unknown => [
+    services.map(({ spec }) => comparable(spec, true)),
+    files.map(({ id }) => id),
+  ];
+  return sameData(essence(a), essence(b));
+}

@@ -1,0 +1,61 @@
+import type { Release, StackContent } from '../model/release.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+
+/** Releases of one stack. Stacks without services whose history is kept, and how long, ms. */
+export const kept = { releases: 10, removedStacks: 50, removedStackMs: 7 * 86_400_000 } as const;
+/** A detached release holds the lock only for so long, ms. */
+const detachedMs = 60_000;
+/** So that their clients can still read the outcome. */
+const repeatsKept = 3;
+
+/** With repeats, in the order of their submission. */
+export const releasesOf = (view: View, stack: string): readonly Release[] => [
+  ...view.where('release', 'stack', stack),
+];
+
+/** The oldest first. */
+export const historyOf = (view: View, stack: string): readonly Release[] =>
+  releasesOf(view, stack).filter(({ isRepeat }) => !isRepeat);
+
+export const isGood = ({ outcome }: Release): boolean =>
+  outcome === 'succeeded' || outcome === 'recorded';
+
+/** The release that the stack's services should match. */
+export const currentOf = (view: View, stack: string): Release | undefined =>
+  historyOf(view, stack).findLast(({ undone }) => undone === undefined);
+
+export const previousGoodOf = (view: View, stack: string): Release | undefined => {
+  const { number = 0 } = currentOf(view, stack) ?? {};
+  return historyOf(view, stack).findLast((one) => one.number < number && isGood(one));
+};
+
+export const unfinishedOf = (view: View, stack: string): Release | undefined =>
+  releasesOf(view, stack).find(({ work }) => work);
+
+/** The release that a deploy has to wait for. */
+export function holderOf(view: View, stack: string, now: number): Release | undefined {
+  const release = unfinishedOf(view, stack);
+  const yields = release?.work?.isDetached && now - release.meta.createdAt >= detachedMs;
+  return yields ? undefined : release;
+}
+
+export const authorOf = ({ author, sender }: Release): string => author ?? sender ?? '';
+
+/** Deletes the oldest releases beyond the limit, but never the last good one. */
+export function trimmed(view: View, stack: string): readonly Change[] {
+  const history = historyOf(view, stack);
+  const [good, current] = [history.findLast(isGood), currentOf(view, stack)];
+  const excess = Math.max(0, history.length - kept.releases);
+  const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
+  return [
+    ...history.filter((one) => one !== good && one !== current).slice(0, excess),
+    ...repeats.slice(0, -repeatsKept),
+  ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));
+}
+
+/** All that a rollback may restore. */
+export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
+  [...view.list('release')].flatMap(({ content, work }) =>
+    work?.before ? [content, work.before] : [content],
+  );
