@@ -2,8 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../domain/errors.ts';
 import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
 import { sameData } from '../domain/same-data.ts';
-import { restartLabel } from '../domain/spec/compose-labels.ts';
-import { volumeLabels } from '../domain/spec/volume-labels.ts';
+import { suspended } from '../domain/stacks/suspended.ts';
 import type { StackApi } from './stack-api.ts';
 import { rotations } from './contents.ts';
 
@@ -45,19 +44,7 @@ const update = (
 export async function suspend(api: StackApi, service: ApiService): Promise<void> {
   const { Spec: spec } = service;
   if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) return;
-  const kept: readonly string[] = [volumeLabels.policy, volumeLabels.anonymous, restartLabel];
-  const labels = Object.entries(spec.Labels ?? {}).filter(
-    ([name]) => !name.startsWith('natswarm.') || kept.includes(name),
-  );
-  const stopped = spec.Mode.Replicated
-    ? { Mode: { Replicated: { Replicas: 0 } } }
-    : { TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints: ['node.id==pruned'] } } };
-  await update(api, service, {
-    ...spec,
-    ...stopped,
-    Labels: Object.fromEntries(labels),
-    EndpointSpec: {},
-  });
+  await update(api, service, suspended(spec));
 }
 
 /** Autoscaling changes the number of replicas without an update. */

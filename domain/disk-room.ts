@@ -46,6 +46,7 @@ const growing: ReadonlySet<string> = new Set([
   'actor.keep',
   'home.backup',
   'proxy.enable',
+  'release.submit',
 ]);
 
 const fullText =

@@ -16,6 +16,7 @@ import * as node from './node.ts';
 import * as proxy from './proxy.ts';
 import * as recovery from './recovery.ts';
 import * as registry from './registry.ts';
+import * as release from './release.ts';
 import * as service from './service.ts';
 import * as volume from './volume.ts';
 
@@ -36,6 +37,7 @@ const modules: readonly object[] = [
   proxy,
   recovery,
   registry,
+  release,
   service,
   volume,
   [createOf, updateOf, removeOf, renewOf].flatMap((of) => [of('secret'), of('config')]),

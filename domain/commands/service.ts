@@ -13,7 +13,7 @@ import {
 } from '../format/levels.ts';
 import { storedAuth, withAuth, withNewerAuth } from '../images/credentials.ts';
 import { limits } from '../limits.ts';
-import { isGlobal, isJob } from '../model/mode.ts';
+import { isGlobal, isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
@@ -181,7 +181,11 @@ function checkFixed(service: Service, spec: ServiceSpec): void {
     throw new Fault('Unimplemented', 'renaming services is not supported');
 }
 
-type ServiceFields = Extract<Change, { op: 'patch'; kind: 'service' }>['fields'];
+type ServicePatch = Extract<Change, { op: 'patch'; kind: 'service' }>;
+type ServiceFields = ServicePatch['fields'];
+
+const requestedRollback = (startedAt: number) =>
+  ({ state: 'rollback_started', message: 'manually requested rollback', startedAt }) as const;
 
 /** Swaps the two specs. The rollback's own settings apply; of the `sent` spec, only a new credential does. */
 function rolledBack(
@@ -202,18 +206,12 @@ function rolledBack(
     // a second rollback must not roll out a spec that has not passed its gates
     previousSpec: isGated(service) ? undefined : withNewerAuth(service.spec, sent),
     // a job runs again at once, not step by step
-    ...(!isJob(service) && {
-      updateStatus: {
-        state: 'rollback_started',
-        message: 'manually requested rollback',
-        startedAt: ctx.now,
-      },
-    }),
+    ...(!isJob(service) && { updateStatus: requestedRollback(ctx.now) }),
   };
 }
 
 /** Creates the next version of the service, to which its tasks are updated. */
-const withFields = (service: Service, fields: ServiceFields, now: number): Change => ({
+const withFields = (service: Service, fields: ServiceFields, now: number): ServicePatch => ({
   op: 'patch',
   kind: 'service',
   id: service.id,
@@ -229,6 +227,37 @@ const withFields = (service: Service, fields: ServiceFields, now: number): Chang
     ...runFields(fields.spec ?? service.spec, service, now),
   },
 });
+
+/** Rolls a service back to an earlier spec. A job does not run again. */
+export function restoredTo(
+  view: View,
+  ctx: CommandContext,
+  service: Service,
+  previousSpec: ServiceSpec,
+): Change {
+  const fields = rolledBack(view, { ...service, previousSpec }, service.spec, ctx);
+  const change = withFields(service, fields, ctx.now);
+  const run = { runVersion: jobRunOf(service), executedAt: service.executedAt };
+  return isJob(service) ? { ...change, fields: { ...change.fields, ...run } } : change;
+}
+
+/** Brings a removed service back under its ID, to which its anonymous volumes belong. A job does not run. */
+export function recreated(view: View, ctx: CommandContext, id: string, spec: ServiceSpec): Change {
+  checkConnections(view, spec, undefined);
+  checkDependencies(view, spec);
+  // newer than the version of any task that is still stopping
+  const specVersion = Math.max(
+    view.index,
+    ...[...view.tasksOfService(id)].map((task) => task.specVersion + 1),
+  );
+  const own = {
+    ...claimRoutes(view, ctx, spec),
+    ...(isJob({ spec })
+      ? { runVersion: 0 }
+      : { previousSpec: spec, updateStatus: requestedRollback(ctx.now) }),
+  };
+  return { op: 'put', kind: 'service', object: { id, spec, specVersion, ...own } };
+}
 
 export const withSpec = (service: Service, spec: ServiceSpec, now: number): Change =>
   withFields(service, updatedTo(service, spec), now);

@@ -8,11 +8,13 @@ import { maintenanceOperations } from './maintenance.ts';
 import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
 import { recoveryOperations } from './recovery.ts';
+import { releaseOperations } from './release.ts';
 import { volumeOperations } from './volume.ts';
 
 /** natswarm's operations, by the end of their subject (docs/internals/contributing.md#an-operation). */
 export const operations = {
   ...objectOperations,
+  ...releaseOperations,
   ...volumeOperations,
   ...recoveryOperations,
   ...alertOperations,

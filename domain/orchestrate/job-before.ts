@@ -65,7 +65,7 @@ function begin(builder: ServicePlanBuilder, job: Service): void {
     builder.patchOther(job.id, {
       specVersion: run,
       executedAt: now,
-      ...(scheduleOf(job.spec) !== undefined && { runVersion: run }),
+      ...((scheduleOf(job.spec) ?? job.runVersion) !== undefined && { runVersion: run }),
     });
   builder.patchService({
     updateProgress: { ...progress, job: { id: job.id, run, isDone: false } },

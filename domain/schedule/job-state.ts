@@ -1,5 +1,6 @@
 import { isGlobal, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isWanted } from '../task-state.ts';
 
@@ -38,8 +39,9 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
     : { state: 'working' };
 }
 
-/** Whether the job has completed once, in this run or an earlier one. */
+/** Whether the job has completed once, in this run or an earlier one, or before a rollback has brought it back. */
 export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): boolean {
+  if (jobRunOf(job) === 0 && scheduleOf(job.spec) === undefined) return true;
   for (const { run, status } of view.tasksOfService(job.id))
     if (status.state === 'complete' && run !== jobRunOf(job)) return true;
   return jobStateOf(view, job).state === 'complete';

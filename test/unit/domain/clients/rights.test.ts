@@ -39,7 +39,7 @@ const questions = [...busOperations].flatMap(([operation, definition]) => {
 });
 
 const look =
-  /^((service|task|node|volume)\.(list|get)|proxy\.list|recovery\.status|alert\.list|node\.disks)$/;
+  /^((service|task|node|volume)\.(list|get)|proxy\.list|recovery\.status|alert\.list|node\.disks|release\.(list|get|diff))$/;
 /** As released: an operation that came later belongs to none of these permissions. */
 const onService = /^service\.(get|create|update|remove|patch|scale|load|rollback|logs)$/;
 

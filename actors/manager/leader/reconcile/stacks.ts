@@ -1,0 +1,20 @@
+import { stackOf } from '../../../../domain/clients/rights.ts';
+import { needsPlan, planStack } from '../../../../domain/stacks/plan-release.ts';
+import type { ObjectReconciler } from './reconciler.ts';
+
+/** Carries releases through, and expires the histories of removed stacks. */
+export const stacks: ObjectReconciler = {
+  name: 'stacks',
+  field: 'stack',
+  all: (view) => Array.from(view.list('release'), ({ stack }) => stack),
+  *keys(applied) {
+    for (const { kind, before, after } of applied) {
+      if (kind === 'release' && !(before && after)) yield (after ?? before)?.stack ?? '';
+      if (kind === 'service' && before?.spec.Labels !== after?.spec.Labels)
+        yield* [before, after].flatMap((one) => stackOf(one?.spec.Labels) ?? []);
+    }
+  },
+  needsActor: needsPlan,
+  plan: planStack,
+  isGone: (view, stack) => !needsPlan(view, stack),
+};

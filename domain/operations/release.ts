@@ -1,0 +1,138 @@
+import * as v from 'valibot';
+import { copiesLevel } from '../format/levels.ts';
+import { outcomes } from '../model/release.ts';
+import { type Definitions, flag, needs, objectOf, takes, text, whole } from './definition.ts';
+
+const optionalText = v.exactOptional(v.string());
+const lines = v.array(v.string());
+const specs = v.array(objectOf(), 'array of objects');
+const feature = [copiesLevel, 'releases'] as const;
+const reading = { permission: 'read', effect: 'read', feature } as const;
+const changing = { permission: 'admin', effect: 'destroy', isRoot: true, feature } as const;
+const id = needs(text, 'name of the stack');
+
+const release = {
+  ID: v.string(),
+  Number: v.number(),
+  Outcome: v.picklist(outcomes),
+  /** As the client has stated it, or else the sender. */
+  Author: v.string(),
+  Sender: optionalText,
+  Commit: optionalText,
+  /** The release that a rollback restores. */
+  Restores: v.exactOptional(v.number()),
+  CreatedAt: v.string(),
+  EndedAt: optionalText,
+  Images: v.record(v.string(), v.string()),
+  Failure: v.exactOptional(
+    v.object({
+      What: v.string(),
+      Services: v.array(v.object({ Name: v.string(), Text: v.string() })),
+    }),
+  ),
+};
+const changes = v.array(
+  v.object({ Mark: v.picklist(['+', '~', '-']), Text: v.string(), Details: lines }),
+);
+const begun = {
+  ID: v.string(),
+  Number: v.number(),
+  Steps: lines,
+  Warnings: v.exactOptional(lines),
+};
+const submitter = {
+  timeoutMs: takes(whole, 'it fails if its services do not run by then; default: 10 minutes'),
+  detach: takes(flag, 'nobody waits for it, so another deploy waits for at most a minute'),
+  author: takes(text, 'for the history'),
+  key: takes(text, 'a repeated request with this key returns the same release'),
+};
+
+/** Operations on the releases of stacks (docs/releases.md). Times are in RFC 3339 format. */
+export const releaseOperations = {
+  'release.list': {
+    ...reading,
+    summary: 'the releases of each stack, the newest first, and its drift',
+    http: { route: 'GET /natswarm/releases' },
+    request: { stack: takes(text, 'only this stack') },
+    response: v.array(
+      v.object({
+        ID: v.string(),
+        Current: v.exactOptional(v.number()),
+        /** The release that a deploy has to wait for. */
+        Holder: v.exactOptional(v.object(release)),
+        /** How the stack differs from its current release. */
+        Drift: changes,
+        Releases: v.array(v.object(release)),
+      }),
+    ),
+  },
+  'release.get': {
+    ...reading,
+    summary: 'a release, and its progress',
+    http: { route: 'GET /natswarm/releases/{id}' },
+    request: { id: needs(text, 'ID of the release') },
+    response: v.object({
+      ...release,
+      Progress: v.array(
+        v.object({
+          Name: v.string(),
+          State: v.picklist(['done', 'waiting', 'failed']),
+          Text: v.string(),
+        }),
+      ),
+      /** What the rollback after a failure has done, and what it could not do. */
+      Undone: v.exactOptional(v.object({ Steps: lines, Errors: lines })),
+    }),
+  },
+  'release.diff': {
+    ...reading,
+    summary: 'the differences between two releases, without the values of variables and secrets',
+    http: { route: 'POST /natswarm/stacks/{id}/diff' },
+    request: {
+      id,
+      from: takes(whole, 'default: the current release'),
+      to: takes(whole, 'default: the stack as it is now'),
+    },
+    response: changes,
+  },
+  'release.submit': {
+    ...changing,
+    summary:
+      'check a whole stack, and begin to deploy it; `AlreadyExists` while another release has not ended',
+    http: { route: 'POST /natswarm/stacks/{id}/releases' },
+    request: {
+      id,
+      services: needs(
+        v.array(v.strictObject({ spec: objectOf(), registryAuth: v.optional(text) }), 'array'),
+        'each with its `spec`, and optionally `registryAuth`. Specs refer to secrets, configs and networks by name',
+      ),
+      networks: takes(specs, 'overlay networks to create'),
+      secrets: takes(specs, 'secrets to create, or to give new content'),
+      configs: takes(specs, 'the same for configs'),
+      apiVersion: takes(text, 'the version of Docker’s API that the specs are in'),
+      prune: takes(flag, 'remove the stack’s other services'),
+      rollbackOnFailure: takes(flag, 'restore the stack if the release fails'),
+      replace: takes(flag, 'take the place of a release that has not ended'),
+      commit: takes(text, 'for the history'),
+      ...submitter,
+    },
+    response: v.object(begun),
+  },
+  'release.rollback': {
+    ...changing,
+    summary: 'begin a release that restores an earlier one',
+    http: { route: 'POST /natswarm/stacks/{id}/rollback' },
+    request: {
+      id,
+      to: takes(whole, 'default: the previous good release'),
+      ignoreImages: takes(flag, 'do not check that its images still exist'),
+      dryRun: takes(flag, 'only check it, and return `Restores`, `Changes` and `Warnings`'),
+      ...submitter,
+    },
+    response: v.object({
+      ...v.partial(v.object(begun)).entries,
+      Restores: v.number(),
+      Changes: changes,
+    }),
+  },
+} satisfies Definitions;

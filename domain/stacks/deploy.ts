@@ -1,0 +1,153 @@
+import { stackLabel, stackOf } from '../clients/rights.ts';
+import { createOf, updateOf } from '../commands/dependency.ts';
+import { networkCreate } from '../commands/network.ts';
+import { renewOf } from '../commands/new-version.ts';
+import { serviceCreate, serviceRemove, serviceUpdate, withSpec } from '../commands/service.ts';
+import { listIn } from '../kinds/kind.ts';
+import type { DependencyKind } from '../model/dependency.ts';
+import { isJob } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
+import type { ReleaseWork } from '../model/release.ts';
+import { plainFields } from '../same-data.ts';
+import { dependencySpecFrom } from '../spec/dependency.ts';
+import { invalid } from '../spec/faults.ts';
+import { jobBefore } from '../spec/release-labels.ts';
+import { newestOf, servicesOf } from './content.ts';
+import { type Draft, inAnyOrder } from './draft.ts';
+import { suspended } from './suspended.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Specs are in the format of Docker's API. */
+export interface Submission {
+  readonly id: string;
+  readonly apiVersion?: string | undefined;
+  readonly services: readonly { readonly spec: object }[];
+  readonly networks?: readonly object[] | undefined;
+  readonly secrets?: readonly object[] | undefined;
+  readonly configs?: readonly object[] | undefined;
+  readonly prune?: boolean | undefined;
+  readonly rollbackOnFailure?: boolean | undefined;
+}
+
+const fieldsOf = (value: unknown): Fields => plainFields(value) ?? {};
+
+export function nameIn(spec: unknown): string {
+  const { Name } = fieldsOf(spec);
+  if (typeof Name === 'string' && Name !== '') return Name;
+  throw invalid('each object of a release needs a Name');
+}
+
+/** Writes a submitted stack into a draft. Throws the first refusal. */
+export class Deploy {
+  /** In the words of `docker stack deploy`. */
+  readonly steps: string[] = [];
+  readonly created: ReleaseWork['created'][number][] = [];
+  readonly pruned: string[] = [];
+  readonly #draft: Draft;
+  readonly #stack: string;
+  readonly #apiVersion: string;
+
+  /** @param stopped IDs of the services that a replaced release was pruning */
+  constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
+    const { id, apiVersion = '', networks = [], secrets = [], configs = [], services } = given;
+    [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
+    const names = new Set(services.map(({ spec }) => nameIn(spec)));
+    if (names.size < services.length) throw invalid('two services have the same name');
+    for (const spec of networks) this.#network(spec);
+    for (const spec of secrets) this.#file('secret', spec);
+    for (const spec of configs) this.#file('config', spec);
+    for (const service of servicesOf(draft.view, id))
+      if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
+        this.#prune(service, given.rollbackOnFailure === true);
+    const jobs = services.map(({ spec }) => `${id}_${jobBefore(this.#labelsOf(spec))}`);
+    const steps = services
+      .map((one) => ({ name: nameIn(one.spec), run: () => this.#service(one) }))
+      .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
+    const [refusal] = inAnyOrder(steps);
+    if (refusal) throw refusal;
+  }
+
+  #labelsOf(spec: object): Record<string, string> {
+    const texts = Object.entries(fieldsOf(fieldsOf(spec)['Labels'])).filter(
+      ([, value]) => typeof value === 'string',
+    );
+    return Object.fromEntries(texts) as Record<string, string>;
+  }
+
+  #body(given: object): { readonly spec: Fields; readonly apiVersion: string } {
+    const Labels = { ...fieldsOf(fieldsOf(given)['Labels']), [stackLabel]: this.#stack };
+    return { spec: { ...given, Labels }, apiVersion: this.#apiVersion };
+  }
+
+  #network(spec: object): void {
+    const [known] = this.#draft.view.where('network', 'name', nameIn(spec));
+    if (stackOf(known?.spec.Labels) === this.#stack) return;
+    this.created.push({ kind: 'network', id: this.#draft.run(networkCreate, this.#body(spec)) });
+    this.steps.push(`Creating network ${nameIn(spec)}`);
+  }
+
+  #file(kind: DependencyKind, given: object): void {
+    const [draft, body] = [this.#draft, this.#body(given)];
+    const { Name, Data } = dependencySpecFrom(kind, body.spec, body.apiVersion);
+    const known = newestOf(draft.view, kind, Name);
+    if (known === undefined) {
+      this.created.push({ kind, id: draft.run(createOf(kind), body) });
+      this.steps.push(`Creating ${kind} ${Name}`);
+      return;
+    }
+    if (stackOf(known.spec.Labels) === this.#stack && Data !== '' && Data !== known.spec.Data)
+      draft.run(renewOf(kind, 'deploy'), { spec: { Name, Data }, noRoll: true, keep: true });
+    const { id, meta } = newestOf(draft.view, kind, Name) ?? known;
+    draft.run(updateOf(kind), { ...body, id, version: meta.version });
+  }
+
+  /** @param mayReturn it is only stopped for now, and keeps its ID */
+  #prune(service: Service, mayReturn: boolean): void {
+    const draft = this.#draft;
+    this.steps.push(`Removing service ${service.spec.Name}`);
+    if (mayReturn) this.pruned.push(service.id);
+    else draft.run(serviceRemove, { id: service.id });
+    // an update would run a job
+    if (mayReturn && !isJob(service))
+      draft.apply(withSpec(service, suspended(service.spec), draft.ctx.now));
+  }
+
+  #service(given: Submission['services'][number]): void {
+    const [draft, name] = [this.#draft, nameIn(given.spec)];
+    const known = draft.view.serviceByName(name);
+    const present = stackOf(known?.spec.Labels) === this.#stack ? known : undefined;
+    const TaskTemplate = this.#templateOf(given.spec, present);
+    const body = { ...given, ...this.#body({ ...given.spec, TaskTemplate }) };
+    if (present)
+      draft.run(serviceUpdate, { ...body, id: present.id, version: present.meta.version });
+    else draft.run(serviceCreate, body);
+    this.steps.push(
+      present ? `Updating service ${name} (id: ${present.id})` : `Creating service ${name}`,
+    );
+  }
+
+  /** Secrets and configs are found by their names, because new versions have no IDs before the release. */
+  #templateOf(spec: object, present: Service | undefined): Fields {
+    const template = fieldsOf(fieldsOf(spec)['TaskTemplate']);
+    const container = plainFields(template['ContainerSpec']);
+    const resolved = (kind: DependencyKind, noun: string): Fields => ({
+      [`${noun}s`]: listIn<Fields>(container?.[`${noun}s`]).map((one) => {
+        const found = newestOf(this.#draft.view, kind, String(one[`${noun}Name`]));
+        return { ...one, [`${noun}ID`]: found?.id ?? 'unknown' };
+      }),
+    });
+    const forced = [template['ForceUpdate'], present?.spec.TaskTemplate.ForceUpdate];
+    return {
+      ...template,
+      ForceUpdate: Math.max(...forced.map((count) => Number(count) || 0)),
+      ...(container && {
+        ContainerSpec: {
+          ...container,
+          ...resolved('secret', 'Secret'),
+          ...resolved('config', 'Config'),
+        },
+      }),
+    };
+  }
+}

@@ -1,0 +1,125 @@
+import { stackOf } from '../clients/rights.ts';
+import { networkCreate } from '../commands/network.ts';
+import { renewOf } from '../commands/new-version.ts';
+import { recreated, restoredTo, serviceRemove } from '../commands/service.ts';
+import { daemonFault, type Fault } from '../errors.ts';
+import type { Dependency } from '../model/dependency.ts';
+import type { Service } from '../model/objects.ts';
+import type { FileVersion, StackContent } from '../model/release.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
+import { scaleRuleOf } from '../spec/scale-labels.ts';
+import type { View } from '../store/view.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+import { comparable, newestOf, servicesOf, versionOf } from './content.ts';
+import { type Draft, inAnyOrder } from './draft.ts';
+
+/** The version that stands for a recorded one. A secret that was rotated or created again keeps its present value. */
+function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
+  const [own, newest] = [view.get(kind, id), newestOf(view, kind, name)];
+  if (kind === 'secret') return own && !own.isWithdrawn ? own : newest;
+  return own ?? (newest && versionOf(kind, newest).digest === digest ? newest : undefined);
+}
+
+const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
+
+/**
+ * The restored spec with what a rollback leaves as it is.
+ * @param deployed the service in the current release, if what has changed since is kept
+ */
+function keeping(spec: ServiceSpec, present: Service, deployed?: ServiceSpec): ServiceSpec {
+  const { Mode, TaskTemplate: template } = present.spec;
+  const isScaled =
+    (scaleRuleOf(spec) && scaleRuleOf(present.spec)) ??
+    (deployed && !sameData(deployed.Mode, Mode));
+  const writes = mountsOf(present).some(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
+  // its data may have moved with its constraints
+  const { Constraints } = (deployed && writes ? template : spec.TaskTemplate).Placement ?? {};
+  const Placement = sameData(Constraints, spec.TaskTemplate.Placement?.Constraints)
+    ? spec.TaskTemplate.Placement
+    : compact({ ...spec.TaskTemplate.Placement, Constraints });
+  return {
+    ...spec,
+    Mode: isScaled ? Mode : spec.Mode,
+    TaskTemplate: compact({ ...spec.TaskTemplate, Placement, ForceUpdate: template.ForceUpdate }),
+  };
+}
+
+/** Writes an earlier content of a stack into a draft, as far as that is possible. */
+export class Restore {
+  readonly steps: string[] = [];
+  readonly refusals: readonly Fault[];
+  readonly #draft: Draft;
+  readonly #stack: string;
+  /** The present IDs of recorded secrets, configs and networks. */
+  readonly #ids = new Map<string, string>();
+
+  /** @param current with it, services keep the scale that they got since, and those with data keep their constraints */
+  constructor(draft: Draft, stack: string, content: StackContent, current?: StackContent) {
+    [this.#draft, this.#stack] = [draft, stack];
+    for (const file of content.files) this.#file(file);
+    for (const { id, spec } of servicesOf(draft.view, stack)) {
+      const wanted = content.services.find((one) => one.spec.Name === spec.Name);
+      if (wanted && modeOf(wanted.spec) === modeOf(spec)) continue;
+      draft.run(serviceRemove, { id });
+      this.steps.push(`${spec.Name}: removed`);
+    }
+    this.refusals = inAnyOrder([
+      ...content.networks.map((one) => ({ name: one.spec.Name, run: () => this.#network(one) })),
+      ...content.services.map((one) => {
+        const deployed = current?.services.find(({ spec }) => spec.Name === one.spec.Name);
+        return { name: one.spec.Name, run: () => this.#service(one, deployed?.spec) };
+      }),
+    ]);
+  }
+
+  #file(file: FileVersion): void {
+    const [draft, { kind, name }] = [this.#draft, file];
+    const found = successorOf(draft.view, file);
+    if (found === undefined) return;
+    this.#ids.set(file.id, found.id);
+    if (found.id !== file.id && kind === 'secret')
+      draft.warnings.push(`secret ${name} keeps its present value, which has replaced the old one`);
+    if (found.replacedBy === undefined || stackOf(found.spec.Labels) !== this.#stack) return;
+    const body = { spec: { Name: name }, restore: found.id, noRoll: true, keep: true };
+    draft.run(renewOf(kind, 'deploy'), body);
+    this.steps.push(`${name}: restored`);
+  }
+
+  #network({ id, spec }: StackContent['networks'][number]): void {
+    const [known] = this.#draft.view.where('network', 'name', spec.Name);
+    if (!known && (stackOf(spec.Labels) !== this.#stack || spec.Driver !== 'overlay'))
+      throw daemonFault('FailedPrecondition', 'this network was removed; create it again');
+    this.#ids.set(id, known?.id ?? this.#draft.run(networkCreate, { spec }));
+  }
+
+  #service({ id, spec: old }: StackContent['services'][number], deployed?: ServiceSpec): void {
+    const { view, ctx } = this.#draft;
+    const present = view.serviceByName(old.Name);
+    if (present && stackOf(present.spec.Labels) !== this.#stack)
+      throw daemonFault('AlreadyExists', 'a service outside of the stack has this name');
+    const found = this.#withPresentIds(old);
+    const spec = present ? keeping(found, present, deployed) : found;
+    if (present && sameData(comparable(spec), comparable(present.spec))) return;
+    this.#draft.apply(
+      present ? restoredTo(view, ctx, present, spec) : recreated(view, ctx, id, spec),
+    );
+    this.steps.push(`${spec.Name}: restored`);
+  }
+
+  #withPresentIds(spec: ServiceSpec): ServiceSpec {
+    const idOf = (id: string): string => this.#ids.get(id) ?? id;
+    const { ContainerSpec: container, Networks } = spec.TaskTemplate;
+    const ContainerSpec = compact({
+      ...container,
+      Secrets: container.Secrets?.map((one) => ({ ...one, SecretID: idOf(one.SecretID) })),
+      Configs: container.Configs?.map((one) => ({ ...one, ConfigID: idOf(one.ConfigID) })),
+    });
+    const attached = Networks?.map((one) => ({ ...one, Target: idOf(one.Target) }));
+    return {
+      ...spec,
+      TaskTemplate: compact({ ...spec.TaskTemplate, ContainerSpec, Networks: attached }),
+    };
+  }
+}

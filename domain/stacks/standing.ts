@@ -1,0 +1,102 @@
+import { stackOf } from '../clients/rights.ts';
+import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { isJob, jobRunOf } from '../model/mode.ts';
+import { nodeNameOf } from '../model/node-names.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { Release } from '../model/release.ts';
+import { taskTally } from '../model/task-tally.ts';
+import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { domainsOf } from '../proxy/status.ts';
+import { httpRoutesOf } from '../spec/http-labels.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { servicesOf } from './content.ts';
+import { progressOf, type ServiceProgress } from './progress.ts';
+
+/** How far a release is. */
+
+export interface Standing extends ServiceProgress {
+  readonly name: string;
+}
+
+const apiTask = ({ serviceId, slot, nodeId, meta, run = 0, status }: Task): ApiTask => ({
+  ServiceID: serviceId,
+  Slot: slot,
+  NodeID: nodeId,
+  CreatedAt: new Date(meta.createdAt).toISOString(),
+  JobIteration: { Index: run },
+  Status: { State: status.state, ...(status.err && { Err: status.err }) },
+});
+
+function standingOf(view: View, service: Service, isRollback: boolean): Standing {
+  const { id, spec, updateStatus: update } = service;
+  const tasks = [...view.tasksOfService(id)];
+  const shown: ApiService = {
+    ID: id,
+    Version: { Index: 0 },
+    Spec: spec,
+    ServiceStatus: taskTally(spec.Mode, service, tasks),
+    ...(isJob(service) && { JobStatus: { JobIteration: { Index: jobRunOf(service) } } }),
+    ...(update && { UpdateStatus: { State: update.state, Message: update.message } }),
+  };
+  const { state, text } = progressOf(shown, tasks.map(apiTask), isRollback);
+  const check = new DirtyCheck(service);
+  const isOutdated = (task: Task): boolean =>
+    task.status.state === 'running' &&
+    isWanted(task.desired) &&
+    check.isDirty(task, view.node(task.nodeId));
+  // its update has yet to begin
+  const isEarly = !isJob(service) && update === undefined && tasks.some(isOutdated);
+  return isEarly && state === 'done'
+    ? { name: spec.Name, state: 'waiting', text: `${text}, updating` }
+    : { name: spec.Name, state, text };
+}
+
+/** A rollback runs no jobs, and so waits for none. */
+export function serviceStandings(view: View, release: Release): readonly Standing[] {
+  const { stack, restores, undone, work, meta } = release;
+  const isRollback = restores !== undefined || undone !== undefined;
+  const own = servicesOf(view, stack)
+    .filter((service) => undone ?? !work?.pruned.includes(service.id))
+    .filter((service) => !(isRollback && isJob(service)))
+    .map((service) => {
+      const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
+      return standingOf(view, service, isRollback || isEarlier);
+    });
+  return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
+}
+
+function stoppingNodes(view: View, stack: string): readonly Standing[] {
+  const stopping = [...view.list('task')].filter(
+    ({ desired, status, serviceLabels }) =>
+      status.state === 'running' && !isWanted(desired) && stackOf(serviceLabels) === stack,
+  );
+  return [...new Set(stopping.flatMap(({ nodeId }) => view.node(nodeId) ?? []))]
+    .filter(({ status }) => status.state === 'ready')
+    .map((node) => ({
+      name: nodeNameOf(node, 'hostname'),
+      state: 'waiting',
+      text: 'stopping tasks',
+    }));
+}
+
+export interface SiteStanding extends Standing {
+  /** It waits for a certificate or a first check. That never fails a release. */
+  readonly isPending?: true;
+}
+
+/** The stack's routes that do not work yet. */
+export function siteStandings(view: View, stack: string, now: number): readonly SiteStanding[] {
+  const names = servicesOf(view, stack).flatMap(({ spec }) =>
+    httpRoutesOf(spec.Labels) ? spec.Name : [],
+  );
+  if (names.length === 0) return [];
+  return domainsOf(view, now).flatMap(({ ID, Routes, Pending, Reason = '' }) =>
+    Routes.flatMap(({ Service: name, Error: error, Waiting }): SiteStanding[] => {
+      if (!names.includes(name)) return [];
+      if (error) return [{ name, state: 'failed', text: error }];
+      if (Waiting) return [{ name, state: 'waiting', text: Waiting }];
+      return Pending ? [{ name: ID, state: 'waiting', text: Reason, isPending: true }] : [];
+    }),
+  );
+}

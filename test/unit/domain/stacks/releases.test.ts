@@ -1,0 +1,259 @@
+import { describe, expect, test } from '@jest/globals';
+import { changesBetween } from '../../../../api/view/release.ts';
+import { imagesToKeep } from '../../../../domain/images/in-use.ts';
+import { jobRunOf } from '../../../../domain/model/mode.ts';
+import { contentOf } from '../../../../domain/stacks/content.ts';
+import { kept } from '../../../../domain/stacks/history.ts';
+import { range } from '../../../support/tier.ts';
+import { replicas } from '../orchestrate/world.ts';
+import { file, service, Shop, withFiles } from './world.ts';
+
+const web = (version: number | string, spec: object = {}) =>
+  service('web', `web:${version}`, {}, spec);
+const broken = service('web', 'broken:1');
+const port = (PublishedPort: number) => ({
+  EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort, PublishMode: 'ingress' }] },
+});
+const deployFiles = (shop: Shop, version: number, more: object = {}) =>
+  shop.deploy([service('web', `web:${version}`, withFiles)], {
+    secrets: [file('key', `key${version}`)],
+    configs: [file('page', `page${version}`)],
+    ...more,
+  });
+const removeAll = ({ world, store }: Shop): void => {
+  for (const kind of ['service', 'secret', 'config'] as const)
+    for (const { id } of store.list(kind)) world.send(`${kind}.remove`, { id });
+};
+
+describe('the history', () => {
+  test('scaling and unchanged deploys add no release, and the rollback still goes to the first image', () => {
+    const shop = new Shop();
+    for (const one of [web(1), web(2), web(2), web(2, replicas(2))]) shop.deploy([one]);
+    expect(shop.history()).toEqual(['1 succeeded', '2 succeeded']);
+    expect(shop.running()).toEqual(['web:2', 'web:2']);
+    expect(shop.rollBack()).toMatchObject({ number: 3, restores: 1, outcome: 'succeeded' });
+    expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('failed releases never push out the last good one', () => {
+    const shop = new Shop();
+    shop.deploy([web(1)]);
+    for (const n of range(0, 12)) shop.deploy([service('web', `broken:${n}`)]);
+    expect(shop.history()).toEqual(['1 succeeded', ...range(5, 14).map((n) => `${n} failed`)]);
+    expect(imagesToKeep(shop.store).references).toContain('web:1');
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('the first deploy records what ran before it', () => {
+    const shop = new Shop();
+    shop.world.send('service.create', web(1, { Labels: { 'com.docker.stack.namespace': 'shop' } }));
+    shop.deploy([web(2)]);
+    shop.rollBack();
+    expect([shop.history()[0], shop.running()]).toEqual(['1 recorded', ['web:1']]);
+  });
+
+  test('that of a removed stack has no secret, and expires', () => {
+    const shop = new Shop();
+    for (const version of [1, 2]) deployFiles(shop, version);
+    removeAll(shop);
+    shop.step();
+    expect(JSON.stringify(shop.store.dump())).not.toMatch(
+      new RegExp(`${btoa('key1')}|${btoa('key2')}`),
+    );
+    expect(() => shop.rollBack(1)).toThrow(/nothing was changed.*shop_key/);
+    shop.step(kept.removedStackMs);
+    expect(shop.history()).toEqual([]);
+  });
+
+  test('the number of removed stacks is bounded', () => {
+    const shop = new Shop();
+    for (const n of range(0, kept.removedStacks + 5)) {
+      shop.submit([web(1)], { id: `preview${n}` });
+      removeAll(shop);
+      for (const _ of range(0, 2)) shop.step(1_000, `preview${n}`);
+    }
+    expect(shop.store.count('release')).toBe(kept.removedStacks);
+  });
+
+  test('drift shows no free text', () => {
+    const shop = new Shop();
+    const secret = (text: string) => ({ Env: [`A=${text}`], Args: [text], Labels: { a: text } });
+    const { content } = shop.deploy([service('web', 'web:1', secret('hunter1'))]);
+    const ContainerSpec = { Image: 'web:2', ...secret('hunter2'), Hosts: ['1.1.1.1 hunter2'] };
+    shop.world.request(shop.service('web').id, { ...replicas(3), task: { ContainerSpec } });
+    const text = JSON.stringify(changesBetween(content, contentOf(shop.store, 'shop')));
+    expect(text).toMatch(/web:1.* → .*web:2/);
+    expect(text).toContain('Replicas: 1 → 3');
+    expect(text).toContain('Env.A changes');
+    expect(text).not.toContain('hunter');
+  });
+});
+
+describe('a deploy', () => {
+  test.each<[string, object]>([
+    [
+      'shop_bad: ',
+      { services: [web(2), service('bad', 'x', {}, { Labels: { 'natswarm.x': '' } })] },
+    ],
+    ['already in use', { services: [web(2, port(80)), service('other', 'x', {}, port(80))] }],
+    ['not found', { services: [service('web', 'x', withFiles)], configs: [file('page', 'a')] }],
+    ['the same name', { services: [web(2), web(3)] }],
+    ['at least one', { services: [] }],
+    ['needs a Name', { services: [{ spec: { Name: {} } }] }],
+    ['name of a stack', { id: 'a.*' }],
+  ])('that is refused with "%s" changes nothing', (text, fields) => {
+    const shop = new Shop();
+    shop.deploy([web(1)]);
+    const { index } = shop.store;
+    expect(() => shop.submit([web(2)], fields)).toThrow(text);
+    expect(shop.store.index).toBe(index);
+  });
+
+  test('does not take a service or a secret of another stack', () => {
+    const shop = new Shop();
+    deployFiles(shop, 1);
+    expect(() => shop.submit([web(2)], { id: 'blog' })).toThrow('already exists');
+    const secrets = [file('key', 'stolen')];
+    expect(() => shop.submit([service('x', 'x')], { id: 'blog', secrets })).toThrow(
+      'only updates to Labels',
+    );
+  });
+
+  test('moves a port to another service', () => {
+    const shop = new Shop();
+    shop.deploy([web(1, port(80)), service('next', 'next:1')]);
+    expect(shop.deploy([service('next', 'next:1', {}, port(80)), web(1)]).outcome).toBe(
+      'succeeded',
+    );
+  });
+
+  test('waits for an unfinished one, unless it replaces it; a rollback does not wait', () => {
+    const shop = new Shop();
+    shop.deploy([web(1)]);
+    const first = shop.submit([web(2)], { author: 'ci', key: 'k' });
+    expect(shop.submit([web(2)], { key: 'k' })).toBe(first);
+    expect(() => shop.submit([web(3)])).toThrow('release 2 of shop, by ci, has not ended');
+    shop.submit([web(3)], { replace: true });
+    shop.rollBack();
+    expect(shop.history()).toEqual(['1 succeeded', '2 replaced', '3 replaced', '4 succeeded']);
+    expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('that is detached holds the lock for a minute', () => {
+    const shop = new Shop();
+    shop.submit([broken], { detach: true, timeoutMs: 600_000 });
+    expect(() => shop.submit([web(1)])).toThrow('has not ended');
+    shop.step(60_000);
+    expect(shop.deploy([web(1)]).outcome).toBe('succeeded');
+  });
+
+  test('that fails restores services, files and pruned services, and removes what is new', () => {
+    const shop = new Shop();
+    deployFiles(shop, 1);
+    shop.deploy([service('old', 'old:1', {}, port(80))]);
+    const before = contentOf(shop.store, 'shop');
+    const failed = shop.deploy(
+      [service('web', 'broken:1', withFiles), service('new', 'new:1', {}, port(80))],
+      {
+        secrets: [file('key', 'key2'), file('added', 'x')],
+        networks: [{ Name: 'shop_added', Driver: 'overlay' }],
+        prune: true,
+        rollbackOnFailure: true,
+      },
+    );
+    expect(failed).toMatchObject({ outcome: 'rolled-back', undone: { errors: [] } });
+    expect(changesBetween(before, contentOf(shop.store, 'shop'))).toEqual([]);
+    expect(shop.running()).toEqual(['old:1', 'web:1 key1 page1']);
+    expect([
+      ...shop.store.where('secret', 'name', 'shop_added'),
+      ...shop.store.where('network', 'name', 'shop_added'),
+    ]).toEqual([]);
+  });
+
+  test('that replaces another one does not return to it', () => {
+    const shop = new Shop();
+    shop.deploy([web(1)]);
+    shop.submit([web(2)]);
+    shop.deploy([broken], { replace: true, rollbackOnFailure: true });
+    expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('does not bring back a stack that is removed meanwhile', () => {
+    const shop = new Shop();
+    shop.deploy([web(1)]);
+    const id = shop.submit([broken], { rollbackOnFailure: true });
+    removeAll(shop);
+    expect([shop.finish(id).outcome, shop.store.count('service')]).toEqual(['cancelled', 0]);
+  });
+});
+
+describe('a rollback', () => {
+  test('restores the files of a deploy, but not a secret that a rotation has replaced', () => {
+    const shop = new Shop();
+    for (const version of [1, 2, 3, 4]) deployFiles(shop, version);
+    shop.rollBack(1);
+    expect(shop.running()).toEqual(['web:1 key1 page1']);
+    shop.world.send('secret.renew', { spec: file('key', 'rotated') });
+    for (const to of [2, 1]) {
+      shop.rollBack(to);
+      expect(shop.running()).toEqual([`web:${to} rotated page${to}`]);
+    }
+  });
+
+  test('removes added services, and brings back removed ones with their IDs and networks', () => {
+    const shop = new Shop();
+    const task = { ContainerSpec: { Image: 'old:1' }, Networks: [{ Target: 'shop_back' }] };
+    const old = service('old', '', {}, { TaskTemplate: task });
+    shop.deploy([old], { networks: [{ Name: 'shop_back', Driver: 'overlay' }] });
+    const { id, spec } = shop.service('old');
+    shop.deploy([web(1)], { prune: true });
+    shop.world.send('network.remove', { id: spec.TaskTemplate.Networks?.[0]?.Target });
+    expect(shop.rollBack().outcome).toBe('succeeded');
+    expect([shop.running(), shop.service('old').id]).toEqual([['old:1'], id]);
+  });
+
+  test.each([false, true])(
+    'runs no job, and later updates do; the stack was removed: %s',
+    (isRemoved) => {
+      const shop = new Shop();
+      const Labels = { 'natswarm.update.before': 'migrate', 'natswarm.start-after': 'migrate' };
+      const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
+      for (const n of [1, 2])
+        shop.deploy([
+          web(n, { Labels }),
+          service('migrate', `job:${n}`, {}, { Mode, UpdateConfig: null, RollbackConfig: null }),
+        ]);
+      if (isRemoved) removeAll(shop);
+      const started: string[] = [];
+      shop.world.onApplied = (applied) => {
+        for (const { kind, before, after } of applied)
+          if (kind === 'task' && after && !before) started.push(after.spec.ContainerSpec.Image);
+      };
+      expect([shop.rollBack(1).outcome, started]).toEqual(['succeeded', ['web:1']]);
+      const run = jobRunOf(shop.service('migrate'));
+      shop.world.request(shop.service('web').id, { image: 'web:3' });
+      shop.step(30_000);
+      expect(jobRunOf(shop.service('migrate'))).toBeGreaterThan(run);
+      expect(shop.running()).toEqual(['web:3']);
+    },
+  );
+
+  test('keeps a later scale, and the constraints of a service with data', () => {
+    const shop = new Shop();
+    const db = (version: number, node: string) => {
+      const ContainerSpec = {
+        Image: `db:${version}`,
+        Mounts: [{ Type: 'bind', Source: '/a', Target: '/a' }],
+      };
+      const Placement = { Constraints: [`node.id==${node}`] };
+      return service('db', '', {}, { TaskTemplate: { ContainerSpec, Placement } });
+    };
+    shop.deploy([db(1, 'n1'), web(1)]);
+    shop.deploy([db(2, 'n2'), web(2)]);
+    shop.world.request(shop.service('web').id, replicas(2));
+    shop.rollBack();
+    expect(shop.running()).toEqual(['db:1', 'web:1', 'web:1']);
+    expect(shop.service('db').spec.TaskTemplate.Placement?.Constraints).toEqual(['node.id==n2']);
+  });
+});

@@ -1,0 +1,94 @@
+import type { Release } from '../../../../domain/model/release.ts';
+import type { Service } from '../../../../domain/model/objects.ts';
+import { historyOf, unfinishedOf } from '../../../../domain/stacks/history.ts';
+import { planStack } from '../../../../domain/stacks/plan-release.ts';
+import { clusterOf, type Fate, forever } from '../orchestrate/world.ts';
+
+const fates: Readonly<Record<string, Fate>> = {
+  broken: { fails: 'starting' },
+  job: { runsMs: 1_000, ends: 'complete' },
+};
+
+/** A service of the stack `shop`, as `release.submit` takes it. */
+export const service = (
+  name: string,
+  Image: string,
+  container: object = {},
+  spec: object = {},
+) => ({
+  spec: {
+    Name: `shop_${name}`,
+    TaskTemplate: { ContainerSpec: { Image, ...container } },
+    UpdateConfig: { Monitor: 1e9 },
+    RollbackConfig: { Monitor: 1e9, Parallelism: 1 },
+    ...spec,
+  },
+});
+
+export const file = (name: string, text: string) => ({ Name: `shop_${name}`, Data: btoa(text) });
+
+const File = { Name: 'f', UID: '0', GID: '0', Mode: 0o400 };
+export const withFiles = {
+  Secrets: [{ SecretName: 'shop_key', File }],
+  Configs: [{ ConfigName: 'shop_page', File }],
+};
+
+/** The stack `shop` on two nodes. The name of an image says how its tasks behave. */
+export class Shop {
+  readonly world = clusterOf(2);
+  readonly store = this.world.store;
+
+  constructor() {
+    this.world.send('network.create', {
+      spec: { Name: 'ingress', Driver: 'overlay', Ingress: true },
+    });
+    this.world.fate = ({ spec }) => fates[spec.ContainerSpec.Image.replace(/:.*/, '')] ?? forever;
+  }
+
+  submit(services: readonly object[], more: object = {}): string {
+    return this.world.send('release.submit', { id: 'shop', services, timeoutMs: 60_000, ...more })
+      .id;
+  }
+
+  deploy(services: readonly object[], more: object = {}): Release {
+    return this.finish(this.submit(services, more));
+  }
+
+  rollBack(to?: number): Release {
+    return this.finish(this.world.send('release.rollback', { id: 'shop', to }).id);
+  }
+
+  step(ms = 1_000, stack = 'shop'): void {
+    this.world.run(ms);
+    this.world.apply(planStack(this.store, stack, this.world.ctx()).changes);
+  }
+
+  finish(id: string): Release {
+    for (let s = 0; s < 1_000 && unfinishedOf(this.store, 'shop'); s++) this.step();
+    return this.store.get('release', id) as Release;
+  }
+
+  /** Each release as its number and outcome. */
+  history(): readonly string[] {
+    return historyOf(this.store, 'shop').map(({ number, outcome }) => `${number} ${outcome}`);
+  }
+
+  service(name: string): Service {
+    return this.store.serviceByName(`shop_${name}`) as Service;
+  }
+
+  /** Each running task as its image and the contents of its secrets and configs. */
+  running(): readonly string[] {
+    return [...this.store.list('task')]
+      .filter(({ status }) => status.state === 'running')
+      .map(({ spec: { ContainerSpec } }) => {
+        const { Image, Secrets = [], Configs = [] } = ContainerSpec;
+        const files = [
+          ...Secrets.map(({ SecretID }) => this.store.get('secret', SecretID)),
+          ...Configs.map(({ ConfigID }) => this.store.get('config', ConfigID)),
+        ];
+        return [Image, ...files.map((one) => atob(one?.spec.Data ?? ''))].join(' ');
+      })
+      .toSorted();
+  }
+}
