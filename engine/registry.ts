@@ -18,9 +18,10 @@ export const inspectDistribution = (
   engine: Engine,
   image: string,
   registryAuth: string,
+  limitMs = registryLimitMs,
 ): Promise<unknown> =>
   engine.send({
     path: `/distribution/${encodeURIComponent(image)}/json`,
     registryAuth,
-    signal: timeoutSignal(registryLimitMs),
+    signal: timeoutSignal(limitMs),
   });

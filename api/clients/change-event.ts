@@ -37,6 +37,8 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return volumeEvent(change, isCommanded);
     case 'domain':
       return domainEvent(change, isCommanded);
+    case 'release':
+      return releaseEvent(change);
     case 'proxy':
     case 'registry':
       return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
@@ -191,6 +193,14 @@ function volumeEvent(
     );
   }
   return isCommanded ? event('updated') : undefined;
+}
+
+/** Its action is the release's outcome. */
+function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | undefined {
+  if (after === undefined || after.outcome === before?.outcome) return undefined;
+  const { stack, number, outcome, restores, isRepeat } = after;
+  const data = compact({ id, name: stack, number, restores, isRepeat });
+  return { kind: 'release', action: outcome, stack, name: stack, data };
 }
 
 /** Leaves out keys and tokens. */

@@ -59,6 +59,12 @@ export const eventSchemas = {
   proxy: eventOf(named),
   domain: eventOf({ ...named, error }),
   registry: eventOf(named),
+  release: eventOf({
+    ...named,
+    number: whole,
+    restores: takes(whole, 'the release that a rollback restores'),
+    isRepeat: takes(v.boolean(), 'an unchanged deploy, which adds no release'),
+  }),
   network: eventOf(named),
   secret: eventOf(named),
   config: eventOf(named),

@@ -15,8 +15,13 @@ interface Spec {
  * The spec of a service with the engine's networks by name, because their IDs differ from engine to engine, and the cluster's by ID.
  * Networks that services cannot use are refused with Docker's texts; malformed lists are left to the checks of the spec, and on workers
  * to the manager.
+ * @param planned names of networks that are created with the service
  */
-export async function withNetworks(deps: Deps, spec: unknown): Promise<unknown> {
+export async function withNetworks(
+  deps: Deps,
+  spec: unknown,
+  planned: readonly string[] = [],
+): Promise<unknown> {
   if (typeof spec !== 'object' || spec === null) return spec;
   const { Networks, TaskTemplate } = spec as Spec;
   const asked = [Networks, TaskTemplate?.Networks].flat();
@@ -25,7 +30,9 @@ export async function withNetworks(deps: Deps, spec: unknown): Promise<unknown> 
   const found = (networks: unknown): unknown =>
     Array.isArray(networks)
       ? networks.map((network: unknown) =>
-          isToBeFound(network) ? { ...network, Target: targetOf(known, network.Target) } : network,
+          isToBeFound(network) && !planned.includes(network.Target)
+            ? { ...network, Target: targetOf(known, network.Target) }
+            : network,
         )
       : networks;
   return {

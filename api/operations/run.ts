@@ -13,6 +13,7 @@ import { proxyHandlers } from './proxy.ts';
 import { rebalance } from './rebalance.ts';
 import { recoveryHandlers } from './recovery.ts';
 import { registryHandlers } from './registry.ts';
+import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
 import { volumeHandlers } from './volume.ts';
 
@@ -21,6 +22,7 @@ export const handlers: Handlers = {
   ...objectHandlers,
   ...serviceHandlers,
   'service.rebalance': rebalance,
+  ...releaseHandlers,
   ...volumeHandlers,
   ...recoveryHandlers,
   ...alertHandlers,

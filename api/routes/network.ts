@@ -162,7 +162,11 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
 }
 
 /** Throws where the cluster has a network with the name of a new one of the engine, or the other way round. */
-async function requireFreeName(deps: Deps, name: unknown, isForCluster: boolean): Promise<void> {
+export async function requireFreeName(
+  deps: Deps,
+  name: unknown,
+  isForCluster: boolean,
+): Promise<void> {
   const { all } = await knownNetworks(deps);
   // engine and command refuse the names that every engine has, each with its own text
   const same = all.find((known) => known.name === name && known.isOfCluster !== isForCluster);

@@ -92,6 +92,23 @@ async function imagesMeant(
   return { images, warnings: [...warnings, warning] };
 }
 
+/** The fields of a command that say which image a spec means. */
+export async function withImages(
+  deps: Deps,
+  spec: unknown,
+  service: Service | undefined,
+  isDeploy: boolean,
+): Promise<{ spec: unknown; images?: readonly LocalImage[]; warnings: readonly string[] }> {
+  const { warnings = [], ...images } = await imagesMeant(deps, spec, service?.spec);
+  const image = service?.spec.TaskTemplate.ContainerSpec.Image;
+  // without a login, a local image may be meant
+  const mayKeep = isDeploy && image && loginFor(await deps.swarm.read(), image);
+  const kept = mayKeep ? withKeptDigest(spec, service?.spec) : undefined;
+  return kept
+    ? { spec: kept.spec, warnings: [...warnings, kept.warning] }
+    : { ...images, spec, warnings };
+}
+
 function warningsOf(result: unknown, own: readonly string[] = []): readonly string[] | null {
   const all = [...own, ...listIn<string>(fieldsOrNone(result)['warnings'])];
   return all.length > 0 ? all : null;
@@ -159,19 +176,11 @@ export const serviceActions: ObjectActions = {
       convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
       throw unknownObject('service', given.id);
     }
-    const { warnings = [], ...images } = await imagesMeant(deps, spec, service.spec);
-    // `docker service update` sets `registryAuthFrom`, and `docker stack deploy` does not. Without a login, a local image may be meant.
-    const mayKeep =
-      !given.registryAuthFrom && loginFor(view, service.spec.TaskTemplate.ContainerSpec.Image);
-    const kept = mayKeep ? withKeptDigest(spec, service.spec) : undefined;
-    const body = {
-      ...given,
-      ...(kept ? { spec: kept.spec } : { ...images, spec }),
-      id: service.id,
-      ...caller,
-    };
+    // `docker service update` sets `registryAuthFrom`, and `docker stack deploy` does not
+    const { warnings, ...found } = await withImages(deps, spec, service, !given.registryAuthFrom);
+    const body = { ...given, ...found, id: service.id, ...caller };
     const result = await deps.swarm.command('service.update', body);
-    return ok({ Warnings: warningsOf(result, warnings.concat(kept?.warning ?? [])) });
+    return ok({ Warnings: warningsOf(result, warnings) });
   },
 
   async remove({ swarm }, caller, word) {

@@ -1,0 +1,112 @@
+import { numbered, rollbackOf } from '../../domain/commands/release.ts';
+import { daemonFault } from '../../domain/errors.ts';
+import { compareText } from '../../domain/ids.ts';
+import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { checkServiceBody } from '../../domain/spec/service.ts';
+import { contentOf } from '../../domain/stacks/content.ts';
+import { nameIn } from '../../domain/stacks/deploy.ts';
+import { currentOf, historyOf, holderOf, unfinishedOf } from '../../domain/stacks/history.ts';
+import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
+import type { View } from '../../domain/store/view.ts';
+import type { Deps } from '../call.ts';
+import { withNetworks } from '../networks/service-networks.ts';
+import { requireFreeName } from '../routes/network.ts';
+import { withImages } from '../routes/service.ts';
+import { changesBetween, releaseView } from '../view/release.ts';
+import { type Handlers, responseOf } from './handler.ts';
+import { checkImages } from './release-images.ts';
+
+/** Without the services that an unfinished release is pruning. */
+const presentOf = (view: View, stack: string) => {
+  const { work, undone } = unfinishedOf(view, stack) ?? {};
+  return contentOf(view, stack, undone ? [] : work?.pruned);
+};
+
+function stackView(view: View, stack: string, now: number): ResponseOf<'release.list'>[number] {
+  const [current, holder] = [currentOf(view, stack), holderOf(view, stack, now)];
+  return compact({
+    ID: stack,
+    Current: current?.number,
+    Holder: holder && releaseView(holder),
+    Drift: current ? changesBetween(current.content, presentOf(view, stack)) : [],
+    Releases: historyOf(view, stack).map(releaseView).reverse(),
+  });
+}
+
+/** Looks up what the leader cannot: the engine's networks, and the images on the nodes. */
+async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'release.submit'>) {
+  const [view, planned] = [await deps.swarm.read(), networks.map(nameIn)];
+  for (const name of planned) await requireFreeName(deps, name, true);
+  const prepare = async (one: (typeof services)[number]) => {
+    checkServiceBody(one.spec);
+    const spec = await withNetworks(deps, one.spec, planned);
+    return { ...one, ...(await withImages(deps, spec, view.serviceByName(nameIn(spec)), true)) };
+  };
+  const all = [];
+  // each lookup may ask every node
+  for (let at = 0; at < services.length; at += 16)
+    all.push(...(await Promise.all(services.slice(at, at + 16).map(prepare))));
+  return all;
+}
+
+export const releaseHandlers: Handlers = {
+  async 'release.list'({ swarm, wallNow }, { stack: only }) {
+    const view = await swarm.read();
+    return [...new Set(Array.from(view.list('release'), ({ stack }) => stack))]
+      .filter((stack) => only === undefined || stack === only)
+      .sort(compareText)
+      .map((stack) => stackView(view, stack, wallNow()));
+  },
+  async 'release.get'({ swarm, wallNow }, { id }) {
+    const view = await swarm.read();
+    const release = view.get('release', id);
+    if (release === undefined) throw daemonFault('NotFound', `release ${id} not found`);
+    const { stack, outcome, runningSince, undone, work } = release;
+    const isOfSites = outcome === 'running' && runningSince !== undefined;
+    const sites = isOfSites ? siteStandings(view, stack, wallNow()) : [];
+    const own = work ? serviceStandings(view, release) : [];
+    return {
+      ...releaseView(release),
+      Progress: [
+        ...own.filter(({ name }) => !sites.some((one) => one.name === name)),
+        ...sites,
+      ].map(({ name, state, text }) => ({ Name: name, State: state, Text: text })),
+      ...(undone && { Undone: { Steps: undone.steps, Errors: undone.errors } }),
+    };
+  },
+  async 'release.diff'({ swarm }, { id, from, to }) {
+    const view = await swarm.read();
+    if (historyOf(view, id).length === 0)
+      throw daemonFault('NotFound', `stack ${id} has no releases`);
+    const before = from === undefined ? currentOf(view, id) : numbered(view, id, from);
+    const after = to === undefined ? presentOf(view, id) : numbered(view, id, to).content;
+    return changesBetween(before?.content ?? after, after);
+  },
+  async 'release.submit'(deps, request, caller) {
+    const services = await prepared(deps, request);
+    const result = await deps.swarm.command('release.submit', { ...request, services, ...caller });
+    const response = responseOf<ResponseOf<'release.submit'>>(result);
+    const Warnings = [
+      ...services.flatMap(({ warnings }) => warnings),
+      ...(response.Warnings ?? []),
+    ];
+    return { ...response, Warnings: [...new Set(Warnings)] };
+  },
+  async 'release.rollback'(deps, request, caller) {
+    const view = await deps.swarm.read();
+    let count = 0;
+    const ctx = { now: deps.wallNow(), newId: () => `planned${++count}` };
+    const { target, draft, content } = rollbackOf(view, ctx, request.id, request.to);
+    const present = presentOf(view, request.id);
+    const unchecked = request.ignoreImages ? [] : await checkImages(deps, view, present, content);
+    const plan = {
+      Restores: target.number,
+      Changes: changesBetween(present, content),
+      Warnings: [...draft.warnings, ...unchecked],
+    };
+    if (request.dryRun) return plan;
+    const body = { ...request, to: target.number, ...caller };
+    return { ...responseOf<object>(await deps.swarm.command('release.rollback', body)), ...plan };
+  },
+};

@@ -1,0 +1,69 @@
+import type { Release, StackContent } from '../../domain/model/release.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { comparable } from '../../domain/stacks/content.ts';
+import { authorOf } from '../../domain/stacks/history.ts';
+import { changedFields, type Showing } from './spec-diff.ts';
+
+type Changes = ResponseOf<'release.diff'>;
+type Service = StackContent['services'][number];
+
+const timeOf = (at: number): string => new Date(at).toISOString();
+const imageOf = ({ spec }: Service): string => spec.TaskTemplate.ContainerSpec.Image;
+
+export function releaseView(release: Release) {
+  const { id, number, outcome, sender, commit, restores, meta, endedAt, content, failure } =
+    release;
+  return compact({
+    ID: id,
+    Number: number,
+    Outcome: outcome,
+    Author: authorOf(release),
+    Sender: sender,
+    Commit: commit,
+    Restores: restores,
+    CreatedAt: timeOf(meta.createdAt),
+    EndedAt: endedAt === undefined ? undefined : timeOf(endedAt),
+    Images: Object.fromEntries(content.services.map((one) => [one.spec.Name, imageOf(one)])),
+    Failure: failure && {
+      What: failure.what,
+      Services: failure.services.map(({ name, text }) => ({ Name: name, Text: text })),
+    },
+  });
+}
+
+/** Compose puts the values of variables into any text, so only these are shown. */
+const harmless =
+  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
+
+const showing: Showing = {
+  valueLengthMax: 200,
+  hides: (place, values) =>
+    !harmless.test(place) &&
+    values.some((one) => typeof one === 'string' || typeof one === 'object'),
+};
+
+export function changesBetween(from: StackContent, to: StackContent): Changes {
+  const namesake = (content: StackContent, { spec }: Service): Service | undefined =>
+    content.services.find((one) => one.spec.Name === spec.Name);
+  const services = to.services.flatMap((one): Changes => {
+    const [before, Text] = [namesake(from, one), `service ${one.spec.Name}`];
+    if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(one)}`, Details: [] }];
+    const Details = changedFields(comparable(before.spec), comparable(one.spec), showing);
+    return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];
+  });
+  const removed = from.services.filter((one) => !namesake(to, one));
+  const renewed = to.files.filter(({ kind, name, id }) =>
+    from.files.some((one) => one.kind === kind && one.name === name && one.id !== id),
+  );
+  return [
+    ...services,
+    ...removed.map(
+      ({ spec }) => ({ Mark: '-', Text: `service ${spec.Name}`, Details: [] }) as const,
+    ),
+    ...renewed.map(
+      ({ kind, name }) =>
+        ({ Mark: '~', Text: `${kind} ${name}: another version`, Details: [] }) as const,
+    ),
+  ];
+}
