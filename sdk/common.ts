@@ -12,3 +12,5 @@ export type { HttpsProxy, ProxyOptions } from './proxy.ts';
 export type { LocalVolume } from '../domain/model/api-volume.ts';
 export type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 export type { NodePush, PushOptions } from './image-push.ts';
+export type { ReleaseView, StackHistory } from './release.ts';
+export type { DeployOptions, RollbackOptions, Stack } from './stack.ts';

@@ -11,6 +11,7 @@ import { callOf } from './requester.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
+import { Stack } from './stack.ts';
 import { Volume } from './volume.ts';
 
 /** An object in Docker Engine API format. */
@@ -96,6 +97,10 @@ export class AnySwarm {
 
   service(name: string): Service {
     return new Service(this, name);
+  }
+
+  stack(name: string): Stack {
+    return new Stack(this, name);
   }
 
   volume(name: string): Volume {
