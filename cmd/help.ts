@@ -5,6 +5,9 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   Deploy: [
     'deploy -f compose.yaml shop',
     'plan -c stack.yml shop',
+    'release ls shop',
+    'release diff shop 41 42',
+    'release rollback shop 41',
     'secret update db_password password.txt',
     'config update nginx_conf nginx.conf',
     'proxy enable --email ADDRESS',

@@ -20,6 +20,7 @@ import { addInstallCommand } from './install/install.ts';
 import { addUninstallCommand } from './install/uninstall.ts';
 import { addMigrateCommand } from './migrate/command.ts';
 import { addNodeCommands } from './node/command.ts';
+import { addReleaseCommands } from './release/command.ts';
 import { addPlanCommand } from './plan/command.ts';
 import { addProxyCommands } from './proxy/command.ts';
 import { addAlertCommands } from './alert/command.ts';
@@ -62,6 +63,7 @@ export function addCommands(): void {
   addEventsCommand(program);
   addAuditCommand(program);
   addPlanCommand(program);
+  addReleaseCommands(program);
   addDeployCommand(program);
   addPortForwardCommand(program);
   addMigrateCommand(program);

@@ -5,12 +5,11 @@ import { progressOf } from '../domain/stacks/progress.ts';
 import type { StackApi } from './stack-api.ts';
 import { userMessage } from '../client/user-message.ts';
 import { failureReport, type Named } from './failure.ts';
+import { Narrator } from './narrator.ts';
 
 const everyMs = 500;
 /** For so long a result has to last, as with Docker's client: an update may begin late, and a task may end soon. */
 const stableMs = 5_000;
-/** Pipelines end programs that print nothing for long. */
-const silenceMsMax = 30_000;
 
 interface Goal {
   /** A completed rollback is the wanted result, and all replaced tasks must have stopped. */
@@ -25,25 +24,13 @@ export async function converged(
   say: (line: string) => void,
   goal: Goal,
 ): Promise<void> {
-  const last = new Map<string, string>();
-  const said = new Set<string>();
+  const narrator = new Narrator(say);
   const start = Date.now();
-  let saidAt = start;
-  const tell = (line: string): void => {
-    say(line);
-    saidAt = Date.now();
-  };
   let result = '';
   let since = start;
   for (;;) {
     const all = await progress(api, goal);
-    for (const [name, { state, text }] of all) {
-      const line = `${name}: ${text}`;
-      // a task that is tried again and again goes through the same states
-      if (last.get(name) !== line && !(state === 'waiting' && said.has(line))) tell(line);
-      last.set(name, line);
-      said.add(line);
-    }
+    narrator.show(all);
     const open = all.filter(([, { state }]) => state !== 'done');
     const failed = open.filter(([, { state }]) => state === 'failed');
     const hasFailed = failed.length > 0 && (!goal.isRollback || failed.length === open.length);
@@ -53,11 +40,8 @@ export async function converged(
     const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
     if (isStable && now === 'done') return;
     if (isStable) throw new Error(await failureReport(api, 'failed', failed));
-    const waited = `${Math.round((Date.now() - start) / 1_000)} s`;
     if (Date.now() - start >= limitMs && now !== 'done')
-      throw new Error(await failureReport(api, `did not converge within ${waited}`, open));
-    if (Date.now() - saidAt >= silenceMsMax)
-      tell(`after ${waited} still waiting for ${open.map(([name]) => name).join(', ')}`);
+      throw new Error(await failureReport(api, `did not converge within ${narrator.waited}`, open));
     await wait(everyMs);
   }
 }

@@ -1,3 +1,4 @@
+import { stackLabel } from '../domain/clients/rights.ts';
 import { filtered } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { askJson, operationsOf } from '../client/ask-daemon.ts';
@@ -8,7 +9,6 @@ import { compareText } from '../domain/ids.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 
-const stackLabel = 'com.docker.stack.namespace';
 const logsTimeoutMs = 5_000;
 
 /** The objects of one stack in the daemon's API. Requests that the daemon refuses reject with its error. */

@@ -22,7 +22,7 @@ export async function stackDeploy(
   host: Omit<DaemonHost, 'from'>,
   stack: string,
   { composeFile, prune, resolveImage, withRegistryAuth }: StackDeployOptions,
-  stdout: 'inherit' | 'ignore',
+  stdout: 'inherit' | 'progress' | 'ignore',
 ): Promise<string> {
   const args = ['stack', 'deploy', '--detach', '--resolve-image', resolveImage];
   for (const file of composeFile) args.push('--compose-file', file);
@@ -30,13 +30,13 @@ export async function stackDeploy(
   if (withRegistryAuth === true) args.push('--with-registry-auth');
   const child = startProcess(['docker', ...args, '--', stack], {
     env: { ...process.env, ...dockerAt(host) },
-    stdio: ['inherit', stdout, 'pipe'],
+    stdio: ['inherit', stdout === 'inherit' ? stdout : 'ignore', 'pipe'],
     detached: true,
     stderrMax: 1_000_000,
   });
   // a plan's output is read by scripts, so its progress goes to a terminal only
-  const output = stdout === 'inherit' ? process.stdout : process.stderr;
-  const isShown = resolveImage !== 'never' && (stdout === 'inherit' || output.isTTY);
+  const output = stdout === 'ignore' ? process.stderr : process.stdout;
+  const isShown = resolveImage !== 'never' && (stdout !== 'ignore' || output.isTTY);
   const progress = isShown ? lookupProgress((line) => output.write(line)) : undefined;
   const stop = (): boolean => child.kill();
   process.once('exit', stop);
@@ -49,7 +49,7 @@ export async function stackDeploy(
       process.off('exit', stop);
     });
   if (code !== 0) throw new Error(stderr || `docker stack deploy exited with code ${code}`);
-  return withoutWrapping(stderr && `${stderr}\n`);
+  return stderr && `${stderr}\n`;
 }
 
 /** The docker CLI prints nothing while it waits for a registry. */
@@ -64,7 +64,7 @@ export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
 }
 
 /** The client's warning about an image that no registry has takes five lines. It is left out if the daemon has warned about that image. */
-function withoutWrapping(said: string): string {
+export function withoutWrapping(said: string): string {
   const warning =
     /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
   const rest = said.replaceAll(warning, '');

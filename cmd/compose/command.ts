@@ -42,6 +42,7 @@ export function addDeployCommand(program: Command): void {
         .default(waitMs, '10m'),
     )
     .option('--rollback-on-failure', 'roll back the whole stack if the deploy fails')
+    .option('--replace', 'take the place of an unfinished deploy of the stack, instead of waiting')
     .option('--allow-unsafe', 'deploy even if an unsupported field weakens security')
     .option(...hostFlag)
     .addHelpText(

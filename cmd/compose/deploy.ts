@@ -3,19 +3,19 @@ import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
-import { findHost, whileResponsive } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/ask-daemon.ts';
 import { plan } from '../plan/run.ts';
-import { siteReport } from '../proxy/domains.ts';
-import { stackDeploy, type StackDeployOptions } from '../../compose/stack-deploy.ts';
+import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt.ts';
-import { type ApplyOptions, applyStack } from '../../compose/apply.ts';
+import type { ApplyOptions } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
 import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
 import { Interruption } from './interruption.ts';
-import type { Fields } from '../../compose/kept-fields.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
+import { warn } from '../release/follow.ts';
+import { sendStack } from './send.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
 
 export interface DeployOptions
@@ -27,11 +27,9 @@ export interface DeployOptions
   readonly host?: string;
   readonly build: boolean;
   readonly dryRun?: boolean;
+  readonly replace?: boolean;
   readonly allowUnsafe?: boolean;
 }
-
-const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
-const say = (line: string): boolean => process.stdout.write(`${line}\n`);
 
 /** `natswarm deploy`. */
 export async function deploy(given: string | undefined, options: DeployOptions): Promise<string> {
@@ -86,24 +84,13 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const file = join(dir, 'stack.json');
   const write = (part: object): void => writeFileSync(file, JSON.stringify(part), { mode: 0o600 });
   const planned = { ...options, composeFile: [file] };
-  if (dryRun) {
-    write(made.stack);
-    return plan(stack, { ...planned, renewsContents: true, showsPlacement: isCurrent });
-  }
+  write(made.stack);
+  if (dryRun) return plan(stack, { ...planned, renewsContents: true, showsPlacement: isCurrent });
 
   if (isLocal) createBindSources(project);
-  const send = async (part: Fields): Promise<void> => {
-    write(part);
-    const said = await whileResponsive(host, () =>
-      stackDeploy(host, stack, { ...planned, prune: false }, 'inherit'),
-    );
-    // the docker CLI shows these only for updates; they are printed for all services
-    process.stderr.write(said.replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
-  };
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
-  const verify = () => siteReport(api, options.timeout);
-  const ports = { send, verify, removeFiles, interruption, say, warn };
-  const sites = await applyStack(api, made.stack, { ...options, ...ports });
+  const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
+  const sites = await sendStack(host, api, made.stack, { ...planned, ...ports });
   if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
   for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
   return [`Stack ${stack} is running.`, ...sites].join('\n');

@@ -1,12 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../columns.ts';
-import { type StackDeployOptions, stackDeploy } from '../../compose/stack-deploy.ts';
+import {
+  type StackDeployOptions,
+  stackDeploy,
+  withoutWrapping,
+} from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import { Rehearsal, type RehearsedCall } from '../../compose/plan/rehearsal.ts';
 
@@ -21,15 +22,8 @@ export interface PlanOptions extends StackDeployOptions {
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
   const rehearsal = new Rehearsal(daemon);
-  const dir = mkdtempSync(join(tmpdir(), 'natswarm-plan-'));
-  try {
-    const socket = join(dir, 'docker.sock');
-    await rehearsal.listen(socket);
-    process.stderr.write(await stackDeploy({ url: `unix://${socket}` }, stack, options, 'ignore'));
-  } finally {
-    rehearsal.close();
-    rmSync(dir, { recursive: true, force: true });
-  }
+  const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
+  process.stderr.write(withoutWrapping(said));
   const rows = await rowsOf(daemon, rehearsal.steps, options.renewsContents);
   const isRefused = rows.some(({ mark }) => mark === '!');
   const placement =

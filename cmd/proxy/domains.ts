@@ -51,17 +51,24 @@ export async function settledDomains(
 export const reasonOf = (domain: ApiDomain | undefined): string =>
   domain?.Error ?? domain?.Reason ?? 'the certificate has not arrived';
 
-/** The URLs of a stack's services, or why they do not work yet. Rejects if the requests of a route reach no task. */
-export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
+async function domainsOfStack(api: StackApi): Promise<readonly ApiDomain[]> {
   const services = await api.list<ApiService>('services');
   const names = services.flatMap(({ Spec }) => (httpRoutesOf(Spec.Labels) ? Spec.Name : []));
   if (names.length === 0) return [];
-  const list = async (): Promise<readonly ApiDomain[]> =>
-    (await api.call('proxy.list', {})).flatMap((domain) => {
-      const Routes = domain.Routes.filter(({ Service }) => names.includes(Service));
-      return Routes.length === 0 ? [] : { ...domain, Routes };
-    });
-  const domains = await settledDomains(list, limitMs);
+  return (await api.call('proxy.list', {})).flatMap((domain) => {
+    const Routes = domain.Routes.filter(({ Service }) => names.includes(Service));
+    return Routes.length === 0 ? [] : { ...domain, Routes };
+  });
+}
+
+/** The URLs of a stack's services, or why they do not work yet. */
+export const siteLines = async (api: StackApi): Promise<readonly string[]> => [
+  ...new Set((await domainsOfStack(api)).flatMap(linesOf)),
+];
+
+/** The same after a wait for the sites. Rejects if the requests of a route reach no task. */
+export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
+  const domains = await settledDomains(() => domainsOfStack(api), limitMs);
   const dead = new Map(
     domains.flatMap(({ Routes }) =>
       Routes.flatMap(({ Service, Error: error, Waiting: text = error }): Named[] =>

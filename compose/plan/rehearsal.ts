@@ -1,6 +1,9 @@
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { askHost, openRequest } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
@@ -16,19 +19,23 @@ export interface RehearsedCall {
   /** The client's API version. */
   readonly apiVersion: string;
   readonly body: unknown;
+  readonly registryAuth?: string;
 }
 
 const target =
   /^(?:\/v([\d.]+))?\/(service|network|secret|config)s(?:\/([^/?]+))?(\/update)?(?:\?.*)?$/;
 
-/** Docker's API for a dry run: the client reads the daemon's objects, and its changes are recorded instead of carried out. */
+/** Docker's API for a dry run or a release: the client reads the daemon's objects, and its changes are recorded instead of carried out. */
 export class Rehearsal {
   readonly steps: RehearsedCall[] = [];
   readonly #daemon: DaemonHost;
   readonly #server: Server;
+  readonly #isReal: (call: RehearsedCall) => boolean;
 
-  constructor(daemon: DaemonHost) {
+  /** @param isReal the calls that are carried out all the same */
+  constructor(daemon: DaemonHost, isReal: (call: RehearsedCall) => boolean = () => false) {
     this.#daemon = daemon;
+    this.#isReal = isReal;
     this.#server = createServer((req, res) => {
       this.#answer(req, res).catch((error: unknown) => {
         if (!res.headersSent) send(res, 500, { message: String(error) });
@@ -37,13 +44,21 @@ export class Rehearsal {
     });
   }
 
-  /** Rejects if the socket cannot be created. */
-  async listen(path: string): Promise<void> {
-    await once(this.#server.listen(path), 'listening');
-  }
-  close(): void {
-    this.#server.close();
-    this.#server.closeAllConnections();
+  /** Runs a client with the address of this API. */
+  async record<T>(client: (host: { readonly url: string }) => Promise<T>): Promise<T> {
+    const dir = mkdtempSync(join(tmpdir(), 'natswarm-plan-'));
+    const remove = (): void => rmSync(dir, { recursive: true, force: true });
+    process.once('exit', remove);
+    try {
+      const socket = join(dir, 'docker.sock');
+      await once(this.#server.listen(socket), 'listening');
+      return await client({ url: `unix://${socket}` });
+    } finally {
+      this.#server.close();
+      this.#server.closeAllConnections();
+      process.off('exit', remove);
+      remove();
+    }
   }
 
   async #answer(req: IncomingMessage, res: ServerResponse): Promise<void> {
@@ -57,7 +72,14 @@ export class Rehearsal {
     const isNew = word === 'create';
     const verb = isNew ? 'create' : req.method === 'DELETE' ? 'remove' : 'update';
     const body = verb === 'remove' ? undefined : await json(req);
-    this.steps.push({ noun: noun as Noun, verb, word: isNew ? '' : word, apiVersion, body });
+    const registryAuth = String(req.headers['x-registry-auth'] ?? '');
+    const call = { noun: noun as Noun, verb, word: isNew ? '' : word, apiVersion, body } as const;
+    if (this.#isReal(call)) {
+      const asked = { method: 'POST', path: req.url ?? '', body: body as object };
+      const answer = await askHost(this.#daemon, asked);
+      return send(res, answer.status, JSON.parse(answer.body.toString() || '{}'));
+    }
+    this.steps.push({ ...call, ...(registryAuth && { registryAuth }) });
     const ID = idOf(this.steps.length);
     send(res, isNew ? 201 : 200, isNew ? { ID, Id: ID } : {});
   }

@@ -1,5 +1,7 @@
 /** Formats numbers, times and sizes. */
 
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { listed } from '../../domain/troubles/trouble.ts';
 import type { LabelRow } from './protocol.ts';
 
 const SECOND = 1000;
@@ -67,3 +69,13 @@ export function tagOf(image: string): string {
 /** Removes control characters, which could hide or reorder text. */
 export const plain = (text: string): string =>
   text.replaceAll(/(?![\t\n])\p{Cc}|\p{Bidi_Control}/gu, '');
+
+/** Why a release has failed, what it restores, or else its images. */
+export function releaseNote(
+  release: ResponseOf<'release.list'>[number]['Releases'][number],
+): string {
+  const { Failure, Restores, Images } = release;
+  if (Failure) return `${listed(Failure.Services.map(({ Name }) => Name))} ${Failure.What}`;
+  if (Restores !== undefined) return `rollback to ${Restores}`;
+  return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);
+}

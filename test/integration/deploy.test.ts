@@ -160,12 +160,20 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     expect(await daemon.mustDocker(...seen)).toBe('Welcome to townWelcome');
   });
 
-  test('image prune removes a replaced build, but not that of the rollback or one with a user’s tag', async () => {
+  test('image prune removes a replaced build, but not that of a release or one with a user’s tag', async () => {
     const images: string[] = [];
-    for (const GREETING of ['zero', 'one', 'two', 'three', 'four']) {
-      const web = { build: { context: '.', args: { GREETING } }, deploy: { replicas: 0 } };
+    // the last two builds fill the history
+    for (const [n, GREETING] of [
+      'zero',
+      'one',
+      'two',
+      ...Array(9).fill('three'),
+      'four',
+    ].entries()) {
+      const build = { context: '.', args: { GREETING } };
+      const web = { build, environment: { n }, deploy: { replicas: 0 } };
       await writeFile(file(), JSON.stringify({ services: { web } }));
-      expect(await deploy('builds')).toMatchObject({ code: 0 });
+      expect(await deploy('--detach', '--replace', 'builds')).toMatchObject({ code: 0 });
       const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
       images.push(await daemon.mustDocker('service', 'inspect', format, 'builds_web'));
     }
@@ -180,7 +188,13 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
     await daemon.mustDocker('tag', 'held', String(images[1]));
     expect(await daemon.natswarm({}, 'image', 'prune', '--force')).toMatchObject({ code: 0 });
     const left = await engine.mustDocker('images', '--format={{.Repository}}:{{.Tag}}');
-    expect(images.map((image) => left.includes(image))).toEqual([false, true, false, true, true]);
+    expect([...new Set(images)].map((image) => left.includes(image))).toEqual([
+      false,
+      true,
+      false,
+      true,
+      true,
+    ]);
     expect(left).toContain(usersTag);
     await daemon.mustDocker('stack', 'rm', 'builds');
   });

@@ -1,0 +1,102 @@
+import { whileResponsive } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import { type ApplyOptions, applyStack } from '../../compose/apply.ts';
+import type { Fields } from '../../compose/kept-fields.ts';
+import { Narrator } from '../../compose/narrator.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
+import {
+  stackDeploy,
+  type StackDeployOptions,
+  withoutWrapping,
+} from '../../compose/stack-deploy.ts';
+import { submissionOf } from '../../compose/submission.ts';
+import { limits } from '../../domain/limits.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { historyIn, submitInTurn } from '../../sdk/release.ts';
+import { siteLines, siteReport } from '../proxy/domains.ts';
+import { commitIn, submitter } from '../release/author.ts';
+import { isTooLarge, patiently, say, untilEnded, warn } from '../release/follow.ts';
+import type { Interruption } from './interruption.ts';
+
+interface Releasing extends ApplyOptions, StackDeployOptions {
+  readonly replace?: boolean;
+  readonly projectDir: string;
+  readonly interruption: Interruption;
+  /** Removes the files with the contents of secrets. */
+  readonly removeFiles: () => void;
+  /** Replaces the content of the stack file. */
+  readonly write: (stack: Fields) => void;
+}
+
+/** The daemon warns about Traefik's labels only for updates; this command has done so for all services. */
+const showWarnings = (said: string): boolean =>
+  process.stderr.write(withoutWrapping(said).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
+
+/** Deploys a stack, as a release if the swarm can take it. Resolves with the lines about its sites. */
+export async function sendStack(
+  host: DaemonHost,
+  api: StackApi,
+  content: Fields,
+  options: Releasing,
+): Promise<readonly string[]> {
+  if (await deployRelease(host, api, options)) return options.detach ? [] : siteLines(api);
+  const send = async (part: Fields): Promise<void> => {
+    options.write(part);
+    const alone = { ...options, prune: false };
+    showWarnings(await whileResponsive(host, () => stackDeploy(host, api.stack, alone, 'inherit')));
+  };
+  const verify = () => siteReport(api, options.timeout);
+  return applyStack(api, content, { ...options, send, verify, say, warn });
+}
+
+/** Earlier daemons lack the route, and a swarm with an earlier manager refuses it. */
+const hasReleases = (api: StackApi): Promise<boolean> =>
+  historyIn(api.call, api.stack).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof HttpError && error.status < 500) return false;
+      throw error;
+    },
+  );
+
+/** Resolves with false, without a change, if the swarm cannot take the stack as a release. */
+async function deployRelease(
+  host: DaemonHost,
+  api: StackApi,
+  options: Releasing,
+): Promise<boolean> {
+  const { prune, detach, rollbackOnFailure, replace, timeout, interruption } = options;
+  const { stack } = api;
+  if (!(await hasReleases(api))) return false;
+  const [{ submission, said }, commit] = await Promise.all([
+    whileResponsive(host, () => submissionOf(host, stack, options)),
+    commitIn(options.projectDir),
+  ]);
+  const flags = { prune, detach, rollbackOnFailure, replace, timeoutMs: Math.ceil(timeout) };
+  const request = { ...submission, ...flags, ...submitter(), commit };
+  const call = patiently(api, timeout);
+  const narrator = new Narrator(say);
+  const unsure = `Interrupted; run "natswarm release ls ${stack}" to see whether the deploy has begun.`;
+  interruption.enter(unsure);
+  const begun =
+    Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax
+      ? undefined
+      : await submitInTurn(call, request, ({ Number: number, Author }) => {
+          const text = `by ${Author} has not ended; waiting for it. --replace takes its place`;
+          narrator.show([[`release ${number}`, { state: 'waiting', text }]]);
+        }).catch((error: unknown) => {
+          if (!isTooLarge(error)) throw error;
+        });
+  if (begun === undefined) {
+    warn(`Warning: ${stack} is too large for a release, so it is deployed without history.`);
+    return false;
+  }
+  options.removeFiles();
+  interruption.enter(
+    `The deploy continues in the background${rollbackOnFailure ? ', and is rolled back if it fails' : ''}. Run "docker stack ps ${stack}" to check progress.`,
+  );
+  for (const step of begun.Steps) say(step);
+  showWarnings(said + (begun.Warnings ?? []).map((line) => `${line}\n`).join(''));
+  if (!detach) await untilEnded(api, call, begun.ID);
+  return true;
+}

@@ -1,0 +1,65 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { userMessage } from '../../client/user-message.ts';
+import { failureReport, type Named } from '../../compose/failure.ts';
+import { Narrator } from '../../compose/narrator.ts';
+import type { StackApi } from '../../compose/stack-api.ts';
+import { printableLine } from '../../domain/printable.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
+
+export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
+export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
+
+export const isTooLarge = (error: unknown): boolean =>
+  (error instanceof HttpError && error.status === 413) || /too large/.test(userMessage(error));
+
+/** Repeats a request for up to `limitMs` while no manager responds: that is not a failure of the release. */
+export function patiently({ call }: StackApi, limitMs: number): ReleaseCall {
+  return async (name, request) => {
+    const narrator = new Narrator(say);
+    for (const end = Date.now() + limitMs; ; await wait(500))
+      try {
+        return await call(name, request);
+      } catch (error) {
+        const isRefusal = error instanceof HttpError && (error.status < 500 || isFinal(error));
+        if (isRefusal || Date.now() >= end) throw error;
+        narrator.show([['the swarm', { state: 'waiting', text: userMessage(error) }]]);
+      }
+  };
+}
+
+/** Refusals that Docker's API sends with a status of 500 or more. */
+const isFinal = ({ status, message }: HttpError): boolean =>
+  status !== 503 && !/have a leader|lost leader|deadline exceeded/.test(message);
+
+function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Failure']>) {
+  const named = Services.map(({ Name, Text: text }): Named => [Name, { state: 'failed', text }]);
+  return failureReport(api, What, named);
+}
+
+/** Shows the progress of a release. Rejects unless it succeeds. */
+export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
+  const narrator = new Narrator(say);
+  let [report, stepsShown] = ['', 0];
+  for await (const { Outcome, Number: number, Progress, Failure, Undone } of followRelease(
+    call,
+    id,
+  )) {
+    if (Failure && report === '') {
+      report = await reportOf(api, Failure);
+      if (Outcome === 'failed') throw new Error(report);
+      warn(`natswarm: ${report}`);
+    }
+    for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
+    stepsShown = Undone?.Steps.length ?? 0;
+    narrator.show(Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]));
+    if (Outcome === 'rolled-back')
+      throw new Error(
+        Undone?.Errors.length
+          ? [`${api.stack} was only partly rolled back:`, ...Undone.Errors].join('\n  ')
+          : `${api.stack} was rolled back`,
+      );
+    if (Outcome === 'replaced' || Outcome === 'cancelled')
+      throw new Error(`release ${number} was ${Outcome}; see "natswarm release ls ${api.stack}"`);
+  }
+}

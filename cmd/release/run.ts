@@ -1,0 +1,101 @@
+import { findHost, operationsAt } from '../../client/ask-daemon.ts';
+import { StackApi } from '../../compose/stack-api.ts';
+import { duration, releaseNote } from '../../dashboard/model/words.ts';
+import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
+import { printableLine } from '../../domain/printable.ts';
+import type { StackHistory } from '../../sdk/release.ts';
+import { columns } from '../columns.ts';
+import { Interruption } from '../compose/interruption.ts';
+import { isConfirmed } from '../confirm.ts';
+import { siteLines } from '../proxy/domains.ts';
+import { section } from '../recovery/status.ts';
+import { submitter } from './author.ts';
+import { patiently, say, untilEnded, warn } from './follow.ts';
+
+export interface ReleaseOptions {
+  readonly host?: string;
+  readonly format?: string;
+  readonly dryRun?: boolean;
+  readonly ignoreImages?: boolean;
+  readonly force?: boolean;
+  readonly detach?: boolean;
+  readonly timeout: number;
+}
+
+const changeLines = (changes: ResponseOf<'release.diff'>): readonly string[] =>
+  changes.flatMap(({ Mark, Text, Details }) => [
+    `${Mark} ${Text}`,
+    ...Details.map((detail) => `    ${detail}`),
+  ]);
+
+function historyLines({ ID, Current, Drift, Releases }: StackHistory): readonly string[] {
+  const rows = Releases.map((release) => [
+    ID,
+    `${release.Number}${release.Number === Current ? ' *' : ''}`,
+    `${duration(Math.max(0, Date.now() - Date.parse(release.CreatedAt)))} ago`,
+    release.Author || '-',
+    release.Commit ?? '-',
+    release.Outcome,
+    releaseNote(release),
+  ]);
+  return [
+    ...columns([['STACK', 'RELEASE', 'CREATED', 'AUTHOR', 'COMMIT', 'OUTCOME', 'NOTE'], ...rows]),
+    ...section(
+      `Drift from release ${Current}; see "natswarm release diff ${ID}":`,
+      Drift.map(({ Mark, Text }) => `${Mark} ${Text}`),
+    ),
+  ];
+}
+
+export async function list(stack: string | undefined, options: ReleaseOptions): Promise<string> {
+  const found = await operationsAt(options.host)('release.list', { stack });
+  if (stack !== undefined && found.length === 0)
+    throw new Error(`stack ${stack} has no releases; "natswarm deploy" records them`);
+  if (options.format === 'json') return JSON.stringify(found);
+  const texts = found.map((one) => historyLines(one).map(printableLine).join('\n'));
+  return texts.join('\n\n') || 'No stack has releases; "natswarm deploy" records them.';
+}
+
+export async function diff(
+  request: RequestOf<'release.diff'>,
+  { host, format }: ReleaseOptions,
+): Promise<string> {
+  const changes = await operationsAt(host)('release.diff', request);
+  if (format === 'json') return JSON.stringify(changes);
+  return changeLines(changes).map(printableLine).join('\n') || 'No differences.';
+}
+
+export async function rollback(
+  stack: string,
+  to: number | undefined,
+  { host, dryRun, ignoreImages, force, detach, timeout }: ReleaseOptions,
+): Promise<string> {
+  const api = new StackApi(await findHost(host), stack);
+  const plan = await api.call('release.rollback', { id: stack, to, ignoreImages, dryRun: true });
+  say(`Roll ${stack} back to release ${plan.Restores}:`);
+  for (const line of plan.Changes.length > 0 ? changeLines(plan.Changes) : ['No service changes.'])
+    say(line);
+  for (const line of plan.Warnings ?? []) warn(`Warning: ${printableLine(line)}`);
+  const asks = !dryRun && !force && process.stdin.isTTY;
+  if (dryRun || (asks && !(await isConfirmed('Volumes keep their present data.', 'roll back'))))
+    return 'Nothing was changed.';
+  const look = `Run "natswarm release ls ${stack}" to check progress.`;
+  const interruption = new Interruption(`Interrupted. ${look}`);
+  const call = patiently(api, timeout);
+  const request = {
+    id: stack,
+    to: plan.Restores,
+    ignoreImages,
+    detach,
+    timeoutMs: Math.ceil(timeout),
+  };
+  const { ID = '', Number: number } = await call('release.rollback', {
+    ...request,
+    ...submitter(),
+  });
+  if (detach) return `Release ${number} has begun. ${look}`;
+  interruption.enter(`The rollback continues in the background. ${look}`);
+  await untilEnded(api, call, ID);
+  const done = `Stack ${stack} is running release ${number}, which restores ${plan.Restores}.`;
+  return [done, ...(await siteLines(api))].join('\n');
+}
