@@ -53,6 +53,20 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
     'networks/ID': async ({ id }) =>
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
     domains: () => operationsOf(daemon)('proxy.list', {}),
+    releases: async () =>
+      (await operationsOf(daemon)('release.list', {})).map(({ ID, Current, Drift, Releases }) => ({
+        ID,
+        Current,
+        Drift,
+        Releases: Releases.map(({ Failure, ...release }) => ({
+          ...release,
+          // the errors of tasks may quote their output
+          Failure: Failure && {
+            ...Failure,
+            Services: Failure.Services.map(({ Name }) => ({ Name })),
+          },
+        })),
+      })),
     volumes: () => operationsOf(daemon)('volume.list', {}),
     files: async () =>
       fileRows(

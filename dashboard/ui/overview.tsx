@@ -9,6 +9,7 @@ import { cellName, cellsOf, inOrder, isJob, isUpdating, shortName } from '../mod
 import type { Sign as Kind } from '../model/verdict.ts';
 import { clock, DAY, figure, many, moment, tagOf } from '../model/words.ts';
 import { Domains } from './domains.tsx';
+import { Releases } from './releases.tsx';
 import { Volumes } from './volumes.tsx';
 
 /** Troubles, then updates, then all services. */
@@ -35,6 +36,7 @@ export function Overview() {
         </ol>
       )}
       <Services services={services} />
+      <Releases />
       <Domains />
       <Volumes />
       <Recent />

@@ -1,0 +1,48 @@
+import type { ResponseOf } from '../../domain/operations/mod.ts';
+import { moment, releaseNote } from '../model/words.ts';
+import { useAnswer } from './answer.ts';
+import { isPast, minute } from './model.ts';
+import { Columns } from './parts.tsx';
+
+/** Each stack's current release; its history unfolds. */
+export function Releases() {
+  const { answer = [] } = useAnswer<ResponseOf<'release.list'>>(
+    isPast.value ? undefined : 'releases',
+    `${minute.value}`,
+  );
+  return answer.map(({ ID, Current, Drift, Releases: releases }) => (
+    <details key={ID} class="releases">
+      <summary>
+        Releases of {ID}
+        <span class="quiet">
+          {Current !== undefined && ` · current: ${Current}`}
+          {Drift.length > 0 && ' · drift'}
+        </span>
+      </summary>
+      {Drift.length > 0 && (
+        <p class="quiet">Drift: {Drift.map(({ Mark, Text }) => `${Mark} ${Text}`).join(', ')}</p>
+      )}
+      <table aria-label={`Releases of ${ID}`}>
+        <Columns names={['Release', 'Author', 'Outcome']} />
+        <tbody>
+          {releases.map((release) => (
+            <tr key={release.ID}>
+              <td>
+                {release.Number}
+                <div class="quiet">{moment(Date.parse(release.CreatedAt), minute.value)}</div>
+              </td>
+              <td>
+                {release.Author}
+                <div class="quiet">{release.Commit}</div>
+              </td>
+              <td>
+                {release.Outcome}
+                <div class="quiet">{releaseNote(release)}</div>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </details>
+  ));
+}
