@@ -187,7 +187,7 @@ describe('labels', () => {
   test('every one that a page names exists', () => {
     const pattern = /(?:`|label(?:-add|-rm)?[ =])(natswarm\.(?!v1)[a-z][a-z.-]*[a-z])(?=[`=: ])/g;
     const isEvent = (name: string): boolean =>
-      code.includes(`'${name}'`) || /\.(?:task|service|sock)/.test(name);
+      code.includes(`'${name}'`) || /\.(?:task|service|release|sock)/.test(name);
     expect(unknown(documents, pattern, (name) => read.includes(name) || isEvent(name))).toEqual([]);
   });
 });
