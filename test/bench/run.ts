@@ -17,6 +17,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   converge: () => import('./converge.ts'),
   cpu: () => import('./cpu.ts'),
   dashboard: () => import('./dashboard.ts'),
+  deploy: () => import('./deploy.ts'),
   events: () => import('./events.ts'),
   failover: () => import('./failover.ts'),
   images: () => import('./images.ts'),
