@@ -16,7 +16,11 @@ let pebble: Pebble;
 
 const onLaptop = (script: string): Promise<string> => mustRunLong(hosts.laptop, script);
 const get = (path: string): Promise<string> =>
-  visit({ ...through(hosts.host(1).ip, `https://${domain}`, pebble.rootFile), path });
+  visit({
+    ...through(hosts.host(1).ip, `https://${domain}`, pebble.rootFile),
+    method: 'GET',
+    path,
+  });
 const pages = (): Promise<readonly string[]> =>
   Promise.all(['/image', '/config', '/data/starts'].map(async (path) => (await get(path)).trim()));
 
