@@ -43,6 +43,15 @@ inBrowser('what the page says', () => {
     await page.close();
   });
 
+  test('a stack’s releases and drift, as text', async () => {
+    const page = await opened('small');
+    await page.getByText('Releases of shop').click();
+    expect(await textOf(page, '.releases')).toMatch(
+      /current: 41 .*Drift: ~ service shop_web .* 42 .*<b>ci<\/b> .*rolled-back shop_api failed 41 .*succeeded shop\/api:2.4/,
+    );
+    await page.close();
+  });
+
   test('a service whose update is stopped: why, the last lines of what failed, its tasks', async () => {
     const page = await opened('medium');
     await page.getByRole('link', { name: /api update stopped at 5 of 12/ }).click();

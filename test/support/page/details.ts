@@ -13,6 +13,7 @@ import type {
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
 import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { ResponseOf } from '../../../domain/operations/mod.ts';
 import type { ApiDomain } from '../../../domain/model/proxy.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
@@ -302,5 +303,33 @@ export const domains: readonly ApiDomain[] = [
     Status: 'error',
     Error:
       'another server responds at documentation.staging.example.org; point all of its DNS records to the swarm’s nodes (404: <h1>Not Found</h1>)',
+  },
+];
+
+const release = { Commit: '3f9c2a71be04', CreatedAt: new Date(noon - DAY).toISOString() };
+export const releases: ResponseOf<'release.list'> = [
+  {
+    ID: 'shop',
+    Current: 41,
+    Drift: [{ Mark: '~', Text: 'service shop_web', Details: [] }],
+    Releases: [
+      {
+        ...release,
+        ID: 'b',
+        Number: 42,
+        Author: '<b>ci</b>',
+        Outcome: 'rolled-back',
+        Images: { shop_api: 'shop/api:2.5' },
+        Failure: { What: 'failed', Services: [{ Name: 'shop_api', Text: '' }] },
+      },
+      {
+        ...release,
+        ID: 'a',
+        Number: 41,
+        Author: 'ci',
+        Outcome: 'succeeded',
+        Images: { shop_api: 'shop/api:2.4' },
+      },
+    ],
   },
 ];

@@ -126,6 +126,7 @@ async function reply(
   if (noun === 'networks') return answer(res, details.networkDetails(swarm, id));
   if (noun === 'domains') return answer(res, swarm.domains ?? details.domains);
   if (noun === 'volumes') return answer(res, swarm.volumes ?? details.volumes);
+  if (noun === 'releases') return answer(res, details.releases);
   if (noun === 'files') return answer(res, details.filesOf(swarm));
   if (noun === 'events') return answer(res, eventsOf(swarm, query));
   return answer(res, undefined);
