@@ -28,7 +28,7 @@ const project = (version: number): object => ({
   name: 'shop',
   services: {
     web: {
-      build: { context: '.', args: { VERSION: version } },
+      build: { context: '.', args: { BUILD: version } },
       command: [
         'sh',
         '-c',
@@ -66,7 +66,7 @@ test('the first version answers through HTTPS with today’s data', async () => 
   const { laptop } = hosts;
   await laptop.write(
     'Dockerfile',
-    `FROM ${SLEEP}\nARG VERSION\nRUN mkdir /w && echo v$VERSION >/w/image`,
+    `FROM ${SLEEP}\nARG BUILD\nRUN mkdir /w && echo v$BUILD >/w/image`,
   );
   for (const version of [1, 2, 3, 4, 5]) {
     await laptop.write('compose.yaml', JSON.stringify(project(version)));
