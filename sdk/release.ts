@@ -2,7 +2,8 @@ import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 
 export type ReleaseView = ResponseOf<'release.get'>;
 export type StackHistory = ResponseOf<'release.list'>[number];
-export type ReleaseCall = Call<`release.${'list' | 'get' | 'diff' | 'submit' | 'rollback'}`>;
+export type ReleaseCall =
+  Call<`release.${'list' | 'get' | 'diff' | 'submit' | 'wait' | 'rollback'}`>;
 
 const everyMs = 200;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -15,24 +16,25 @@ export const historyIn = async (
   stack: string,
 ): Promise<StackHistory | undefined> => (await call('release.list', { stack }))[0];
 
-/** Submits a release as soon as no other one of its stack is unfinished. */
+/** Submits a release after those of its stack that came first. */
 export async function submitInTurn(
   call: ReleaseCall,
   request: RequestOf<'release.submit'>,
-  onWait: (holder: NonNullable<StackHistory['Holder']>) => void,
+  onWait: (place: ResponseOf<'release.wait'>) => void,
 ): Promise<ResponseOf<'release.submit'>> {
-  const holder = async () =>
-    request.replace ? undefined : (await historyIn(call, request.id))?.Holder;
-  for (;;)
+  const { id, key = crypto.randomUUID() } = request;
+  for (;;) {
     try {
-      return await call('release.submit', request);
+      return await call('release.submit', { ...request, key });
     } catch (error) {
-      if (!/^release \d+ of .* has not ended$/.test((error as Error).message)) throw error;
-      for (let found = await holder(); found; found = await holder()) {
-        onWait(found);
-        await pause(5 * everyMs);
-      }
+      if (!(error as Error).message.startsWith(`stack ${id} is busy: `)) throw error;
     }
+    for (; ; await pause(5 * everyMs)) {
+      const place = await call('release.wait', { id, key });
+      if (place.Ahead === 0 && place.Release === undefined) break;
+      onWait(place);
+    }
+  }
 }
 
 /** Yields a release again and again, and last when it has ended. */

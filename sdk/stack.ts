@@ -11,7 +11,7 @@ import {
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
 
 export type DeployOptions = OptionsOf<'release.submit'>;
-export type RollbackOptions = OptionsOf<'release.rollback', 'id' | 'dryRun'>;
+export type RollbackOptions = OptionsOf<'release.rollback', 'id' | 'to' | 'dryRun'>;
 
 /** A handle to the releases of a stack (see docs/releases.md). */
 export class Stack {
@@ -40,8 +40,8 @@ export class Stack {
   }
 
   /** Like `deploy`, but begins at once. */
-  async rollback(options: RollbackOptions = {}): Promise<ReleaseView> {
-    const { ID = '' } = await this.#call('release.rollback', { ...options, id: this.name });
+  async rollback(to?: number, options: RollbackOptions = {}): Promise<ReleaseView> {
+    const { ID = '' } = await this.#call('release.rollback', { ...options, id: this.name, to });
     return this.#outcome(ID, options.detach);
   }
 

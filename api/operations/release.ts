@@ -6,7 +6,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
 import { contentOf } from '../../domain/stacks/content.ts';
 import { nameIn } from '../../domain/stacks/deploy.ts';
-import { currentOf, historyOf, holderOf, unfinishedOf } from '../../domain/stacks/history.ts';
+import { currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Deps } from '../call.ts';
@@ -23,12 +23,11 @@ const presentOf = (view: View, stack: string) => {
   return contentOf(view, stack, undone ? [] : work?.pruned);
 };
 
-function stackView(view: View, stack: string, now: number): ResponseOf<'release.list'>[number] {
-  const [current, holder] = [currentOf(view, stack), holderOf(view, stack, now)];
+function stackView(view: View, stack: string): ResponseOf<'release.list'>[number] {
+  const current = currentOf(view, stack);
   return compact({
     ID: stack,
     Current: current?.number,
-    Holder: holder && releaseView(holder),
     Drift: current ? changesBetween(current.content, presentOf(view, stack)) : [],
     Releases: historyOf(view, stack).map(releaseView).reverse(),
   });
@@ -51,23 +50,26 @@ async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'rele
 }
 
 export const releaseHandlers: Handlers = {
-  async 'release.list'({ swarm, wallNow }, { stack: only }) {
+  async 'release.list'({ swarm }, { stack: only }) {
     const view = await swarm.read();
     return [...new Set(Array.from(view.list('release'), ({ stack }) => stack))]
       .filter((stack) => only === undefined || stack === only)
       .sort(compareText)
-      .map((stack) => stackView(view, stack, wallNow()));
+      .map((stack) => stackView(view, stack));
   },
   async 'release.get'({ swarm, wallNow }, { id }) {
     const view = await swarm.read();
     const release = view.get('release', id);
     if (release === undefined) throw daemonFault('NotFound', `release ${id} not found`);
     const { stack, outcome, runningSince, undone, work } = release;
+    // a repeat has that of its release
+    const { content } =
+      historyOf(view, stack).find(({ number }) => number === release.number) ?? release;
     const isOfSites = outcome === 'running' && runningSince !== undefined;
     const sites = isOfSites ? siteStandings(view, stack, wallNow()) : [];
     const own = work ? serviceStandings(view, release) : [];
     return {
-      ...releaseView(release),
+      ...releaseView({ ...release, content }),
       Progress: [
         ...own.filter(({ name }) => !sites.some((one) => one.name === name)),
         ...sites,

@@ -56,7 +56,11 @@ export function changesBetween(from: StackContent, to: StackContent): Changes {
   const renewed = to.files.filter(({ kind, name, id }) =>
     from.files.some((one) => one.kind === kind && one.name === name && one.id !== id),
   );
+  const networks = to.networks.filter(({ id }) => !from.networks.some((one) => one.id === id));
   return [
+    ...networks.map(
+      ({ spec }) => ({ Mark: '+', Text: `network ${spec.Name}`, Details: [] }) as const,
+    ),
     ...services,
     ...removed.map(
       ({ spec }) => ({ Mark: '-', Text: `service ${spec.Name}`, Details: [] }) as const,

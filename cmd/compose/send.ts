@@ -11,6 +11,7 @@ import {
 } from '../../compose/stack-deploy.ts';
 import { submissionOf } from '../../compose/submission.ts';
 import { limits } from '../../domain/limits.ts';
+import { counted, listed } from '../../domain/troubles/trouble.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { historyIn, submitInTurn } from '../../sdk/release.ts';
 import { siteLines, siteReport } from '../proxy/domains.ts';
@@ -81,9 +82,11 @@ async function deployRelease(
   const begun =
     Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax
       ? undefined
-      : await submitInTurn(call, request, ({ Number: number, Author }) => {
-          const text = `by ${Author} has not ended; waiting for it. --replace takes its place`;
-          narrator.show([[`release ${number}`, { state: 'waiting', text }]]);
+      : await submitInTurn(call, request, ({ Ahead, Release, Author }) => {
+          const holder = Release === undefined ? [] : [`release ${Release} by ${Author}`];
+          const others = Ahead > 0 ? [counted(Ahead, 'earlier deploy')] : [];
+          const text = `waiting for ${listed([...holder, ...others])}; --replace does not wait`;
+          narrator.show([[stack, { state: 'waiting', text }]]);
         }).catch((error: unknown) => {
           if (!isTooLarge(error)) throw error;
         });

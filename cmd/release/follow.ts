@@ -47,17 +47,16 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
   )) {
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
-      if (Outcome === 'failed') throw new Error(report);
+      if (Outcome === 'failed' && !Undone) throw new Error(report);
       warn(`natswarm: ${report}`);
     }
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
     stepsShown = Undone?.Steps.length ?? 0;
     narrator.show(Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]));
-    if (Outcome === 'rolled-back')
+    if (Outcome === 'rolled-back') throw new Error(`${api.stack} was rolled back`);
+    if (Outcome === 'failed')
       throw new Error(
-        Undone?.Errors.length
-          ? [`${api.stack} was only partly rolled back:`, ...Undone.Errors].join('\n  ')
-          : `${api.stack} was rolled back`,
+        [`${api.stack} was only partly rolled back:`, ...(Undone?.Errors ?? [])].join('\n  '),
       );
     if (Outcome === 'replaced' || Outcome === 'cancelled')
       throw new Error(`release ${number} was ${Outcome}; see "natswarm release ls ${api.stack}"`);

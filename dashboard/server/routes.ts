@@ -54,10 +54,8 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
     domains: () => operationsOf(daemon)('proxy.list', {}),
     releases: async () =>
-      (await operationsOf(daemon)('release.list', {})).map(({ ID, Current, Drift, Releases }) => ({
-        ID,
-        Current,
-        Drift,
+      (await operationsOf(daemon)('release.list', {})).map(({ Releases, ...stack }) => ({
+        ...stack,
         Releases: Releases.map(({ Failure, ...release }) => ({
           ...release,
           // the errors of tasks may quote their output

@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { stackLabel, stackOf } from '../clients/rights.ts';
 import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
-import type { Release } from '../model/release.ts';
+import type { Release, StackContent } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
@@ -17,12 +17,14 @@ import {
   holderOf,
   isGood,
   previousGoodOf,
+  queueOf,
   releasesOf,
   trimmed,
   unfinishedOf,
 } from '../stacks/history.ts';
-import { ended } from '../stacks/plan-release.ts';
+import { ended, failureOf } from '../stacks/plan-release.ts';
 import { Restore } from '../stacks/restore.ts';
+import { serviceStandings } from '../stacks/standing.ts';
 import { type Draft as Unstored, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { type Command, command, type Decision, field } from './command.ts';
@@ -50,12 +52,31 @@ function add(draft: Draft, stack: string, own: Own): Release {
   return draft.view.get('release', id) as Release;
 }
 
+/** Begins the history with what runs now. */
+function record(draft: Draft, stack: string, content: StackContent): void {
+  const release = add(draft, stack, { content, outcome: 'recorded' });
+  const open = serviceStandings(draft.view, release).filter(({ state }) => state !== 'done');
+  const failure = failureOf('did not run before the first release', open);
+  if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
+}
+
+function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
+  const [holder, [first]] = [holderOf(view, stack, now), queueOf(view, stack, now)];
+  const busy = (why: string) => daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`);
+  if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
+  if (first && first.key !== shortText(key)) throw busy('other deploys are waiting');
+}
+
 /** Adds a release in place of the unfinished one. */
 function begin(draft: Draft, given: Submitter, own: Own, steps: readonly string[]): Decision {
   const { now, sender } = draft.ctx;
   const unfinished = unfinishedOf(draft.view, given.id);
   if (unfinished) draft.apply(ended(unfinished, 'replaced', now));
+  const queue = queueOf(draft.view, given.id, now).filter(
+    ({ key }) => key !== shortText(given.key),
+  );
   const { id, number } = add(draft, given.id, {
+    ...(queue.length > 0 && { queue }),
     ...compact({
       author: shortText(given.author),
       key: shortText(given.key),
@@ -88,16 +109,11 @@ export const releaseSubmit: Command = command(
     if (body.services.length === 0) throw invalid('a release needs at least one service');
     const known = repeated(view, body);
     if (known) return known;
-    const holder = holderOf(view, stack, ctx.now);
-    if (holder && !body.replace)
-      throw daemonFault(
-        'AlreadyExists',
-        `release ${holder.number} of ${stack}, by ${authorOf(holder)}, has not ended`,
-      );
+    if (!body.replace) requireTurn(view, body, ctx.now);
     const draft = new Draft(view, ctx);
     const found = contentOf(view, stack);
     if (historyOf(view, stack).length === 0 && found.services.length > 0)
-      add(draft, stack, { content: found, outcome: 'recorded' });
+      record(draft, stack, found);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const content = contentOf(draft.view, stack, pruned);
@@ -106,17 +122,41 @@ export const releaseSubmit: Command = command(
       isGood(current) &&
       [found, content].every((one) => isSameContent(one, current.content));
     // half of a replaced release is nothing to return to
-    const stable =
-      unfinished && (unfinished.work?.before ?? historyOf(view, stack).findLast(isGood)?.content);
+    const good = unfinished && !unfinished.work?.before && historyOf(view, stack).findLast(isGood);
+    const stable = unfinished?.work?.before ?? (good ? good.content : undefined);
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
+    const returnsTo = unfinished?.work?.before ? unfinished.returnsTo : (good || current)?.number;
     const work = {
       isDetached: body.detach === true && !before,
       pruned,
       created,
       ...(before && { before }),
     };
-    const own = { content, work, ...compact({ commit: shortText(body.commit) }) };
+    const own = { content, work, ...compact({ commit: shortText(body.commit), returnsTo }) };
     return begin(draft, body, { ...own, ...(isRepeat && { isRepeat }) }, steps);
+  },
+);
+
+/** A place lasts for `ms` after each request, and is renewed when a third of that has passed. */
+const waiting = { ms: 15_000, most: 100 } as const;
+
+export const releaseWait: Command = command(
+  'release.wait',
+  releaseOperations['release.wait'].request,
+  (view, { now }, { id: stack, key: given }) => {
+    const [key = '', newest] = [shortText(given), releasesOf(view, stack).at(-1)];
+    const known = queueOf(view, stack, now);
+    const own = known.find((one) => one.key === key);
+    if (!own && known.length >= waiting.most)
+      throw daemonFault('FailedPrecondition', `${waiting.most} deploys of ${stack} are waiting`);
+    const ahead = own ? known.indexOf(own) : known.length;
+    const queue = known.toSpliced(ahead, 1, { key, until: now + waiting.ms });
+    const isFresh = own && own.until - now > (waiting.ms * 2) / 3;
+    const holder = holderOf(view, stack, now);
+    return {
+      changes: newest && !isFresh ? [patchOf('release', newest.id, { queue })] : [],
+      result: { ahead, ...(holder && { release: holder.number, author: authorOf(holder) }) },
+    };
   },
 );
 
@@ -144,6 +184,7 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
       'FailedPrecondition',
       `release ${target.number} cannot be restored, so nothing was changed: ${refusals.map(({ message }) => message).join('; ')}`,
     );
+  if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
   return { target, draft, steps, content: contentOf(draft.view, stack) };
 }
 

@@ -38,6 +38,8 @@ export interface Release extends Stored {
   readonly isRepeat?: true;
   /** The release that a rollback restores. */
   readonly restores?: number;
+  /** The release that is current again if this one is rolled back. */
+  readonly returnsTo?: number;
   /** As the client states them. */
   readonly author?: string;
   readonly commit?: string;
@@ -57,6 +59,8 @@ export interface Release extends Stored {
   readonly runningSince?: number;
   readonly failingSince?: number;
   readonly endedAt?: number;
+  /** On the newest release or repeat: the deploys that wait, each until it has not asked for a while. */
+  readonly queue?: readonly { readonly key: string; readonly until: number }[];
   /** On the newest release: since when the stack has no services. */
   readonly removedAt?: number;
 }

@@ -58,8 +58,6 @@ export const releaseOperations = {
       v.object({
         ID: v.string(),
         Current: v.exactOptional(v.number()),
-        /** The release that a deploy has to wait for. */
-        Holder: v.exactOptional(v.object(release)),
         /** How the stack differs from its current release. */
         Drift: changes,
         Releases: v.array(v.object(release)),
@@ -117,6 +115,20 @@ export const releaseOperations = {
       ...submitter,
     },
     response: v.object(begun),
+  },
+  'release.wait': {
+    summary:
+      'take or keep a place in the queue of a stack’s deploys, for 15 s. Submit when `Ahead` is 0 and no `Release` is unfinished',
+    permission: 'admin',
+    effect: 'change',
+    feature,
+    http: { route: 'POST /natswarm/stacks/{id}/wait' },
+    request: { id, key: needs(text, 'that of the later `release.submit`') },
+    response: v.object({
+      Ahead: v.number(),
+      Release: v.exactOptional(v.number()),
+      Author: optionalText,
+    }),
   },
   'release.rollback': {
     ...changing,

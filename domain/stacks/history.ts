@@ -22,8 +22,11 @@ export const isGood = ({ outcome }: Release): boolean =>
   outcome === 'succeeded' || outcome === 'recorded';
 
 /** The release that the stack's services should match. */
-export const currentOf = (view: View, stack: string): Release | undefined =>
-  historyOf(view, stack).findLast(({ undone }) => undone === undefined);
+export function currentOf(view: View, stack: string): Release | undefined {
+  const history = historyOf(view, stack);
+  const newest = history.at(-1);
+  return newest?.undone ? history.find(({ number }) => number === newest.returnsTo) : newest;
+}
 
 export const previousGoodOf = (view: View, stack: string): Release | undefined => {
   const { number = 0 } = currentOf(view, stack) ?? {};
@@ -40,16 +43,19 @@ export function holderOf(view: View, stack: string, now: number): Release | unde
   return yields ? undefined : release;
 }
 
+export const queueOf = (view: View, stack: string, now: number): NonNullable<Release['queue']> =>
+  (releasesOf(view, stack).at(-1)?.queue ?? []).filter(({ until }) => until > now);
+
 export const authorOf = ({ author, sender }: Release): string => author ?? sender ?? '';
 
 /** Deletes the oldest releases beyond the limit, but never the last good one. */
 export function trimmed(view: View, stack: string): readonly Change[] {
   const history = historyOf(view, stack);
-  const [good, current] = [history.findLast(isGood), currentOf(view, stack)];
+  const needed = [history.findLast(isGood)?.number, history.at(-1)?.returnsTo];
   const excess = Math.max(0, history.length - kept.releases);
   const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
   return [
-    ...history.filter((one) => one !== good && one !== current).slice(0, excess),
+    ...history.filter(({ number }) => !needed.includes(number)).slice(0, excess),
     ...repeats.slice(0, -repeatsKept),
   ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 }

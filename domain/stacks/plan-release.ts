@@ -1,11 +1,18 @@
 import { removeOf } from '../commands/dependency.ts';
 import { networkRemove } from '../commands/network.ts';
 import { limits } from '../limits.ts';
-import type { Outcome, Release, ReleaseWork, StackContent } from '../model/release.ts';
+import type {
+  Outcome,
+  Release,
+  ReleaseFailure,
+  ReleaseWork,
+  StackContent,
+} from '../model/release.ts';
 import type { Plan } from '../orchestrate/plan.ts';
+import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
-import { newestOf, servicesOf } from './content.ts';
+import { contentOf, isSameContent, newestOf, servicesOf } from './content.ts';
 import { Draft, inAnyOrder } from './draft.ts';
 import { currentOf, historyOf, kept, releasesOf, unfinishedOf } from './history.ts';
 import { Restore } from './restore.ts';
@@ -80,14 +87,26 @@ function watch(view: View, release: Release, now: number): readonly Change[] {
 }
 
 function succeed(view: View, release: Release, now: number): readonly Change[] {
-  const { stack, isRepeat, content, work } = release;
-  const repeated = isRepeat && currentOf(view, stack);
+  const { stack, isRepeat, work } = release;
+  const owner = (isRepeat && currentOf(view, stack)) || release;
+  // it has what has run: somebody may have mended or removed a service meanwhile
+  const content = contentOf(view, stack, work?.pruned);
+  const isDrift = isRepeat && !isSameContent(content, owner.content);
+  const isKnown = isDrift || sameData(content, owner.content);
   return [
     ...(work?.pruned ?? []).map((id): Change => ({ op: 'delete', kind: 'service', id })),
-    ...(repeated ? [patchOf('release', repeated.id, { content })] : []),
+    ...(isKnown ? [] : [patchOf('release', owner.id, { content })]),
     ended(release, 'succeeded', now),
   ];
 }
+
+export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFailure => ({
+  what,
+  services: causes.map(({ name, text }) => ({
+    name,
+    text: text.slice(0, limits.clientEventTextMax),
+  })),
+});
 
 function fail(
   release: Release,
@@ -96,11 +115,7 @@ function fail(
   now: number,
 ): readonly Change[] {
   const { id, work } = release;
-  const services = causes.map(({ name, text }) => ({
-    name,
-    text: text.slice(0, limits.clientEventTextMax),
-  }));
-  const noted = patchOf('release', id, { failure: { what, services } });
+  const noted = patchOf('release', id, { failure: failureOf(what, causes) });
   if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
   const phase = { deadline: now + timeMs.logs, runningSince: undefined, failingSince: undefined };
   return [noted, patchOf('release', id, { outcome: 'rolling-back', ...phase })];
@@ -131,7 +146,11 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
     ...removal.errors,
   ];
   const noted = patchOf('release', id, { undone: { steps, errors } });
-  return [...draft.changes, noted, ended(release, 'rolled-back', ctx.now)];
+  return [
+    ...draft.changes,
+    noted,
+    ended(release, errors.length > 0 ? 'failed' : 'rolled-back', ctx.now),
+  ];
 }
 
 function removeCreated(draft: Draft, created: ReleaseWork['created']) {

@@ -9,6 +9,7 @@ import type { FileVersion, StackContent } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
+import { referencesOf } from '../spec/dependency.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { mountsOf } from '../volumes/mounts.ts';
@@ -28,11 +29,16 @@ const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
  * The restored spec with what a rollback leaves as it is.
  * @param deployed the service in the current release, if what has changed since is kept
  */
-function keeping(spec: ServiceSpec, present: Service, deployed?: ServiceSpec): ServiceSpec {
+function keeping(
+  spec: ServiceSpec,
+  present: Service,
+  deployed: ServiceSpec | undefined,
+  keepsScale: boolean,
+): ServiceSpec {
   const { Mode, TaskTemplate: template } = present.spec;
   const isScaled =
     (scaleRuleOf(spec) && scaleRuleOf(present.spec)) ??
-    (deployed && !sameData(deployed.Mode, Mode));
+    (deployed && keepsScale && !sameData(deployed.Mode, Mode));
   const writes = mountsOf(present).some(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
   // its data may have moved with its constraints
   const { Constraints } = (deployed && writes ? template : spec.TaskTemplate).Placement ?? {};
@@ -80,7 +86,9 @@ export class Restore {
     if (found === undefined) return;
     this.#ids.set(file.id, found.id);
     if (found.id !== file.id && kind === 'secret')
-      draft.warnings.push(`secret ${name} keeps its present value, which has replaced the old one`);
+      draft.warnings.push(
+        `secret ${name} keeps its present value, because it was rotated or created again since`,
+      );
     if (found.replacedBy === undefined || stackOf(found.spec.Labels) !== this.#stack) return;
     const body = { spec: { Name: name }, restore: found.id, noRoll: true, keep: true };
     draft.run(renewOf(kind, 'deploy'), body);
@@ -99,8 +107,14 @@ export class Restore {
     const present = view.serviceByName(old.Name);
     if (present && stackOf(present.spec.Labels) !== this.#stack)
       throw daemonFault('AlreadyExists', 'a service outside of the stack has this name');
+    const lost = referencesOf(old.TaskTemplate.ContainerSpec).find((one) => !this.#ids.has(one.id));
+    if (lost)
+      throw daemonFault(
+        'NotFound',
+        `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
+      );
     const found = this.#withPresentIds(old);
-    const spec = present ? keeping(found, present, deployed) : found;
+    const spec = present ? keeping(found, present, deployed, deployed !== old) : found;
     if (present && sameData(comparable(spec), comparable(present.spec))) return;
     this.#draft.apply(
       present ? restoredTo(view, ctx, present, spec) : recreated(view, ctx, id, spec),

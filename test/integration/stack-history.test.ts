@@ -101,7 +101,7 @@ test('a deploy whose client is killed is rolled back, and the next one waits for
     await manager.daemon.natswarm({ timeoutMs: 120_000 }, ...(await withValue('next'))),
   ).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining('release 4: by ci-job has not ended'),
+    stdout: expect.stringContaining('waiting for release 4 by ci-job'),
   });
   expect([await value(), await outcomes()]).toEqual([
     'next',
@@ -136,7 +136,7 @@ test('a stack that is too large for a release still deploys', async () => {
 
 test('a program submits releases and receives their events; readers only read', async () => {
   const [admin, reader] = [
-    await programs.letIn('ci', 'release.submit', 'release.rollback', 'read'),
+    await programs.letIn('ci', 'release.submit', 'release.wait', 'release.rollback', 'read'),
     await programs.letIn('viewer', 'read'),
   ];
   const { index } = await reader.list('service');
@@ -149,7 +149,8 @@ test('a program submits releases and receives their events; readers only read', 
       },
     },
   ];
-  await stack.deploy({ services: services(1), author: 'a\u001b[2J\nb'.repeat(999) });
+  const author = 'a\u001b[2J\nb'.repeat(999);
+  await stack.deploy({ services: services(1), author, detach: true });
   await stack.deploy({ services: services(2) });
   const responses = {
     'release.get': await stack.rollback(),

@@ -3,7 +3,7 @@ import { changesBetween } from '../../../../api/view/release.ts';
 import { imagesToKeep } from '../../../../domain/images/in-use.ts';
 import { jobRunOf } from '../../../../domain/model/mode.ts';
 import { contentOf } from '../../../../domain/stacks/content.ts';
-import { kept } from '../../../../domain/stacks/history.ts';
+import { currentOf, kept } from '../../../../domain/stacks/history.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
 import { file, service, Shop, withFiles } from './world.ts';
@@ -48,9 +48,30 @@ describe('the history', () => {
   test('the first deploy records what ran before it', () => {
     const shop = new Shop();
     shop.world.send('service.create', web(1, { Labels: { 'com.docker.stack.namespace': 'shop' } }));
+    shop.step();
     shop.deploy([web(2)]);
     shop.rollBack();
     expect([shop.history()[0], shop.running()]).toEqual(['1 recorded', ['web:1']]);
+  });
+
+  test('what did not run before it is no good release', () => {
+    const shop = new Shop();
+    const Labels = { 'com.docker.stack.namespace': 'shop' };
+    shop.world.send('service.create', service('web', 'broken:1', {}, { Labels }));
+    shop.step();
+    shop.deploy([web(2)]);
+    expect(shop.history()).toEqual(['1 failed', '2 succeeded']);
+    expect(() => shop.rollBack()).toThrow('no earlier good release');
+  });
+
+  test('a release that somebody has mended has the spec that ran', () => {
+    const shop = new Shop();
+    const id = shop.submit([broken]);
+    shop.world.request(shop.service('web').id, { image: 'web:1' });
+    shop.finish(id);
+    shop.deploy([web(2)]);
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:1']);
   });
 
   test('that of a removed stack has no secret, and expires', () => {
@@ -133,11 +154,29 @@ describe('a deploy', () => {
     shop.deploy([web(1)]);
     const first = shop.submit([web(2)], { author: 'ci', key: 'k' });
     expect(shop.submit([web(2)], { key: 'k' })).toBe(first);
-    expect(() => shop.submit([web(3)])).toThrow('release 2 of shop, by ci, has not ended');
+    expect(() => shop.submit([web(3)])).toThrow('release 2, by ci, has not ended');
     shop.submit([web(3)], { replace: true });
     shop.rollBack();
     expect(shop.history()).toEqual(['1 succeeded', '2 replaced', '3 replaced', '4 succeeded']);
     expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('keeps its place in a bounded queue while it asks', () => {
+    const shop = new Shop();
+    const wait = (key: string) => shop.world.send('release.wait', { id: 'shop', key });
+    const first = shop.submit([web(1)], { author: 'ci' });
+    expect(['a', 'b', 'c', 'b'].map(wait)).toMatchObject(
+      [0, 1, 2, 1].map((ahead) => ({ ahead, author: 'ci' })),
+    );
+    shop.finish(first);
+    for (const key of ['b', 'other'])
+      expect(() => shop.submit([web(3)], { key })).toThrow('are waiting');
+    wait('c');
+    shop.deploy([web(2)], { key: 'a' });
+    wait('c');
+    shop.step(5_000);
+    expect(wait('c')).toEqual({ ahead: 0 });
+    expect(() => range(0, 100).map((n) => wait(`${n}`))).toThrow('100 deploys');
   });
 
   test('that is detached holds the lock for a minute', () => {
@@ -176,7 +215,7 @@ describe('a deploy', () => {
     shop.deploy([web(1)]);
     shop.submit([web(2)]);
     shop.deploy([broken], { replace: true, rollbackOnFailure: true });
-    expect(shop.running()).toEqual(['web:1']);
+    expect([shop.running(), currentOf(shop.store, 'shop')?.number]).toEqual([['web:1'], 1]);
   });
 
   test('does not bring back a stack that is removed meanwhile', () => {
@@ -255,5 +294,8 @@ describe('a rollback', () => {
     shop.rollBack();
     expect(shop.running()).toEqual(['db:1', 'web:1', 'web:1']);
     expect(shop.service('db').spec.TaskTemplate.Placement?.Constraints).toEqual(['node.id==n2']);
+    shop.world.request(shop.service('web').id, replicas(3));
+    shop.rollBack(3);
+    expect(shop.running()).toHaveLength(3);
   });
 });
