@@ -8,10 +8,12 @@ import type { DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ReleaseWork } from '../model/release.ts';
+import { claimsOf } from '../proxy/routes.ts';
 import { plainFields } from '../same-data.ts';
 import { dependencySpecFrom } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { jobBefore } from '../spec/release-labels.ts';
+import type { View } from '../store/view.ts';
 import { newestOf, servicesOf } from './content.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import { suspended } from './suspended.ts';
@@ -36,6 +38,17 @@ export function nameIn(spec: unknown): string {
   const { Name } = fieldsOf(spec);
   if (typeof Name === 'string' && Name !== '') return Name;
   throw invalid('each object of a release needs a Name');
+}
+
+/** A service may claim a route of its own stack, but not one that the same release gives to another. */
+function checkRoutes(view: View, names: ReadonlySet<string>): void {
+  const owners = new Map<string, string>();
+  for (const name of names)
+    for (const { key } of claimsOf(view, (view.serviceByName(name) as Service).spec)) {
+      const owner = owners.get(key);
+      if (owner) throw invalid(`route ${key} of ${name} is already in use by service ${owner}`);
+      owners.set(key, name);
+    }
 }
 
 /** Writes a submitted stack into a draft. Throws the first refusal. */
@@ -66,6 +79,7 @@ export class Deploy {
       .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
     const [refusal] = inAnyOrder(steps);
     if (refusal) throw refusal;
+    checkRoutes(draft.view, names);
   }
 
   #labelsOf(spec: object): Record<string, string> {

@@ -2,10 +2,12 @@ import { describe, expect, test } from '@jest/globals';
 import { changesBetween } from '../../../../api/view/release.ts';
 import { imagesToKeep } from '../../../../domain/images/in-use.ts';
 import { jobRunOf } from '../../../../domain/model/mode.ts';
+import { routesOf } from '../../../../domain/proxy/routes.ts';
 import { contentOf } from '../../../../domain/stacks/content.ts';
 import { currentOf, kept } from '../../../../domain/stacks/history.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
+import { http, withProxy } from '../proxy/world.ts';
 import { file, service, Shop, withFiles } from './world.ts';
 
 const web = (version: number | string, spec: object = {}) =>
@@ -298,4 +300,20 @@ describe('a rollback', () => {
     shop.rollBack(3);
     expect(shop.running()).toHaveLength(3);
   });
+});
+
+test('a route has one service in a release, and returns with a removed service', () => {
+  const shop = new Shop();
+  withProxy(shop.world);
+  const routed = (name: string) =>
+    service(name, 'web:1', {}, { Labels: http({ host: 'shop.example' }) });
+  const owners = () =>
+    routesOf(shop.store)
+      .get('shop.example')
+      ?.map((one) => one.service.spec.Name);
+  expect(() => shop.submit([routed('a'), routed('b')])).toThrow('already in use by service shop_a');
+  for (const name of ['a', 'b']) shop.submit([routed(name)], { prune: true, replace: true });
+  expect(owners()).toEqual(['shop_b']);
+  shop.world.send('release.rollback', { id: 'shop', to: 1 });
+  expect(owners()).toEqual(['shop_a']);
 });
