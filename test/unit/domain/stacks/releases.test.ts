@@ -7,7 +7,7 @@ import { contentOf } from '../../../../domain/stacks/content.ts';
 import { currentOf, kept } from '../../../../domain/stacks/history.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestrate/world.ts';
-import { http, withProxy } from '../proxy/world.ts';
+import { describeNode, http } from '../proxy/world.ts';
 import { file, service, Shop, withFiles } from './world.ts';
 
 const web = (version: number | string, spec: object = {}) =>
@@ -304,7 +304,8 @@ describe('a rollback', () => {
 
 test('a route has one service in a release, and returns with a removed service', () => {
   const shop = new Shop();
-  withProxy(shop.world);
+  for (const id of ['n1', 'n2']) describeNode(shop.world, id);
+  shop.world.send('proxy.enable', { email: 'ops@example.org' });
   const routed = (name: string) =>
     service(name, 'web:1', {}, { Labels: http({ host: 'shop.example' }) });
   const owners = () =>
