@@ -9,8 +9,10 @@ import { inspectDistribution } from '../../engine/registry.ts';
 import type { Deps } from '../call.ts';
 
 const registryLimitMs = 10_000;
-/** A registry's answers for an image that it will not serve. */
-const refusals = /manifest unknown|not found|no such manifest|denied|unauthorized/i;
+const answers = {
+  missing: /manifest unknown|not found|no such manifest/i,
+  denied: /denied|unauthorized|no basic auth/i,
+} as const;
 
 /** The containers of a content, by their images. */
 const imagesOf = ({ services }: StackContent): ReadonlyMap<string, ContainerSpec> =>
@@ -52,7 +54,12 @@ export async function checkImages(
       await inspectDistribution(engine, Image, auth, registryLimitMs);
       return [];
     } catch (error) {
-      if (refusals.test(errorText(error)))
+      if (answers.denied.test(errorText(error)))
+        throw gone(
+          'refused by its registry',
+          '. Run "natswarm registry login", or add --ignore-images',
+        );
+      if (answers.missing.test(errorText(error)))
         throw gone('not served by its registry', '. If the nodes have it, add --ignore-images');
       return [`the registry of image ${Image} does not respond, so its tasks may not start`];
     }

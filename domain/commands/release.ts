@@ -24,7 +24,7 @@ import {
 } from '../stacks/history.ts';
 import { ended, failureOf } from '../stacks/plan-release.ts';
 import { Restore } from '../stacks/restore.ts';
-import { serviceStandings } from '../stacks/standing.ts';
+import { brokenServices } from '../stacks/standing.ts';
 import { type Draft as Unstored, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { type Command, command, type Decision, field } from './command.ts';
@@ -34,6 +34,7 @@ interface Submitter {
   readonly author?: string | undefined;
   readonly key?: string | undefined;
   readonly via?: string | undefined;
+  readonly replace?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
 }
 type Own = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
@@ -55,16 +56,28 @@ function add(draft: Draft, stack: string, own: Own): Release {
 /** Begins the history with what runs now. */
 function record(draft: Draft, stack: string, content: StackContent): void {
   const release = add(draft, stack, { content, outcome: 'recorded' });
-  const open = serviceStandings(draft.view, release).filter(({ state }) => state !== 'done');
+  const open = brokenServices(draft.view, release, draft.ctx.now);
   const failure = failureOf('did not run before the first release', open);
   if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
 }
 
+/** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
+function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
+  const queue = queueOf(view, stack, now);
+  const own = queue.find((one) => one.key === shortText(key));
+  if (own?.overtakenBy !== undefined)
+    throw daemonFault(
+      'FailedPrecondition',
+      `release ${own.overtakenBy} has overtaken this deploy, so nothing was deployed; run it again if you still want it`,
+    );
+  return queue.slice(0, own && queue.indexOf(own)).filter(({ overtakenBy }) => !overtakenBy);
+}
+
 function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
-  const [holder, [first]] = [holderOf(view, stack, now), queueOf(view, stack, now)];
+  const [holder, [first]] = [holderOf(view, stack, now), waitersBefore(view, stack, key, now)];
   const busy = (why: string) => daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`);
   if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
-  if (first && first.key !== shortText(key)) throw busy('other deploys are waiting');
+  if (first) throw busy('other deploys are waiting');
 }
 
 /** Adds a release in place of the unfinished one. */
@@ -72,11 +85,10 @@ function begin(draft: Draft, given: Submitter, own: Own, steps: readonly string[
   const { now, sender } = draft.ctx;
   const unfinished = unfinishedOf(draft.view, given.id);
   if (unfinished) draft.apply(ended(unfinished, 'replaced', now));
-  const queue = queueOf(draft.view, given.id, now).filter(
+  const waiters = queueOf(draft.view, given.id, now).filter(
     ({ key }) => key !== shortText(given.key),
   );
   const { id, number } = add(draft, given.id, {
-    ...(queue.length > 0 && { queue }),
     ...compact({
       author: shortText(given.author),
       key: shortText(given.key),
@@ -85,6 +97,9 @@ function begin(draft: Draft, given: Submitter, own: Own, steps: readonly string[
     deadline: now + (given.timeoutMs ?? defaultTimeoutMs),
     ...own,
   });
+  const overtakes = given.replace || own.restores !== undefined;
+  const queue = waiters.map((one) => (overtakes ? { overtakenBy: number, ...one } : one));
+  if (queue.length > 0) draft.apply(patchOf('release', id, { queue }));
   const warnings = [...new Set(draft.warnings)];
   return { changes: draft.changes, result: { id, number, steps, warnings } };
 }
@@ -115,6 +130,8 @@ export const releaseSubmit: Command = command(
     if (historyOf(view, stack).length === 0 && found.services.length > 0)
       record(draft, stack, found);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
+    const broken =
+      current && !unfinished ? brokenServices(view, current, ctx.now).map(({ name }) => name) : [];
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
@@ -130,7 +147,7 @@ export const releaseSubmit: Command = command(
       isDetached: body.detach === true && !before,
       pruned,
       created,
-      ...(before && { before }),
+      ...(before && { before, broken }),
     };
     const own = { content, work, ...compact({ commit: shortText(body.commit), returnsTo }) };
     return begin(draft, body, { ...own, ...(isRepeat && { isRepeat }) }, steps);
@@ -149,8 +166,9 @@ export const releaseWait: Command = command(
     const own = known.find((one) => one.key === key);
     if (!own && known.length >= waiting.most)
       throw daemonFault('FailedPrecondition', `${waiting.most} deploys of ${stack} are waiting`);
-    const ahead = own ? known.indexOf(own) : known.length;
-    const queue = known.toSpliced(ahead, 1, { key, until: now + waiting.ms });
+    const ahead = waitersBefore(view, stack, key, now).length;
+    const place = { key, until: now + waiting.ms };
+    const queue = own ? known.with(known.indexOf(own), place) : [...known, place];
     const isFresh = own && own.until - now > (waiting.ms * 2) / 3;
     const holder = holderOf(view, stack, now);
     return {

@@ -60,7 +60,11 @@ export interface Release extends Stored {
   readonly failingSince?: number;
   readonly endedAt?: number;
   /** On the newest release or repeat: the deploys that wait, each until it has not asked for a while. */
-  readonly queue?: readonly { readonly key: string; readonly until: number }[];
+  readonly queue?: readonly {
+    readonly key: string;
+    readonly until: number;
+    readonly overtakenBy?: number;
+  }[];
   /** On the newest release: since when the stack has no services. */
   readonly removedAt?: number;
 }
@@ -78,6 +82,8 @@ export interface ReleaseWork {
   readonly pruned: readonly string[];
   /** Present if a failure is rolled back. */
   readonly before?: StackContent;
+  /** Services that did not run before either. That rollback does not wait for them. */
+  readonly broken?: readonly string[];
   /** That rollback removes them. */
   readonly created: readonly { readonly kind: DependencyKind | 'network'; readonly id: string }[];
 }

@@ -134,8 +134,9 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
   const open = where(serviceStandings(view, release), 'waiting', 'failed');
-  const isStuck = open.length > 0 && where(open, 'waiting').length === 0;
-  const { changes, hasRun, hasFailed } = timed(release, open.length === 0, isStuck, ctx.now);
+  const awaited = open.filter(({ name }) => !work?.broken?.includes(name));
+  const isStuck = awaited.length > 0 && where(awaited, 'waiting').length === 0;
+  const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
   if (!hasRun && !hasFailed && ctx.now < deadline) return changes;
   const draft = new Draft(view, ctx);
   const removal = removeCreated(draft, work?.created ?? []);

@@ -4,14 +4,16 @@ import { renewOf } from '../commands/new-version.ts';
 import { recreated, restoredTo, serviceRemove } from '../commands/service.ts';
 import { daemonFault, type Fault } from '../errors.ts';
 import type { Dependency } from '../model/dependency.ts';
-import type { Service } from '../model/objects.ts';
+import type { Node, Service } from '../model/objects.ts';
 import type { FileVersion, StackContent } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { compact } from '../spec/compact.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
+import { homesOf } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { comparable, newestOf, servicesOf, versionOf } from './content.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
@@ -25,30 +27,48 @@ function successorOf(view: View, { kind, name, id, digest }: FileVersion): Depen
 
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
 
+/** The homes of a service's volumes, or else the nodes on which it last ran. None for a service that writes to no mount. */
+function dataNodesOf(view: View, service: Service): readonly Node[] {
+  const mounts = mountsOf(service).filter(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
+  if (mounts.length === 0) return [];
+  const homes = mounts
+    .flatMap(({ Source = '' }) => view.get('home', Source) ?? [])
+    .flatMap(homesOf);
+  const started = [...view.tasksOfService(service.id)]
+    .filter(({ runningAt }) => runningAt !== undefined)
+    .sort((a, b) => Number(a.runningAt) - Number(b.runningAt));
+  const last = new Map(started.map((task) => [task.slot || task.nodeId, task])).values();
+  return (homes.length > 0 ? homes : [...last]).flatMap(({ nodeId }) => view.node(nodeId) ?? []);
+}
+
+/** The restored spec with the service's present constraints, if its own would keep it away from its data. */
+function nearData({ view, warnings }: Draft, spec: ServiceSpec, present: Service): ServiceSpec {
+  const { Placement: old } = spec.TaskTemplate;
+  const { Constraints } = present.spec.TaskTemplate.Placement ?? {};
+  const wanted = parseConstraints(old?.Constraints ?? []);
+  const fits = dataNodesOf(view, present).every((node) => nodeMatches(wanted, node));
+  if (fits || sameData(Constraints, old?.Constraints)) return spec;
+  warnings.push(`${spec.Name} keeps its placement constraints, because its data has moved`);
+  const Placement = compact({ ...old, Constraints });
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
+}
+
 /**
- * The restored spec with what a rollback leaves as it is.
- * @param deployed the service in the current release, if what has changed since is kept
+ * The restored spec with the service's forced updates, and with a scale that it has got since.
+ * @param deployed the service in the current release
  */
-function keeping(
+function withScale(
   spec: ServiceSpec,
-  present: Service,
-  deployed: ServiceSpec | undefined,
-  keepsScale: boolean,
+  { spec: present }: Service,
+  deployed?: ServiceSpec,
 ): ServiceSpec {
-  const { Mode, TaskTemplate: template } = present.spec;
+  const { Mode, TaskTemplate } = present;
   const isScaled =
-    (scaleRuleOf(spec) && scaleRuleOf(present.spec)) ??
-    (deployed && keepsScale && !sameData(deployed.Mode, Mode));
-  const writes = mountsOf(present).some(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
-  // its data may have moved with its constraints
-  const { Constraints } = (deployed && writes ? template : spec.TaskTemplate).Placement ?? {};
-  const Placement = sameData(Constraints, spec.TaskTemplate.Placement?.Constraints)
-    ? spec.TaskTemplate.Placement
-    : compact({ ...spec.TaskTemplate.Placement, Constraints });
+    (scaleRuleOf(spec) && scaleRuleOf(present)) ?? (deployed && !sameData(deployed.Mode, Mode));
   return {
     ...spec,
     Mode: isScaled ? Mode : spec.Mode,
-    TaskTemplate: compact({ ...spec.TaskTemplate, Placement, ForceUpdate: template.ForceUpdate }),
+    TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: TaskTemplate.ForceUpdate },
   };
 }
 
@@ -114,7 +134,10 @@ export class Restore {
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
     const found = this.#withPresentIds(old);
-    const spec = present ? keeping(found, present, deployed, deployed !== old) : found;
+    const placed = present && deployed ? nearData(this.#draft, found, present) : found;
+    const spec = present
+      ? withScale(placed, present, deployed === old ? undefined : deployed)
+      : placed;
     if (present && sameData(comparable(spec), comparable(present.spec))) return;
     this.#draft.apply(
       present ? restoredTo(view, ctx, present, spec) : recreated(view, ctx, id, spec),

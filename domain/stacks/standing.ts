@@ -9,7 +9,7 @@ import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
+import { isFailure, isWanted } from '../task-state.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
 
@@ -64,6 +64,20 @@ export function serviceStandings(view: View, release: Release): readonly Standin
       return standingOf(view, service, isRollback || isEarlier);
     });
   return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
+}
+
+/** The services that do not run, or have failed within the last minute. */
+export function brokenServices(view: View, release: Release, now: number): readonly Standing[] {
+  const hasJustFailed = (service: Service | undefined): boolean =>
+    service !== undefined &&
+    !isJob(service) &&
+    [...view.tasksOfService(service.id)].some(
+      ({ status, specVersion }) =>
+        isFailure(status.state) && specVersion === service.specVersion && now - status.at < 60_000,
+    );
+  return serviceStandings(view, release).filter(
+    ({ name, state }) => state !== 'done' || hasJustFailed(view.serviceByName(name)),
+  );
 }
 
 function stoppingNodes(view: View, stack: string): readonly Standing[] {

@@ -66,6 +66,16 @@ describe('the history', () => {
     expect(() => shop.rollBack()).toThrow('no earlier good release');
   });
 
+  test('a restart loop that runs at the moment is no good release', () => {
+    const shop = new Shop();
+    const Labels = { 'com.docker.stack.namespace': 'shop' };
+    shop.world.send('service.create', service('web', 'crashing:1', {}, { Labels }));
+    shop.step(9_000);
+    expect(shop.running()).toEqual(['crashing:1']);
+    shop.deploy([web(2)]);
+    expect(shop.history()[0]).toBe('1 failed');
+  });
+
   test('a release that somebody has mended has the spec that ran', () => {
     const shop = new Shop();
     const id = shop.submit([broken]);
@@ -179,6 +189,34 @@ describe('a deploy', () => {
     shop.step(5_000);
     expect(wait('c')).toEqual({ ahead: 0 });
     expect(() => range(0, 100).map((n) => wait(`${n}`))).toThrow('100 deploys');
+  });
+
+  test('that waits is cancelled by a replacement and by a rollback', () => {
+    const shop = new Shop();
+    const wait = (key: string) => shop.world.send('release.wait', { id: 'shop', key });
+    shop.deploy([web(1)]);
+    shop.submit([web(2)]);
+    wait('a');
+    shop.submit([web(3)], { replace: true });
+    expect(wait('b')).toMatchObject({ ahead: 0 });
+    shop.rollBack();
+    expect(() => wait('a')).toThrow('release 3 has overtaken');
+    expect(() => shop.submit([web(4)], { key: 'b' })).toThrow('release 4 has overtaken');
+    expect(shop.deploy([web(5)]).outcome).toBe('succeeded');
+  });
+
+  test('that fails does not wait for what was broken before it', () => {
+    const shop = new Shop();
+    const nowhere = (n: number) =>
+      web(n, {
+        TaskTemplate: {
+          ContainerSpec: { Image: `web:${n}` },
+          Placement: { Constraints: ['node.id==x'] },
+        },
+      });
+    shop.deploy([nowhere(1)]);
+    const { outcome, endedAt = 0, meta } = shop.deploy([nowhere(2)], { rollbackOnFailure: true });
+    expect([outcome, endedAt - meta.createdAt < 80_000]).toEqual(['failed', true]);
   });
 
   test('that is detached holds the lock for a minute', () => {
@@ -299,6 +337,8 @@ describe('a rollback', () => {
     shop.world.request(shop.service('web').id, replicas(3));
     shop.rollBack(3);
     expect(shop.running()).toHaveLength(3);
+    shop.deploy([db(3, 'absent')]);
+    expect(shop.rollBack().outcome).toBe('succeeded');
   });
 });
 

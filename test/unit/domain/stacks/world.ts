@@ -6,6 +6,7 @@ import { clusterOf, type Fate, forever } from '../orchestrate/world.ts';
 
 const fates: Readonly<Record<string, Fate>> = {
   broken: { fails: 'starting' },
+  crashing: { runsMs: 3_000, ends: 'failed' },
   job: { runsMs: 1_000, ends: 'complete' },
 };
 
