@@ -86,3 +86,15 @@ export function backendsOf(
   const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
   return { backends, tasks, maySleep: idleMsOf(spec) !== undefined };
 }
+
+/** ms. */
+const firstBackendMs = 2_000;
+
+/** Whether a new service with routes has no task or address yet. Its route may be that of another one, which serves it until then. */
+export const isBackendDue = (view: View, now: number): boolean =>
+  [...view.where('service', 'routed', 'routed')].some(
+    (service) =>
+      now - service.meta.createdAt < firstBackendMs &&
+      service.spec.Mode.Replicated?.Replicas !== 0 &&
+      routesOfService(service).some((route) => backendsOf(view, route).backends.length === 0),
+  );

@@ -13,6 +13,7 @@ import { Fault } from '../../../../domain/errors.ts';
 import { proxyId } from '../../../../domain/model/proxy.ts';
 import { isHere } from '../../../../domain/network/table.ts';
 import { frontSettingsOf } from '../../../../domain/proxy/arguments.ts';
+import { isBackendDue } from '../../../../domain/proxy/backends.ts';
 import { sitesChecked } from '../../../../domain/proxy/checks.ts';
 import { proxyNetworkNamed, proxyNetworkNames } from '../../../../domain/proxy/service.ts';
 import { SiteLog } from '../../../../domain/proxy/site-log.ts';
@@ -52,7 +53,7 @@ export class ProxyFeed {
   }
 
   async run(scope: AbortSignal): Promise<void> {
-    const { clock, replica, mayServe, report } = this.#ports;
+    const { clock, committer, replica, mayServe, report } = this.#ports;
     const subscriptions = [
       new Admission(this.#ports).listen('sites', ({ subject, body, reply }) => {
         const [nodeId, checks] = [subjects.agentOf(subject), checksReportFrom(body)];
@@ -71,8 +72,9 @@ export class ProxyFeed {
     ];
     try {
       while (!scope.aborted) {
-        if (mayServe()) this.#respond();
-        await this.#changes.next(scope);
+        const isEarly = this.#isStale && isBackendDue(replica.store, committer.now());
+        if (mayServe() && !isEarly) this.#respond();
+        if (!isEarly) await this.#changes.next(scope);
         await pause(clock, settleMs, scope);
       }
     } finally {

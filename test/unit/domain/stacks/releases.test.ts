@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { changesBetween } from '../../../../api/view/release.ts';
 import { imagesToKeep } from '../../../../domain/images/in-use.ts';
 import { jobRunOf } from '../../../../domain/model/mode.ts';
+import { isBackendDue } from '../../../../domain/proxy/backends.ts';
 import { routesOf } from '../../../../domain/proxy/routes.ts';
 import { contentOf } from '../../../../domain/stacks/content.ts';
 import { currentOf, kept } from '../../../../domain/stacks/history.ts';
@@ -357,4 +358,7 @@ test('a route has one service in a release, and returns with a removed service',
   expect(owners()).toEqual(['shop_b']);
   shop.world.send('release.rollback', { id: 'shop', to: 1 });
   expect(owners()).toEqual(['shop_a']);
+  expect(isBackendDue(shop.store, shop.world.now)).toBe(true);
+  shop.step(100);
+  expect(isBackendDue(shop.store, shop.world.now)).toBe(false);
 });
