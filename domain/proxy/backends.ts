@@ -88,13 +88,22 @@ export function backendsOf(
 }
 
 /** ms. */
-const firstBackendMs = 2_000;
+const firstBackendMs = 1_500;
 
-/** Whether a new service with routes has no task or address yet. Its route may be that of another one, which serves it until then. */
+/** Whether the leader has yet to create the first task or virtual IP of the service's present spec. */
+function isUnplanned(view: View, { id, spec, specVersion, endpoint }: Service): boolean {
+  const hasAddress =
+    spec.EndpointSpec?.Mode === 'dnsrr' ||
+    endpoint?.virtualIps.some(({ networkId }) => isProxyNetwork(view, networkId));
+  const hasTask = [...view.tasksOfService(id)].some((task) => task.specVersion === specVersion);
+  return spec.Mode.Replicated?.Replicas !== 0 && !(hasAddress && hasTask);
+}
+
+/** Whether a service that was just written is about to get a backend. Its route may be that of another one, which serves it until then. */
 export const isBackendDue = (view: View, now: number): boolean =>
   [...view.where('service', 'routed', 'routed')].some(
     (service) =>
-      now - service.meta.createdAt < firstBackendMs &&
-      service.spec.Mode.Replicated?.Replicas !== 0 &&
+      now - service.meta.updatedAt < firstBackendMs &&
+      isUnplanned(view, service) &&
       routesOfService(service).some((route) => backendsOf(view, route).backends.length === 0),
   );
