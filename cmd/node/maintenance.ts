@@ -1,7 +1,8 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { isUpdateActive } from '../../domain/model/convergence.ts';
+import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
 import { counted, listed } from '../../domain/troubles/trouble.ts';
@@ -17,9 +18,6 @@ export interface MaintenanceOptions {
 }
 
 export type Dependents = ResponseOf<'node.dependents'>;
-type Counted = ApiService & {
-  readonly ServiceStatus?: { readonly RunningTasks: number; readonly DesiredTasks: number };
-};
 
 export const servicesText = ({ Services }: Dependents, ...kinds: readonly string[]): string =>
   Services.filter(({ Kind }) => kinds.includes(Kind))
@@ -64,13 +62,13 @@ export class Maintenance {
 
   /** The services that lack tasks, or are being updated. */
   async unsettled(): Promise<readonly string[]> {
-    const services = await this.ask<readonly Counted[]>('GET', '/services?status=true');
+    const services = await this.ask<readonly ApiService[]>('GET', '/services?status=true');
     return services
       .filter(({ Spec }) => Spec.Mode.Replicated ?? Spec.Mode.Global)
       .filter(
         ({ ServiceStatus: tasks, UpdateStatus: update }) =>
           (tasks !== undefined && tasks.RunningTasks < tasks.DesiredTasks) ||
-          ['updating', 'rollback_started'].includes(update?.State ?? ''),
+          isUpdateActive(update?.State),
       )
       .map(({ Spec }) => Spec.Name);
   }
@@ -115,7 +113,7 @@ export class Maintenance {
   /** Stops the remaining tasks, each with its own signal and grace period. */
   async drain(node: Member): Promise<void> {
     await this.update(node, { Availability: 'drain' });
-    const path = `/tasks?filters=${encodeURIComponent(JSON.stringify({ node: [node.ID] }))}`;
+    const path = filtered('/tasks', { node: [node.ID] });
     await this.#until(`on ${nameOfMember(node)} to stop`, async () => {
       const { length } = (await this.ask<readonly ApiTask[]>('GET', path)).filter(({ Status }) =>
         ['starting', 'running'].includes(Status.State),
