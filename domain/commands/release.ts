@@ -131,7 +131,9 @@ export const releaseSubmit: Command = command(
       record(draft, stack, found);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
     const broken =
-      current && !unfinished ? brokenServices(view, current, ctx.now).map(({ name }) => name) : [];
+      rollbackOnFailure && current && !unfinished
+        ? brokenServices(view, current, ctx.now).map(({ name }) => name)
+        : [];
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
