@@ -4,19 +4,17 @@ import { renewOf } from '../commands/new-version.ts';
 import { recreated, restoredTo, serviceRemove } from '../commands/service.ts';
 import { daemonFault, type Fault } from '../errors.ts';
 import type { Dependency } from '../model/dependency.ts';
-import type { Node, Service } from '../model/objects.ts';
+import type { Service } from '../model/objects.ts';
 import type { FileVersion, StackContent } from '../model/release.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { compact } from '../spec/compact.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
-import { homesOf } from '../volumes/copies.ts';
-import { mountsOf } from '../volumes/mounts.ts';
 import { comparable, newestOf, servicesOf, versionOf } from './content.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
+import { nearData } from './near-data.ts';
 
 /** The version that stands for a recorded one. A secret that was rotated or created again keeps its present value. */
 function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
@@ -26,32 +24,6 @@ function successorOf(view: View, { kind, name, id, digest }: FileVersion): Depen
 }
 
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
-
-/** The homes of a service's volumes, or else the nodes on which it last ran. None for a service that writes to no mount. */
-function dataNodesOf(view: View, service: Service): readonly Node[] {
-  const mounts = mountsOf(service).filter(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
-  if (mounts.length === 0) return [];
-  const homes = mounts
-    .flatMap(({ Source = '' }) => view.get('home', Source) ?? [])
-    .flatMap(homesOf);
-  const started = [...view.tasksOfService(service.id)]
-    .filter(({ runningAt }) => runningAt !== undefined)
-    .sort((a, b) => Number(a.runningAt) - Number(b.runningAt));
-  const last = new Map(started.map((task) => [task.slot || task.nodeId, task])).values();
-  return (homes.length > 0 ? homes : [...last]).flatMap(({ nodeId }) => view.node(nodeId) ?? []);
-}
-
-/** The restored spec with the service's present constraints, if its own would keep it away from its data. */
-function nearData({ view, warnings }: Draft, spec: ServiceSpec, present: Service): ServiceSpec {
-  const { Placement: old } = spec.TaskTemplate;
-  const { Constraints } = present.spec.TaskTemplate.Placement ?? {};
-  const wanted = parseConstraints(old?.Constraints ?? []);
-  const fits = dataNodesOf(view, present).every((node) => nodeMatches(wanted, node));
-  if (fits || sameData(Constraints, old?.Constraints)) return spec;
-  warnings.push(`${spec.Name} keeps its placement constraints, because its data has moved`);
-  const Placement = compact({ ...old, Constraints });
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
-}
 
 /**
  * The restored spec with the service's forced updates, and with a scale that it has got since.
@@ -81,7 +53,7 @@ export class Restore {
   /** The present IDs of recorded secrets, configs and networks. */
   readonly #ids = new Map<string, string>();
 
-  /** @param current with it, services keep the scale that they got since, and those with data keep their constraints */
+  /** @param current with it, services keep the scale that they got since, and those with data stay with it */
   constructor(draft: Draft, stack: string, content: StackContent, current?: StackContent) {
     [this.#draft, this.#stack] = [draft, stack];
     for (const file of content.files) this.#file(file);
@@ -93,10 +65,10 @@ export class Restore {
     }
     this.refusals = inAnyOrder([
       ...content.networks.map((one) => ({ name: one.spec.Name, run: () => this.#network(one) })),
-      ...content.services.map((one) => {
-        const deployed = current?.services.find(({ spec }) => spec.Name === one.spec.Name);
-        return { name: one.spec.Name, run: () => this.#service(one, deployed?.spec) };
-      }),
+      ...content.services.map((one) => ({
+        name: one.spec.Name,
+        run: () => this.#service(one, current),
+      })),
     ]);
   }
 
@@ -122,7 +94,7 @@ export class Restore {
     this.#ids.set(id, known?.id ?? this.#draft.run(networkCreate, { spec }));
   }
 
-  #service({ id, spec: old }: StackContent['services'][number], deployed?: ServiceSpec): void {
+  #service({ id, spec: old }: StackContent['services'][number], current?: StackContent): void {
     const { view, ctx } = this.#draft;
     const present = view.serviceByName(old.Name);
     if (present && stackOf(present.spec.Labels) !== this.#stack)
@@ -134,7 +106,8 @@ export class Restore {
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
     const found = this.#withPresentIds(old);
-    const placed = present && deployed ? nearData(this.#draft, found, present) : found;
+    const placed = current ? nearData(this.#draft, present?.id ?? id, found) : found;
+    const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
     const spec = present
       ? withScale(placed, present, deployed === old ? undefined : deployed)
       : placed;

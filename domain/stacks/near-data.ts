@@ -1,0 +1,53 @@
+/** Keeps a restored service with data that has moved since its release. */
+import { limits } from '../limits.ts';
+import type { Node } from '../model/objects.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { templateFrom } from '../model/template.ts';
+import { sameData } from '../same-data.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { compact } from '../spec/compact.ts';
+import type { View } from '../store/view.ts';
+import { anonymousHomesOf, stableName } from '../volumes/claims.ts';
+import { homesOf } from '../volumes/copies.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+import type { Draft } from './draft.ts';
+
+/** The homes of the spec's volumes, or else the nodes on which a service that writes to a mount last ran. */
+function dataNodesOf(view: View, id: string, spec: ServiceSpec): readonly Node[] {
+  const mounts = mountsOf({ spec }).filter(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
+  const template = templateFrom({ id, spec, specVersion: 0 });
+  const length = Math.min(spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
+  const homes = Array.from({ length }, (_, i) => ({ ...template, slot: i + 1 }))
+    .flatMap((slot) => [
+      ...mounts.map(({ Source = '' }) => view.get('home', stableName(Source, slot))),
+      ...anonymousHomesOf(view, slot),
+    ])
+    .flatMap(homesOf);
+  const started = [...view.tasksOfService(id)]
+    .filter(({ runningAt }) => mounts.length > 0 && runningAt !== undefined)
+    .sort((a, b) => Number(a.runningAt) - Number(b.runningAt));
+  const last = new Map(started.map((task) => [task.slot || task.nodeId, task])).values();
+  return (homes.length > 0 ? homes : [...last]).flatMap(({ nodeId }) => view.node(nodeId) ?? []);
+}
+
+const constraintsOf = ({ TaskTemplate }: ServiceSpec): readonly string[] =>
+  TaskTemplate.Placement?.Constraints ?? [];
+
+/** If the spec's constraints exclude its data, it gets the service's present ones, or else loses those that do. */
+export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpec): ServiceSpec {
+  const nodes = dataNodesOf(view, id, spec);
+  const fits = (constraints: readonly string[]): boolean =>
+    nodes.every((node) => nodeMatches(parseConstraints(constraints), node));
+  const service = view.service(id);
+  const [old, present] = [constraintsOf(spec), service && constraintsOf(service.spec)];
+  if (fits(old) || sameData(present, old)) return spec;
+  const keepsPresent = present !== undefined && fits(present);
+  const kept = keepsPresent ? present : old.filter((one) => fits([one]));
+  const how = keepsPresent
+    ? 'keeps its placement constraints'
+    : `is restored without the constraint ${old.filter((one) => !kept.includes(one)).join(', ')}`;
+  warnings.push(`${spec.Name} ${how}, because its data has moved`);
+  const Constraints = kept.length > 0 ? kept : undefined;
+  const Placement = compact({ ...spec.TaskTemplate.Placement, Constraints });
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
+}
