@@ -110,6 +110,14 @@ function repeated(view: View, { id: stack, key }: Submitter): Decision | undefin
   return known && { changes: [], result: { id: known.id, number: known.number, steps: [] } };
 }
 
+/** Half of a replaced release is nothing to return to, so its successor returns to what was before it. */
+function wayBackOf(view: View, replaced: Release | undefined, current: Release | undefined) {
+  if (replaced?.work?.before)
+    return { stable: replaced.work.before, returnsTo: replaced.returnsTo };
+  const good = replaced && historyOf(view, replaced.stack).findLast(isGood);
+  return { stable: good?.content, returnsTo: (good ?? current)?.number };
+}
+
 export const releaseSubmit: Command = command(
   'release.submit',
   {
@@ -140,11 +148,8 @@ export const releaseSubmit: Command = command(
       current &&
       isGood(current) &&
       [found, content].every((one) => isSameContent(one, current.content));
-    // half of a replaced release is nothing to return to
-    const good = unfinished && !unfinished.work?.before && historyOf(view, stack).findLast(isGood);
-    const stable = unfinished?.work?.before ?? (good ? good.content : undefined);
+    const { stable, returnsTo } = wayBackOf(view, unfinished, current);
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
-    const returnsTo = unfinished?.work?.before ? unfinished.returnsTo : (good || current)?.number;
     const work = {
       isDetached: body.detach === true && !before,
       pruned,
