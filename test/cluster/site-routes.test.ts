@@ -199,8 +199,9 @@ test('a sidecar serves a route through its own update and its owner’s', async 
 
 test('a domain that gets an overlapping certificate shows an error', async () => {
   const services: Record<string, object> = {};
+  // a wildcard, because Traefik before 3.7.6 chooses at random between certificates with the same name
   for (const [site, names, days] of [
-    ['a', 'DNS:a.example.org', 365],
+    ['a', 'DNS:*.example.org', 365],
     ['b', 'DNS:a.example.org,DNS:b.example.org', 20],
   ] as const) {
     const { cert, key } = await selfSigned(swarm.hosts.dir, site, names, days);
