@@ -42,6 +42,8 @@ export type Fate =
   | { readonly runsMs: number; readonly ends: 'complete' | 'failed' };
 export const forever: Fate = { runsMs: Number.POSITIVE_INFINITY, ends: 'complete' };
 
+type Result = { readonly id: string; readonly warnings?: readonly string[] };
+
 export type SpecPatch = Partial<Omit<ServiceSpec, 'TaskTemplate'>> & {
   readonly task?: Partial<TaskSpec>;
   readonly image?: string;
@@ -140,11 +142,11 @@ export class World {
   }
 
   /** Runs a real command. */
-  send(name: string, body: object, more: Partial<CommandContext> = {}): { readonly id: string } {
+  send(name: string, body: object, more: Partial<CommandContext> = {}): Result {
     const ctx = { ...this.ctx(), random: () => 0, nextRun, ...more } as CommandContext;
     const { changes, result } = commands[name]!.decide(this.store, ctx, body);
     this.apply(changes);
-    return result as { readonly id: string };
+    return result as Result;
   }
 
   /** Sends `service.update`. */
