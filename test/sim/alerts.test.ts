@@ -1,6 +1,6 @@
 // When alerts are sent, on the simulated clock.
 
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { attemptsMax, type Delivery } from '../../domain/alerts/delivery.ts';
 import { subjectOf } from '../../domain/alerts/formats.ts';
 import { AlertTracker } from '../../domain/alerts/tracker.ts';
@@ -185,26 +185,29 @@ describe('three managers', () => {
     await cluster.run(2 * minute);
     expect(received.filter((text) => text.includes('is down'))).toHaveLength(1);
   });
+});
 
-  test('a day of deploys, scaling, drains, upgrades and elections sends nothing', async () => {
-    for (const hour of range(0, 24)) {
-      const end = cluster.clock.now() + 60 * minute;
-      const TaskTemplate = { ContainerSpec: { Image: `steady:${hour + 2}` } };
-      await change({ TaskTemplate, Mode: { Replicated: { Replicas: 5 + (hour % 7) } } });
-      await cluster.run(2 * minute);
-      for (const Availability of ['drain', 'active']) {
-        const { id, spec, meta } = cluster.audit.store.node(worker.id) ?? {};
-        await must('node.update', { id, version: meta?.version, spec: { ...spec, Availability } });
-        await cluster.run(3 * minute);
-      }
-      for (const host of cluster.hosts) {
-        host.stop();
-        await cluster.run(15_000);
-        host.start();
-        await cluster.run(20_000);
-      }
-      await cluster.run(end - cluster.clock.now());
+describe('a day of deploys, scaling, drains, upgrades and elections', () => {
+  beforeAll(() => start(3));
+  afterAll(() => cluster.end());
+
+  test.each(range(0, 24))('sends nothing in hour %i', async (hour) => {
+    const end = cluster.clock.now() + 60 * minute;
+    const TaskTemplate = { ContainerSpec: { Image: `steady:${hour + 2}` } };
+    await change({ TaskTemplate, Mode: { Replicated: { Replicas: 5 + (hour % 7) } } });
+    await cluster.run(2 * minute);
+    for (const Availability of ['drain', 'active']) {
+      const { id, spec, meta } = cluster.audit.store.node(worker.id) ?? {};
+      await must('node.update', { id, version: meta?.version, spec: { ...spec, Availability } });
+      await cluster.run(3 * minute);
     }
+    for (const host of cluster.hosts) {
+      host.stop();
+      await cluster.run(15_000);
+      host.start();
+      await cluster.run(20_000);
+    }
+    await cluster.run(end - cluster.clock.now());
     expect(received).toEqual([]);
   });
 });
