@@ -6,6 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Random } from '../sim/world/random.ts';
 import { until } from '../support/engine.ts';
@@ -241,9 +242,22 @@ test('at most 1,000 requests are held, for a minute', async () => {
     30_000,
     'the hold',
   );
+  const tasks = () => manager.mustDocker('service', 'ps', '-fdesired-state=running', 'slow_web');
+  await until(async () => / (Running|Starting) /.test(await tasks()), 30_000, 'the new task');
+  // on a busy machine, handshakes beside held requests would take longer than the hold
+  const { ca, host, servername } = swarm.at('slow');
+  const peer = { host: String(host), port: 443, servername };
+  const [secureContext, sockets] = [createSecureContext({ ca }), [] as TLSSocket[]];
+  for (const _ of range(0, 1_050)) {
+    const socket = connect({ ...peer, secureContext });
+    await once(socket, 'secureConnect');
+    sockets.push(socket);
+  }
   const began = performance.now();
   const results = await Promise.all(
-    range(0, 1_050).map((n) => sleep(n * 10).then(() => visit(swarm.at('slow'), 120_000))),
+    sockets.map((socket) =>
+      visit({ ...swarm.at('slow'), agent: undefined, createConnection: () => socket }, 300_000),
+    ),
   );
   const count = (status: string): number => results.filter((one) => one.startsWith(status)).length;
   expect([count('502') + count('504'), count('429')]).toEqual([1_000, 50]);
