@@ -1,13 +1,11 @@
 /** Keeps a restored service with data that has moved since its release. */
-import { limits } from '../limits.ts';
 import type { Node } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
-import { anonymousHomesOf, stableName } from '../volumes/claims.ts';
+import { anonymousHomesOf, claimantsOf, stableName } from '../volumes/claims.ts';
 import { homesOf } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import type { Draft } from './draft.ts';
@@ -15,9 +13,7 @@ import type { Draft } from './draft.ts';
 /** The homes of the spec's volumes, or else the nodes on which a service that writes to a mount last ran. */
 function dataNodesOf(view: View, id: string, spec: ServiceSpec): readonly Node[] {
   const mounts = mountsOf({ spec }).filter(({ Type, ReadOnly }) => Type !== 'tmpfs' && !ReadOnly);
-  const template = templateFrom({ id, spec, specVersion: 0 });
-  const length = Math.min(spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
-  const homes = Array.from({ length }, (_, i) => ({ ...template, slot: i + 1 }))
+  const homes = claimantsOf({ id, spec, specVersion: 0 })
     .flatMap((slot) => [
       ...mounts.map(({ Source = '' }) => view.get('home', stableName(Source, slot))),
       ...anonymousHomesOf(view, slot),

@@ -41,10 +41,17 @@ export const tracksVolumes = (view: View): boolean => levelOf(view.cluster()) >=
 export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${serviceName}.${slot}`;
 
 /** The slot that every service of this mode has. */
-export const firstSlotOf = (service: Service): Claimant => ({
+export const firstSlotOf = (service: Omit<Service, 'meta'>): Claimant => ({
   ...templateFrom(service),
   slot: isJob(service) ? 0 : 1,
 });
+
+/** Its slots, as far as volumes track them. A service without replicas counts with its first slot. */
+export function claimantsOf(service: Omit<Service, 'meta'>): readonly Claimant[] {
+  const first = firstSlotOf(service);
+  const length = Math.min(service.spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
+  return Array.from({ length }, (_, i) => ({ ...first, slot: first.slot + i }));
+}
 
 /** The service of a slot that is recorded as a volume's user, if it still exists. */
 export const serviceOfUser = (view: View, user: string): Service | undefined =>
@@ -192,19 +199,15 @@ export const presentUsers = (
     return slot && ownClaimsOf(view, slot).some((claim) => claim.name === name) ? slot : [];
   });
 
-/** The slots that mount the volume under any policy. A service without replicas counts with its first slot. */
+/** The slots that mount the volume under any policy. */
 export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
   [...view.list('service')].flatMap((service) => {
     const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
     const isTemplated = sources.some(isTemplate);
     if (!(isTemplated || sources.includes(name)) || backupPlanOf(service.spec.TaskTemplate))
       return [];
-    const first = firstSlotOf(service);
-    const replicas = Math.min(service.spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
-    return Array.from({ length: isTemplated ? replicas : 1 }, (_, i) => ({
-      ...first,
-      slot: first.slot + i,
-    })).filter((slot) => volumeNamesOf(slot).includes(name));
+    const slots = isTemplated ? claimantsOf(service) : [firstSlotOf(service)];
+    return slots.filter((slot) => volumeNamesOf(slot).includes(name));
   });
 
 /** An anonymous volume whose service was removed, and that no other service mounts. */

@@ -1,4 +1,3 @@
-import { limits } from '../limits.ts';
 import { entryIn } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
@@ -8,7 +7,14 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { isTemplate } from '../spec/template/template.ts';
 import { anonymousVolumeName, keepsAnonymous } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
-import { type Claimant, firstSlotOf, localMountsOf, slotNameOf, stableName } from './claims.ts';
+import {
+  type Claimant,
+  claimantsOf,
+  firstSlotOf,
+  localMountsOf,
+  slotNameOf,
+  stableName,
+} from './claims.ts';
 
 /** A slot's mount of a local volume. */
 export interface VolumeUse {
@@ -22,14 +28,11 @@ export type VolumeUses = ReadonlyMap<string, readonly VolumeUse[]>;
 export function volumeUses(view: View): VolumeUses {
   const uses = new Map<string, VolumeUse[]>();
   for (const service of view.list('service')) {
-    const { TaskTemplate, Mode } = service.spec;
+    const { TaskTemplate } = service.spec;
     if (isGlobal(service) || backupPlanOf(TaskTemplate)) continue;
     const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
     const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
-    const slots = isPerSlot ? Math.min(Mode.Replicated?.Replicas || 1, limits.volumeUsersMax) : 1;
-    const first = firstSlotOf(service);
-    for (let i = 0; i < slots; i++) {
-      const slot = { ...first, slot: first.slot + i };
+    for (const slot of isPerSlot ? claimantsOf(service) : [firstSlotOf(service)]) {
       for (const mount of mounts) {
         const { Source, Target = '' } = mount;
         const name = Source ? stableName(Source, slot) : anonymousVolumeName(slot, Target);
