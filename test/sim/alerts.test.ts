@@ -8,7 +8,8 @@ import { alertingOf } from '../../domain/model/alerting.ts';
 import { jobRunOf } from '../../domain/model/mode.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import { troubles } from '../../domain/troubles/troubles.ts';
-import { range } from '../support/tier.ts';
+import { fullTest } from '../support/full-test.ts';
+import { range, sample } from '../support/tier.ts';
 import { Scenario } from './combination/scenario.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
@@ -87,17 +88,20 @@ async function start(managers: number): Promise<void> {
   await cluster.run(2 * minute);
 }
 
-test.each([3, 5])('one of the survivors of %i managers reports the lost quorum', async (count) => {
-  await start(count);
-  const lost = cluster.managers.slice(0, (count + 1) / 2);
-  for (const host of lost) host.kill();
-  await expectOne(/The swarm has no leader/);
-  for (const host of lost) host.start();
-  await expectOne(/Resolved: The swarm has no leader/);
-  cluster.end();
-});
+test.each(sample([3, 5], 1))(
+  'one of the survivors of %i managers reports the lost quorum',
+  async (count) => {
+    await start(count);
+    const lost = cluster.managers.slice(0, (count + 1) / 2);
+    for (const host of lost) host.kill();
+    await expectOne(/The swarm has no leader/);
+    for (const host of lost) host.start();
+    await expectOne(/Resolved: The swarm has no leader/);
+    cluster.end();
+  },
+);
 
-test('a day of hourly backups that stop their service sends nothing', async () => {
+fullTest('a day of hourly backups that stop their service sends nothing', async () => {
   const plain = { canaries: 0, hasCheck: false, hasWindow: false, autoscales: false };
   const scenario = new Scenario(1, {
     ...plain,
@@ -150,7 +154,7 @@ describe('three managers', () => {
     expect(received).toEqual(Array(2).fill(expect.stringContaining(`${worker.id} is down`)));
   });
 
-  test.each([20, 55])(
+  test.each(sample([20, 55], 1))(
     'a change of the leader %i s into a problem loses no alert',
     async (seconds) => {
       powerOff(worker);
@@ -171,27 +175,30 @@ describe('three managers', () => {
     await expectOne(/is down/);
   });
 
-  test('a failing target gets bounded attempts, and its news after a test has passed', async () => {
-    respond = () => ({ error: 'HTTP status 429', retryAfterMs: 2 * minute });
-    powerOff(worker);
-    await cluster.run(2.9 * minute);
-    expect(received).toHaveLength(1);
-    expect(alertingOf(cluster.audit.store)?.targets[0]?.failure?.error).toContain('429');
-    await cluster.run(240 * minute);
-    // its own failure is a second alert
-    expect(received).toHaveLength(1 + attemptsMax);
-    [received, respond] = [[], () => ({})];
-    await must('alert.test', { id: 'ops' });
-    await cluster.run(2 * minute);
-    expect(received.filter((text) => text.includes('is down'))).toHaveLength(1);
-  });
+  fullTest(
+    'a failing target gets bounded attempts, and its news after a test has passed',
+    async () => {
+      respond = () => ({ error: 'HTTP status 429', retryAfterMs: 2 * minute });
+      powerOff(worker);
+      await cluster.run(2.9 * minute);
+      expect(received).toHaveLength(1);
+      expect(alertingOf(cluster.audit.store)?.targets[0]?.failure?.error).toContain('429');
+      await cluster.run(240 * minute);
+      // its own failure is a second alert
+      expect(received).toHaveLength(1 + attemptsMax);
+      [received, respond] = [[], () => ({})];
+      await must('alert.test', { id: 'ops' });
+      await cluster.run(2 * minute);
+      expect(received.filter((text) => text.includes('is down'))).toHaveLength(1);
+    },
+  );
 });
 
 describe('a day of deploys, scaling, drains, upgrades and elections', () => {
   beforeAll(() => start(3));
   afterAll(() => cluster.end());
 
-  test.each(range(0, 24))('sends nothing in hour %i', async (hour) => {
+  test.each(sample(range(0, 24), 1))('sends nothing in hour %i', async (hour) => {
     const end = cluster.clock.now() + 60 * minute;
     const TaskTemplate = { ContainerSpec: { Image: `steady:${hour + 2}` } };
     await change({ TaskTemplate, Mode: { Replicated: { Replicas: 5 + (hour % 7) } } });

@@ -9,7 +9,7 @@ const bounds = { safetyMs: 90_000 };
 describe('a simulated cluster keeps its rules and converges', () => {
   // Chosen for what they draw: many nodes, one node, every kind of fault, a busy log, much loss;
   // the last three: histories, loads of nodes and specs near their limits.
-  test.each(sample([3, 6, 17, 23, 58, 205, 240, 364, 204, 268, 606], 4))(
+  test.each(sample([3, 6, 17, 23, 58, 205, 240, 364, 204, 268, 606], 2))(
     'seed %i',
     async (seed) => {
       const result = await simulate(drawOptions(seed, bounds));

@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { subjects } from '../../bus/subjects.ts';
 import { isTerminal } from '../../domain/task-state.ts';
 import { crash, isCrash, kindOf, oneOfEachKind } from '../support/crash.ts';
+import { sample } from '../support/tier.ts';
 import { checkAdvance } from './check/advance.ts';
 import { unconverged } from './check/converged.ts';
 import { checkExclusive } from './check/slots.ts';
@@ -213,7 +214,7 @@ describe('whatever actor crashes, the cluster converges', () => {
     cluster.end();
   });
 
-  test.each(known)('%s, once, and whenever it runs for a while', async (kind) => {
+  test.each(sample(known, 10))('%s, once, and whenever it runs for a while', async (kind) => {
     const cluster = await buildCluster();
     crashOne(cluster, kind);
     await scale(cluster, 8);

@@ -14,6 +14,7 @@ import { ScalingCheck } from './check/scaling.ts';
 import { Violation } from './check/violation.ts';
 import { Nemesis } from './faults.ts';
 import { drawOptions } from './options.ts';
+import { fullTest } from '../support/full-test.ts';
 import { sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
@@ -153,7 +154,7 @@ describe('a compose project', () => {
   });
 });
 
-test('a figure that is sent jumps, falls silent and falls', async () => {
+fullTest('a figure that is sent jumps, falls silent and falls', async () => {
   const [cluster, nemesis] = await troubled(3, new ScalingCheck().record);
   const spec = {
     Name: 'workers',

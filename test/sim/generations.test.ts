@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { drawHandover, simulateHandover } from './handover/run.ts';
+import { fullTest } from '../support/full-test.ts';
 import { range, sample } from '../support/tier.ts';
 
 const calm = { seed: 1, hosts: 3 } as const;
@@ -14,7 +15,7 @@ test('one manager becomes three, three become one, and three again', async () =>
 test('a machine loses its power before or behind any write to a disk', async () => {
   const { steps } = await simulateHandover(calm);
   expect(steps).toBeGreaterThan(20);
-  for (const powerOffAt of sample(range(0, 2 * steps), 7)) {
+  for (const powerOffAt of sample(range(0, 2 * steps), 4)) {
     const { failure, powerCuts } = await simulateHandover({ ...calm, powerOffAt });
     if (failure !== undefined) throw new Error(`step ${powerOffAt / 2}: ${failure.message}`);
     expect(powerCuts).toBe(1);
@@ -45,7 +46,7 @@ describe('messages are lost and late besides', () => {
     expect(failure).toBeUndefined();
   });
 
-  test('every kind of message, there and back', async () => {
+  fullTest('every kind of message, there and back', async () => {
     const missing = new Set(
       ['seat', 'enroll', 'state', 'start check', 'survey'].flatMap((operation) =>
         ['request', 'answer'].flatMap((direction) =>
@@ -72,7 +73,7 @@ describe('messages are lost and late besides', () => {
   });
 });
 
-test('a planted bug is found: a switch to another generation that is not synced', async () => {
+fullTest('a planted bug is found: a switch to another generation that is not synced', async () => {
   // at which write a loss of power does harm depends on what is written when
   for (let powerOffAt = 0; powerOffAt < 40; powerOffAt++) {
     const { failure } = await simulateHandover({ ...calm, powerOffAt, unsynced: true });

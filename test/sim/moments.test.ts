@@ -24,7 +24,7 @@ const losses = (
   })),
 );
 
-test.each(sample(losses, 8))(
+test.each(sample(losses, 3))(
   '$operation with $managers managers, host $victim is lost',
   async (loss) => {
     const { operation, managers, victim } = loss;
@@ -71,7 +71,7 @@ const turnLosses = turns
     ),
   );
 
-test.each(sample(turnLosses, 3))(
+test.each(sample(turnLosses, 2))(
   '$operation with $managers managers, host $victim is lost on the way',
   async (loss) => {
     for (const step of sample(range(0, 12), 2)) {
@@ -85,7 +85,7 @@ test.each(sample(turnLosses, 3))(
   },
 );
 
-test.each(turns)('$operation with $managers managers, at any moment', async (turn) => {
+test.each(sample(turns, 2))('$operation with $managers managers, at any moment', async (turn) => {
   const whole = turn.operation === 'return' ? 'demote' : 'join';
   const calm = await simulateMoment({ ...turn, seed: 1, operation: whole });
   expect(calm.failure).toBeUndefined();
