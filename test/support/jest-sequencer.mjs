@@ -1,11 +1,11 @@
-// Simulations start before unit tests, so that a run does not end with one long file alone.
+// Clusters and simulations start first, so that a run does not end with one long file alone.
 
 import Sequencer from '@jest/test-sequencer';
 
-const isSim = ({ context }) => context.config.displayName?.name === 'sim';
+const isLong = ({ context }) => ['cluster', 'sim'].includes(context.config.displayName?.name);
 
-export default class SimulationsFirst extends Sequencer {
+export default class LongestFirst extends Sequencer {
   sort(tests) {
-    return super.sort(tests).toSorted((a, b) => isSim(b) - isSim(a));
+    return super.sort(tests).toSorted((a, b) => isLong(b) - isLong(a));
   }
 }

@@ -1,9 +1,9 @@
 // The end of deploy/test's output: `summary.mjs RESULTS SECONDS`. JavaScript, because it also reports a failed install or build.
 //
-// RESULTS holds `stages` (lines of exit code and name), jest's NAME.json for each stage of tests, and `unmet` (why files were skipped).
+// RESULTS holds `stages` (lines of exit code and name), `unmet` (why files were skipped), and the files of jest-reporter.mjs.
 
-import { existsSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 
 const [dir, seconds] = process.argv.slice(2);
@@ -22,28 +22,26 @@ function section(title, lines) {
   if (lines.length > 0) process.stdout.write(`\n== ${title}\n${lines.join('\n')}\n`);
 }
 
-let [passed, skipped] = [0, 0];
-const [failures, skips, times] = [[], [], []];
+const files = readdirSync(dir, { recursive: true })
+  .filter((name) => /\.(?:passed|json)$/.test(name))
+  .map((name) => JSON.parse(read(name)));
+const total = (field) => files.reduce((sum, one) => sum + one[field], 0);
+
+let passed = total('passed');
+const skipped = total('skipped');
+const failures = files.flatMap((one) => one.failures.map(([title, message]) => failure(title, message)));
 for (const [, code, stage] of read('stages').matchAll(/^(\d+) (.+)$/gm)) {
-  const before = failures.length;
-  const { testResults } = JSON.parse(read(`${stage}.json`) || '{}');
-  for (const { name, status, message, assertionResults: tests, startTime, endTime } of testResults ?? []) {
-    const file = relative('.', name);
-    const [good, bad] = ['passed', 'failed'].map((wanted) => tests.filter((test) => test.status === wanted));
-    const notRun = tests.length - good.length - bad.length;
-    passed += good.length;
-    skipped += notRun;
-    if (notRun > 0) skips.push(`${String(notRun).padStart(5)} in ${file}`);
-    failures.push(...bad.map((test) => failure(`${file}: ${test.title}`, test.failureMessages.join('\n'))));
-    if (status === 'failed' && bad.length === 0) failures.push(failure(file, message));
-    times.push({ file, s: Math.round((endTime - startTime) / 1000) });
-  }
-  if (code !== '0' && failures.length === before) failures.push(`${stage}: exit code ${code}`);
-  else if (testResults === undefined) passed += 1;
+  const own = files.filter((one) => one.stage === stage);
+  // a stage can fail without a failed test: it hangs after its tests, or is killed
+  if (code !== '0' && own.every((one) => one.failures.length === 0)) failures.push(`${stage}: exit code ${code}`);
+  else if (own.length === 0) passed += 1;
 }
 
-const slowest = times.sort((a, b) => b.s - a.s).slice(0, 10);
-section('slowest files', slowest.map(({ file, s }) => `${String(s).padStart(5)} s  ${file}`));
+/** @type {(count: number, text: string) => string} */
+const row = (count, text) => `${String(count).padStart(5)} ${text}`;
+const slowest = files.toSorted((a, b) => b.seconds - a.seconds).slice(0, 5);
+const skips = files.filter((one) => one.skipped > 0).map((one) => row(one.skipped, `in ${one.file}`));
+section('slowest files', slowest.map((one) => row(one.seconds, `s  ${one.file}`)));
 section('skipped', [...skips, ...linesOf(read('unmet')).sort()]);
 section(failures.length > 20 ? 'failed (the first 20)' : 'failed', failures.slice(0, 20));
 section(`finished in ${seconds} s`, [`${passed} passed, ${failures.length} failed, ${skipped} skipped`]);

@@ -21,6 +21,10 @@ test('every integration and cluster test has exactly one row', () => {
   expect(paths.filter(needsRow).toSorted()).toEqual(projectFiles.filter(needsRow));
 });
 
+test('no row claims that a unit test or a simulation is left out of the default tier', () => {
+  expect(readProjectFile('test/suites.txt')).not.toMatch(/^\w+ +full +\S+ +(?:unit|sim) /m);
+});
+
 test('every row names tests that exist', () => {
   expect(paths.filter((path) => !projectFiles.some((file) => file.startsWith(path)))).toEqual([]);
 });
@@ -30,33 +34,24 @@ test('an unknown area is refused with the list of areas', () => {
   expect([status, stderr]).toEqual([1, expect.stringMatching(/netwrok.* network /)]);
 });
 
-const file = (status: string, ...tests: string[]): object => ({
-  name: 'a.test.ts',
-  status,
-  message: '',
-  assertionResults: tests.map((one) => ({ status: one, failureMessages: [] })),
+const file = (passed: number, failed: number, skipped = 0): object => ({
+  file: 'a.test.ts',
+  stage: 'unit',
+  seconds: 1,
+  passed,
+  skipped,
+  failures: Array(failed).fill(['title', 'message']),
 });
 
 test.each<[string, number, object | undefined, string]>([
-  [
-    'skipped tests',
-    0,
-    file('passed', 'passed', 'pending', 'todo'),
-    '2 passed, 0 failed, 2 skipped',
-  ],
-  ['failed tests', 1, file('failed', 'failed', 'failed'), '1 passed, 2 failed, 0 skipped'],
-  ['a file that does not load', 1, file('failed'), '1 passed, 1 failed, 0 skipped'],
-  [
-    'a run that hangs after its tests',
-    124,
-    file('passed', 'passed'),
-    '2 passed, 1 failed, 0 skipped',
-  ],
+  ['skipped tests', 0, file(1, 0, 2), '2 passed, 0 failed, 2 skipped'],
+  ['failed tests', 1, file(0, 2), '1 passed, 2 failed, 0 skipped'],
+  ['a run that hangs after its tests', 124, file(1, 0), '2 passed, 1 failed, 0 skipped'],
   ['a run that is killed', 137, undefined, '1 passed, 1 failed, 0 skipped'],
 ])('the last line counts %s', (_, code, result, line) => {
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-summary-'));
   writeFileSync(join(dir, 'stages'), `0 types\n${code} unit\n`);
-  if (result) writeFileSync(join(dir, 'unit.json'), JSON.stringify({ testResults: [result] }));
+  if (result) writeFileSync(join(dir, 'a.test.ts.json'), JSON.stringify(result));
   const { status, stdout } = spawnSync(
     process.execPath,
     ['test/support/summary.mjs', dir, '1'],
