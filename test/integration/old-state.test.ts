@@ -16,6 +16,7 @@ import { newestLevel } from '../../domain/format/levels.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
+import { latestRelease } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
@@ -24,7 +25,6 @@ const fixtures = resolve(import.meta.dirname, '../fixtures/state');
 const versions = readdirSync(fixtures, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
   .map(({ name }) => name);
-const latestRelease = '60a07b41';
 const cli = resolve(import.meta.dirname, '../../dist/cmd/cli.js');
 const mustRun = async (...argv: string[]): Promise<string> => {
   const { code, stdout, stderr } = await run(argv);

@@ -2,8 +2,9 @@
 
 import { beforeAll, expect, test } from '@jest/globals';
 import { builtEntry } from '../support/daemon.ts';
-import { breaksOf, type Facts, recordOf, releases } from '../support/interface/facts.ts';
+import { breaksOf, type Facts, recordOf } from '../support/interface/facts.ts';
 import { observe } from '../support/interface/observe.ts';
+import { releases } from '../support/releases.ts';
 
 /** The deliberate differences, each with its reason. They match `RELEASE SUBJECT: lost FACT`, `… gained FACT` or `… removed`. */
 const deliberate: readonly (readonly [RegExp, string])[] = [

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import type { LocalVolume, VolumeSnapshot } from '../../domain/model/api-volume.ts';
-import { type Daemon, startDaemon } from './daemon.ts';
+import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
 import { type Engine, loadImages, SLEEP, startEngine, until } from './engine.ts';
 import { said } from './swarm-hosts.ts';
 import { shellIn } from './volumes.ts';
@@ -19,10 +19,10 @@ export class BackupNode {
     this.repositories = join(engine.dir, 'backups');
   }
 
-  static async start(): Promise<BackupNode> {
+  static async start(entry = builtEntry): Promise<BackupNode> {
     const engine = await startEngine({ name: 'backup', hostname: 'one' });
     await loadImages(engine);
-    const options = { enter: () => engine.enter, runDir: '/run/natswarm' };
+    const options = { entry, enter: () => engine.enter, runDir: '/run/natswarm' };
     const node = new BackupNode(engine, await startDaemon(engine, options));
     await node.initSwarm();
     return node;

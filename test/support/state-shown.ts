@@ -20,6 +20,7 @@ const later = {
   secrets: '/secrets',
   configs: '/configs',
   clients: '/natswarm/clients',
+  releases: '/natswarm/releases',
 } as const;
 
 /** Nothing where there is none: neither in a version that did not know the kind. */
@@ -28,12 +29,13 @@ async function laterShown(manager: Daemon): Promise<object> {
     const { status, body } = await manager.api('GET', path);
     const all = status === 200 ? (body as readonly Later[]) : [];
     const own = all.filter(({ Ingress }) => Ingress !== true);
-    const fields = own.map(({ ID, Id, Name, Labels, IPAM, Spec }) => ({
+    const fields = own.map(({ ID, Id, Name, Labels, IPAM, Spec, Releases }) => ({
       ID: ID ?? Id,
       Name,
       Labels,
       IPAM,
       Spec,
+      Releases,
     }));
     return own.length === 0 ? {} : { [kind]: fields };
   });
@@ -48,6 +50,8 @@ interface Later {
   readonly IPAM?: object;
   readonly Ingress?: boolean;
   readonly Spec?: object;
+  /** Of stacks. */
+  readonly Releases?: readonly object[];
 }
 
 /** @param leftOut node that only one of two states has: the manager of a restored one is another node */

@@ -10,12 +10,14 @@ import { Replica } from '../../actors/manager/replica/replica.ts';
 import { FileJournal } from '../../bus/journal/journal.ts';
 import type { Journal, LogRecord } from '../../bus/ports.ts';
 import { Allocator } from '../../domain/allocate/allocator.ts';
+import { levelBefore, levelOf } from '../../domain/format/levels.ts';
 import { planNode } from '../../domain/orchestrate/plan-node.ts';
 import { planService } from '../../domain/orchestrate/plan-service.ts';
 import { Scheduler } from '../../domain/schedule/schedule.ts';
 import type { Change } from '../../domain/store/changes.ts';
 import type { Store } from '../../domain/store/store.ts';
 import { projectRoot } from '../support/project-files.ts';
+import { recordedReleases, releases } from '../support/releases.ts';
 
 /** Digests of the state at the end of each log. They change only with what records mean, which must not happen. */
 const digests: Readonly<Record<string, string>> = {
@@ -24,6 +26,7 @@ const digests: Readonly<Record<string, string>> = {
   '1506cad': '499b3e45e92a2a87',
   dd4c27b6: '01ddb5a846c137f7',
   '60a07b41': '0db1c48e5adbdaee',
+  '4b02f0cd': '0707897daa3c7655',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));
@@ -60,21 +63,16 @@ async function recordedBy(version: string): Promise<Recorded> {
   return { replica: await Replica.open(journal), records };
 }
 
+/** The kinds of the first recorded digest. Others count only if they have objects, so that a new kind changes no digest. */
+const firstKinds = new Set(
+  'actor client cluster config network node request secret service task'.split(' '),
+);
+
 /** Object's keys in order, so that equal states have equal texts. */
 const digestOf = (store: Store): string => {
-  // the recorded digests are of versions without these kinds
-  const {
-    volume: _,
-    home,
-    domain,
-    proxy,
-    recovery,
-    alerting,
-    release,
-    registry,
-    ...objects
-  } = store.dump();
-  expect([home, domain, proxy, recovery, alerting, release, registry].flat()).toEqual([]);
+  const objects = Object.fromEntries(
+    Object.entries(store.dump()).filter(([kind, all]) => firstKinds.has(kind) || all.length > 0),
+  );
   const ordered = (_: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
@@ -91,6 +89,10 @@ function planned(store: Store, now: number): readonly Change[] {
     ...[...store.list('node')].flatMap(({ id }) => planNode(store, id, ctx).changes),
   ];
 }
+
+test('every release has a digest', () => {
+  expect(Object.keys(digests)).toEqual(expect.arrayContaining([...releases]));
+});
 
 test.each(Object.entries(digests))('the log of %s', async (version, digest) => {
   const { replica, records } = await recordedBy(version);
@@ -112,6 +114,8 @@ test.each(Object.entries(digests))('the log of %s', async (version, digest) => {
     store.clone().extend({ index: store.index + 1, at: replica.at, changes });
   }
   expect(digestOf(store)).toBe(digest);
+  const release = recordedReleases.find(({ commit }) => commit === version);
+  expect(levelOf(store.cluster())).toBe(release?.level ?? levelBefore);
   // the swarm had settled, and an upgrade leaves it alone
   expect(planned(store, replica.at)).toEqual([]);
   expect(scheduler.pass(store, { now: replica.at }).changes).toEqual([]);

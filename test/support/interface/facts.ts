@@ -7,9 +7,6 @@ import { fixtures } from '../released-program.ts';
 /** By subject, such as `command natswarm deploy` or `operation service.scale`. */
 export type Facts = Readonly<Record<string, readonly string[]>>;
 
-/** Oldest first. */
-export const releases = ['8ddd89b', '1506cad', 'dd4c27b6', '60a07b41'] as const;
-
 export const preload = join(fixtures, '../support/interface/preload.mjs');
 
 export const recordFile = (release: string): string => join(fixtures, `interfaces/${release}.json`);

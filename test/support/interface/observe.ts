@@ -17,6 +17,7 @@ const jsonCommands = [
   'client ls --format json',
   'doctor --json',
   'image ls --json',
+  'recovery status --format json',
   'tree --json',
   'volume ls --format json',
 ];
@@ -149,12 +150,24 @@ async function jsonFacts(daemon: Daemon, natswarm: Natswarm): Promise<Facts> {
 interface Schema {
   readonly type?: string;
   readonly properties?: Readonly<Record<string, Schema>>;
+  readonly items?: Schema;
   readonly required?: readonly string[];
 }
 interface Channel {
   readonly address: string;
-  readonly messages: Readonly<Record<string, { readonly payload?: Schema }>>;
+  readonly messages: Readonly<
+    Record<string, { readonly payload?: Schema; readonly 'x-result'?: Schema }>
+  >;
 }
+
+/** Every field of a result, at any depth. */
+const fieldsOf = (path: string, { properties = {}, items }: Schema): readonly string[] => [
+  ...(items ? fieldsOf(`${path}[]`, items) : []),
+  ...Object.entries(properties).flatMap(([name, field]) => [
+    `${path}.${name}`,
+    ...fieldsOf(`${path}.${name}`, field),
+  ]),
+];
 
 /** From the AsyncAPI document with which the managers describe themselves. */
 function busFacts({ stdout }: CommandResult): Facts {
@@ -163,7 +176,8 @@ function busFacts({ stdout }: CommandResult): Facts {
   };
   const factsOf = ({ messages }: Channel): readonly string[] =>
     Object.entries(messages).flatMap(
-      ([kind, { payload: { properties = {}, required = [] } = {} }]) => [
+      ([kind, { payload: { properties = {}, required = [] } = {}, 'x-result': result = {} }]) => [
+        ...fieldsOf('result', result),
         ...Object.entries(properties).map(
           ([field, { type = 'any' }]) => `${kind}.${field}:${type}`,
         ),

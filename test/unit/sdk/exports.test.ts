@@ -101,3 +101,27 @@ export async function laterProgram(swarm: Swarm): Promise<readonly string[]> {
     ...domains.flatMap(({ Routes }) => Routes.map(({ Service }) => Service)),
   ];
 }
+
+/** The same for what 4b02f0cd added. */
+export async function programWithReleases(swarm: Swarm): Promise<readonly unknown[]> {
+  const stack: sdk.Stack = swarm.stack('shop');
+  const spec: Record<string, unknown> = { Name: 'shop_web' };
+  const deploy: sdk.DeployOptions = { services: [{ spec }], prune: true, author: 'ci' };
+  const rollback: sdk.RollbackOptions = { detach: true };
+  const release: sdk.ReleaseView = await stack.deploy(deploy);
+  const history: sdk.StackHistory | undefined = await stack.history();
+  const push: sdk.PushOptions = { nodes: ['n'], onProgress: ({ State }: sdk.NodePush) => State };
+  const operation = 'service.scale' satisfies sdk.BusOperation;
+  const request: sdk.RequestOf<typeof operation> = { id: 'web', replicas: 2 };
+  const response: sdk.ResponseOf<typeof operation> = await swarm.call(operation, request);
+  return [
+    response,
+    history?.Current,
+    await stack.rollback(release.Number, rollback),
+    await stack.diff(1, 2),
+    await swarm.pushImage('app', push),
+    await swarm.call('service.create', { spec, idempotencyKey: 'key' }),
+    await swarm.volume('data').verify(),
+    await swarm.volume('data').snapshots(),
+  ];
+}

@@ -1,0 +1,23 @@
+// The releases whose programs, interfaces and states test/fixtures records.
+
+export interface Release {
+  /** Names its fixtures. */
+  readonly commit: string;
+  /** From its package.json. */
+  readonly version: string;
+  /** The highest feature level that it supports. */
+  readonly level: number;
+}
+
+/** Oldest first. */
+export const recordedReleases = [
+  { commit: '8ddd89b', version: '0.0.0', level: 0 },
+  { commit: '1506cad', version: '0.0.0', level: 8 },
+  { commit: 'dd4c27b6', version: '0.1.0', level: 20 },
+  { commit: '60a07b41', version: '0.1.0', level: 22 },
+  { commit: '4b02f0cd', version: '0.1.0', level: 23 },
+] as const satisfies readonly Release[];
+
+export const releases: readonly string[] = recordedReleases.map(({ commit }) => commit);
+
+export const latestRelease = releases.at(-1) as string;
