@@ -6,7 +6,7 @@ import type { NodeIdentity, OwnAddresses } from '../../actors/node/identity.ts';
 import { lockOf } from '../../actors/node/manager/log-membership.ts';
 import { authorityOf, certificateLifeMs, trustedRootsPem } from '../../domain/ca/signing.ts';
 import { errorText } from '../../domain/errors.ts';
-import { requireLevel } from '../../domain/format/levels.ts';
+import { levelOf, requireLevel } from '../../domain/format/levels.ts';
 import type { Node } from '../../domain/model/objects.ts';
 import { isRestoring } from '../../domain/model/recovery.ts';
 import { Store } from '../../domain/store/store.ts';
@@ -147,6 +147,7 @@ export async function restoreBackup(
   });
   const data = encodeCheckpoint({ ...state, at, objects: store.dump() });
   await beginGeneration(files, generation, { seq, hash: backup.hash, data });
+  files.writeLevel(levelOf(cluster));
   const identity = { ...founded, founding: { after: seq } };
   files.writeIdentity(identity);
   return identity;

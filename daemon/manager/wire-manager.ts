@@ -25,6 +25,7 @@ import { managerFiles } from './manager-files.ts';
 import { networkPlugins } from '../../engine/plugins/network-plugins.ts';
 import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
 import { hostProber } from './probe-host.ts';
+import { recordLevel } from './record-level.ts';
 
 const load = () => import('./manager-code.ts');
 
@@ -42,7 +43,11 @@ export function managerPorts(
     startServer: async (...args) => (await load()).startOwnServer(wiring, ...args),
     connect: async (...args) => (await load()).connectManager(wiring, ...args),
     openAccess: async (...args) => (await load()).openAccess(wiring, ...args),
-    openManager: async (given) => (await load()).Manager.open(given),
+    async openManager(given) {
+      const manager = await (await load()).Manager.open(given);
+      recordLevel(manager, files, config.featureLevel, given.report);
+      return manager;
+    },
     certificateTools: (report) =>
       certificateTools({
         now: Date.now,

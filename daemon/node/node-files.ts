@@ -24,6 +24,7 @@ import {
   unwrap,
   wrap,
 } from '../../pki/mod.ts';
+import { version as ownVersion } from '../version.ts';
 
 /** Keys that a manager needs before it can read the log. */
 export interface ManagerKeys {
@@ -41,6 +42,7 @@ const lockPurpose = 'manager keys';
 const startsFile = 'starts.json';
 const managerFiles = [
   'keys.json',
+  'level.json',
   'peers.json',
   startsFile,
   'seen.json',
@@ -186,6 +188,10 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     // a new node publishes no ports yet, unlike one of an earlier version (wire-netplane.ts)
     if (!existsSync(this.path('node.json'))) this.#write('ports.json', []);
     this.#write('node.json', identity);
+  }
+  /** For `state_obstacle` in deploy/lib.sh, which cannot decrypt the state. Earlier installers read it, so its fields must stay. */
+  writeLevel(featureLevel: number): void {
+    this.#write('level.json', { featureLevel, version: ownVersion });
   }
   /** The managers that a worker knows, kept over restarts. */
   managers(): readonly ManagerAddress[] {
