@@ -1,5 +1,6 @@
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
+import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { type Ask, asker, progress } from '../migrate/ask.ts';
@@ -9,7 +10,14 @@ import { installObstacle } from './facts.ts';
 import { checkHealth } from './health.ts';
 import { addressObstacle, hostnameObstacle, namesakes } from './identity.ts';
 import { join, type JoinOptions, ListenAddr, membersAt, register } from './join.ts';
-import { type Member, nameOfMember, runsVersion, serverAddress } from './members.ts';
+import {
+  downgradeObstacle,
+  levelObstacle,
+  type Member,
+  nameOfMember,
+  runsVersion,
+  serverAddress,
+} from './members.ts';
 import { recordAdded, recordHost, warnOfUnrecordedManagers } from './record.ts';
 import { Server } from './server.ts';
 
@@ -40,6 +48,7 @@ export async function addNodes(
   for (const server of servers) {
     const obstacle =
       joinObstacle(server, members, options) ??
+      (await managerObstacle(server, { manager, members }, options)) ??
       hostnameObstacle(server, servers, members) ??
       addressObstacle(server.facts, members, advertiseAddr);
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
@@ -58,7 +67,10 @@ export async function addNodes(
       await recordAdded(server, node, manager);
       server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
       if (!runsVersion(node, version))
-        server.say(`it runs another version; "natswarm node upgrade" installs ${version}`);
+        server.say(
+          downgradeObstacle(node, version) ??
+            `it runs another version; "natswarm node upgrade" installs ${version}`,
+        );
       if (server === founder) await server.grantAccess().then(useContext);
       await checkHealth(server, manager);
     } catch (error) {
@@ -112,6 +124,18 @@ function joinObstacle(
   if (manager === true && member.Spec.Role === 'worker')
     return `it is already a worker of this swarm. Run "docker node promote ${member.ID}"`;
   return undefined;
+}
+
+/** A new manager gets this client's version, and must read the swarm's state with it. Workers may be older than the swarm. */
+async function managerObstacle(
+  { facts }: Server,
+  { manager, members }: Target,
+  options: AddOptions,
+): Promise<string | undefined> {
+  const joinsAsManager = options.manager === true && facts.nodeId === undefined;
+  if (!joinsAsManager || members.length === 0) return undefined;
+  const log = await manager<{ readonly FeatureLevel?: number }>('GET', '/natswarm/log');
+  return levelObstacle(members, log.FeatureLevel ?? levelBefore, version);
 }
 
 /** Of several addresses, the one that SSH has reached is advertised. */

@@ -23,8 +23,10 @@ echo "cpu=$(uname -m)"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
 /** Reads the installer's functions from its input. An unsupported system may lack bash. */
-export const engineScript =
-  '! command -v bash >/dev/null || echo "engineObstacle=$({ cat; echo engine_obstacle; } | bash --norc)"';
+export const obstaclesScript = `! command -v bash >/dev/null || {
+  cat
+  echo 'echo "engineObstacle=$(engine_obstacle)"; echo "stateObstacle=$(state_obstacle)"'
+} | bash --norc`;
 
 /** Runs without sudo, which hides these. */
 export const loginScript =
@@ -40,6 +42,8 @@ export interface Facts {
   readonly dockerSwarm?: string;
   /** Why the installer cannot provide a recent Docker Engine; empty if it can. */
   readonly engineObstacle?: string;
+  /** Why this version cannot read the node's state; empty if it can. */
+  readonly stateObstacle?: string;
   /** On the disk of the engine's data. */
   readonly freeKiB?: string;
   /** The engine's volumes that have data, separated by spaces. */
@@ -82,6 +86,8 @@ export function installObstacle(facts: Facts, version: string): string | undefin
     return `unsupported architecture (${cpu}). Use an amd64 or arm64 server, ${manually}`;
   if (facts.init !== 'systemd')
     return `systemd is not running. Use a server with systemd, ${manually}`;
+  // before the package, whose remedy would be to install this version
+  if (facts.stateObstacle) return `${facts.stateObstacle} on this workstation`;
   if (facts.package !== undefined && facts.package !== version)
     return `natswarm ${facts.package} is installed as a Debian package. Install the package of ${version} with apt-get, or run "apt-get remove natswarm" there, which keeps the node's state`;
   if (facts.dockerSwarm !== undefined)

@@ -1,4 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
+import { levelText, newestLevel } from '../../domain/format/levels.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isOlder } from '../../domain/requirements.ts';
 import { printable, type SshAddress, sshAddress } from '../../client/ssh-address.ts';
@@ -26,6 +27,29 @@ const versionOf = ({ Description }: Member): string =>
 
 export const runsVersion = (node: Member, version: string): boolean =>
   versionOf(node) === version.replace('+', '.');
+
+/** The numbers of a version, without its commit. Nodes of the first builds report no version. */
+const releaseOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
+
+/** Why installing `version` on the node would be a downgrade, with the remedy. Builds of one release are not ordered. */
+export function downgradeObstacle(node: Member, version: string): string | undefined {
+  const running = releaseOf(versionOf(node));
+  if (!isOlder(releaseOf(version), running)) return undefined;
+  return `it runs ${running}, which is later than this client's ${version}; upgrade this client first`;
+}
+
+/** Why `version` cannot be a manager of a swarm at this feature level, with the remedy. */
+export function levelObstacle(
+  nodes: readonly Member[],
+  level: number,
+  version: string,
+): string | undefined {
+  if (level <= newestLevel) return undefined;
+  const leader = nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader);
+  // the plus sign before the commit is shown as a dot
+  const running = leader ? versionOf(leader).replace(/\.([0-9a-f]{7})$/, '+$1') : 'of the leader';
+  return `natswarm ${version} cannot read the swarm's state: ${levelText(level, newestLevel)}. Install natswarm ${printable(running)} or a later version on this workstation`;
+}
 
 export function serverAddress(destination: string): SshAddress {
   const address = sshAddress(destination);
@@ -95,13 +119,12 @@ export function planUpgrade(
   version: string,
   reinstall = false,
 ): readonly Step[] {
-  const release = (text: string): string => /^\d+\.\d+\.\d+/.exec(text)?.[0] ?? '0';
   const due = selectNodes(nodes, names).filter(
     (node) => reinstall || !runsVersion(node, version) || !isHealthy(node),
   );
   return stepsFor(due, 'upgraded', (node) => {
-    if (isOlder(release(version), release(versionOf(node))))
-      throw new Error(`it runs ${release(versionOf(node))}; upgrade this client first`);
+    const obstacle = downgradeObstacle(node, version);
+    if (obstacle !== undefined) throw new Error(obstacle);
   });
 }
 

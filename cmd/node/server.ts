@@ -9,7 +9,7 @@ import type { Finding } from '../doctor/finding.ts';
 import { type Ask, asker, progress } from '../migrate/ask.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { installerLibrary, programArchive } from './archive.ts';
-import { engineScript, type Facts, factsIn, factsScript, loginScript } from './facts.ts';
+import { type Facts, factsIn, factsScript, loginScript, obstaclesScript } from './facts.ts';
 import { type Start, throughSudo } from './sudo.ts';
 
 const installLog = '/var/log/natswarm-install.log';
@@ -81,7 +81,7 @@ export class Server {
     const facts = {
       ...login,
       ...(await read(asRoot, factsScript)),
-      ...(await read(asRoot, engineScript, Buffer.from(installerLibrary()))),
+      ...(await read(asRoot, obstaclesScript, Buffer.from(installerLibrary()))),
       ...(info && { swarmState: info.Swarm.LocalNodeState }),
       ...(nodeId && { nodeId, nodeAddr }),
     };

@@ -6,10 +6,12 @@ import { relevantFindings } from '../../../../cmd/node/health.ts';
 import { addressObstacle, hostnameObstacle, namesakes } from '../../../../cmd/node/identity.ts';
 import {
   destinationLabel,
+  levelObstacle,
   type Member,
   planUpgrade,
   quorumObstacle,
 } from '../../../../cmd/node/members.ts';
+import { newestLevel } from '../../../../domain/format/levels.ts';
 import { versionShown } from '../../../../domain/version.ts';
 
 const version = '1.2.0+abcdef0';
@@ -62,9 +64,15 @@ test.each([
   [{ at: '' }, '--label-add ssh.destination=USER@HOST w'],
   [{ at: '-oProxyCommand=id' }, 'invalid SSH destination'],
   [{ at: 'w/run/other.sock' }, 'remove the path'],
-  [{ runs: '1.10.0+0000000' }, 'it runs 1.10.0'],
+  [{ runs: '1.10.0+0000000' }, `it runs 1.10.0, which is later than this client's ${version}`],
 ])('a node with %j prevents the upgrade', (fields, error) => {
   expect(() => order([node('l'), node('w', fields)])).toThrow(error);
+});
+
+test('a new manager must support the swarm’s level, and the refusal names both versions', () => {
+  const nodes = [node('w'), node('l', { runs: '1.3.0+7654321' })];
+  expect(levelObstacle(nodes, newestLevel, version)).toBeUndefined();
+  expect(levelObstacle(nodes, newestLevel + 1, version)).toMatch(/1.2.0\+abcdef0.*1.3.0\+7654321/);
 });
 
 test.each([
@@ -98,6 +106,8 @@ test.each([
   ['init=', 'systemd'],
   ['package=1.1.0', 'Debian package'],
   ['dockerSwarm=active', 'natswarm migrate'],
+  ['stateObstacle=', 'none'],
+  ['package=1.3.0\nstateObstacle=Install 1.3.0', 'Install 1.3.0 on this workstation'],
   ['engineObstacle=', 'none'],
   ['engineObstacle=remove tini', 'remove tini'],
 ])('obstacle of a server with %j: %s', (lines, obstacle) => {
