@@ -2,9 +2,9 @@
 // test that fails shows what its daemons said.
 
 import { randomBytes } from 'node:crypto';
-import { rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { getPriority, tmpdir } from 'node:os';
+import { basename, dirname, join, relative } from 'node:path';
 import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { troublesOf } from './daemon-logs.ts';
@@ -35,11 +35,14 @@ interface TestEvent {
 
 export default class PatientEnvironment extends TestEnvironment {
   readonly #logs: string;
+  readonly #file: string;
+  readonly #cpuBefore = process.cpuUsage();
   readonly #shown = new Map<string, number>();
   #keepsLogs = process.env['NATSWARM_TEST_LOGS'] !== undefined;
 
   constructor(...[config, context]: ConstructorParameters<typeof TestEnvironment>) {
     super(config, context);
+    this.#file = relative('.', context.testPath);
     const name = `natswarm-logs-${basename(context.testPath, '.test.ts')}-${randomBytes(3).toString('hex')}`;
     this.#logs = join(process.env['NATSWARM_TEST_LOGS'] ?? tmpdir(), name);
     this.global.process.env['NATSWARM_TEST_LOGS'] = this.#logs;
@@ -57,7 +60,18 @@ export default class PatientEnvironment extends TestEnvironment {
 
   override async teardown(): Promise<void> {
     if (!this.#keepsLogs) await rm(this.#logs, { recursive: true, force: true });
+    await this.#recordCpuTime();
     await super.teardown();
+  }
+
+  /** For jest-reporter.mjs. The duration of a file with a low priority shows the load beside it, not its own cost. */
+  async #recordCpuTime(): Promise<void> {
+    const results = process.env['NATSWARM_TEST_RESULTS'];
+    if (results === undefined || getPriority() < 19) return;
+    const { user, system } = process.cpuUsage(this.#cpuBefore);
+    const file = join(results, `${this.#file}.cpu-ms`);
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, String((user + system) / 1_000));
   }
 
   #explain(errors: unknown[]): void {
