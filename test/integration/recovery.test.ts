@@ -7,6 +7,7 @@ import { readState } from '../../cmd/recovery/read-backups.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import type { RecoveryStatus } from '../../domain/recovery/status.ts';
 import { launch } from '../../storage/volumes/programs.ts';
+import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { type CommandResult, run, SLEEP } from '../support/engine.ts';
 import { said } from '../support/swarm-hosts.ts';
@@ -63,7 +64,7 @@ test('the password that workers receive does not open the state', async () => {
   expect(node.daemon.log()).not.toContain(stateKey);
 });
 
-test('verify runs the check on a copy, and removes that', async () => {
+fullTest('verify runs the check on a copy, and removes that', async () => {
   await node.shell('db', 'echo newer >table');
   expect(await node.volume('verify', 'db', '--check=grep -q rows /data/table')).toContain(
     'check command passed',
@@ -72,7 +73,7 @@ test('verify runs the check on a copy, and removes that', async () => {
   expect((await natswarm('recovery', 'status')).stdout).toContain('check passed');
 });
 
-test('deploy refuses an invalid volume label before it changes anything', async () => {
+fullTest('deploy refuses an invalid volume label before it changes anything', async () => {
   const compose = join(node.engine.dir, 'compose.yml');
   const services = { a: { image: SLEEP }, b: { image: SLEEP, volumes: ['data:/data'] } };
   const volumes = { data: { labels: { 'natswarm.backup': 'false' } } };
@@ -84,7 +85,7 @@ test('deploy refuses an invalid volume label before it changes anything', async 
   expect(await node.daemon.mustDocker('network', 'ls')).not.toContain('bad_');
 });
 
-test('a read-only repository stays read-only, and fails the backup at once', async () => {
+fullTest('a read-only repository stays read-only, and fails the backup at once', async () => {
   const { repositories } = node;
   const onNode = (...argv: string[]) => run([...node.engine.enter, ...argv]);
   await onNode('mount', '--bind', '-o', 'ro', repositories, repositories);
@@ -96,7 +97,7 @@ test('a read-only repository stays read-only, and fails the backup at once', asy
   await node.volume('backup', 'db');
 });
 
-test('a repository that has vanished fails the backup, and is not created again', async () => {
+fullTest('a repository that has vanished fails the backup, and is not created again', async () => {
   renameSync(node.repositories, `${node.repositories}.away`);
   expect(await natswarm('recovery', 'backup')).toMatchObject({
     code: 1,
@@ -106,7 +107,7 @@ test('a repository that has vanished fails the backup, and is not created again'
   expect((await natswarm('recovery', 'status')).code).toBe(1);
 });
 
-test('new storage settings outdate the file until it is written again', async () => {
+fullTest('new storage settings outdate the file until it is written again', async () => {
   const settings = join(node.engine.dir, 'restic.env');
   writeFileSync(settings, `RESTIC_REPOSITORY=${node.repositories}.away\nRESTIC_PASSWORD=x\n`);
   expect((await natswarm('secret', 'update', 'restic', settings)).stderr).toContain(
@@ -120,7 +121,7 @@ test('new storage settings outdate the file until it is written again', async ()
   });
 });
 
-test('an earlier state is read with the latest password of the volumes', async () => {
+fullTest('an earlier state is read with the latest password of the volumes', async () => {
   const read = (before: number) =>
     readState(
       recoveryFileIn(readFileSync(file, 'utf8')),

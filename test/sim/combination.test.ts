@@ -66,7 +66,7 @@ async function recover(scenario: Scenario): Promise<void> {
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));
 }
 
-test.each(sample(range(1, 2_001), 25))(
+test.each(sample(range(1, 2_001), 15))(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);

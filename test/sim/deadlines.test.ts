@@ -45,7 +45,7 @@ async function failoverMs(): Promise<number> {
   );
 }
 
-describe.each(sample(range(1, 11), 2))('seed %i', (seed) => {
+describe.each(sample(range(1, 11), 1))('seed %i', (seed) => {
   beforeEach(async () => {
     cluster = new Cluster(
       {

@@ -118,7 +118,7 @@ const cases = (['source', 'target', 'leader'] as const).flatMap((party) =>
   ),
 );
 
-test.each(sample(cases, 19))(
+test.each(sample(cases, 11))(
   'the $party $failure for $forMs ms, $afterMs ms after the step $step begins',
   async (one) => {
     const move = new Move(cases.indexOf(one) + 1);

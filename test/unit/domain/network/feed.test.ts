@@ -5,6 +5,7 @@ import type { Change } from '../../../../domain/store/changes.ts';
 import type { FedNode } from './feed.ts';
 import { FeedWorld } from './feed.ts';
 import { patchTask, put, status } from './state.ts';
+import { sample } from '../../../support/tier.ts';
 
 const ingress = put.network('ing', 9, { Ingress: true });
 const nodes = ['n1', 'n2', 'n3'];
@@ -85,7 +86,7 @@ describe('nodes are told of their networks', () => {
   });
 });
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each(sample([1, 2, 3, 4, 5, 6, 7, 8], 3))(
   'whatever gets lost or breaks, nodes come to do as the state says (seed %i)',
   async (seed) => {
     const world = await FeedWorld.begin([...cluster, ingress], seed);

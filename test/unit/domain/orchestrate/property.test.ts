@@ -5,6 +5,7 @@ import { DirtyCheck } from '../../../../domain/orchestrate/dirty.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted, taskStateRank } from '../../../../domain/task-state.ts';
+import { sample } from '../../../support/tier.ts';
 import { randomOf, replicas, seconds, World } from './world.ts';
 
 const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 30) }, (_, i) => i + 1);
@@ -144,28 +145,34 @@ class Chaos {
   }
 }
 
-test.each(seeds)('seed %i: whatever happens, slots stay in order and converge', (seed) => {
-  const chaos = new Chaos(seed);
-  for (let i = 0; i < 40; i++) {
-    chaos.disturb();
-    chaos.world.run(chaos.pick([0, 10, 500, 3_000, 20_000]));
-  }
-  chaos.heal();
-  chaos.expectConverged();
-});
+test.each(sample(seeds, 10))(
+  'seed %i: whatever happens, slots stay in order and converge',
+  (seed) => {
+    const chaos = new Chaos(seed);
+    for (let i = 0; i < 40; i++) {
+      chaos.disturb();
+      chaos.world.run(chaos.pick([0, 10, 500, 3_000, 20_000]));
+    }
+    chaos.heal();
+    chaos.expectConverged();
+  },
+);
 
-test.each(seeds.slice(0, 20))('seed %i: leaders that die between changes do no harm', (seed) => {
-  const chaos = new Chaos(1_000 + seed);
-  chaos.cutPlans();
-  for (let i = 0; i < 30; i++) {
-    chaos.disturb();
-    chaos.world.run(chaos.pick([0, 500, 3_000]));
-  }
-  chaos.heal();
-  chaos.expectConverged();
-});
+test.each(sample(seeds.slice(0, 20), 6))(
+  'seed %i: leaders that die between changes do no harm',
+  (seed) => {
+    const chaos = new Chaos(1_000 + seed);
+    chaos.cutPlans();
+    for (let i = 0; i < 30; i++) {
+      chaos.disturb();
+      chaos.world.run(chaos.pick([0, 500, 3_000]));
+    }
+    chaos.heal();
+    chaos.expectConverged();
+  },
+);
 
-test.each(seeds.slice(0, 20))(
+test.each(sample(seeds.slice(0, 20), 6))(
   'seed %i: an update takes no more slots at a time than allowed',
   (seed) => {
     const random = randomOf(2_000 + seed);
@@ -197,7 +204,7 @@ test.each(seeds.slice(0, 20))(
   },
 );
 
-test.each(seeds.slice(0, 20))(
+test.each(sample(seeds.slice(0, 20), 6))(
   'seed %i: what an update left halfway is taken no more slots at a time than allowed',
   (seed) => {
     const random = randomOf(4_000 + seed);
@@ -235,7 +242,7 @@ test.each(seeds.slice(0, 20))(
   },
 );
 
-test.each(seeds.slice(0, 20))(
+test.each(sample(seeds.slice(0, 20), 6))(
   'seed %i: no slot runs twice while its old task can be waited for',
   (seed) => {
     const random = randomOf(3_000 + seed);
