@@ -21,19 +21,30 @@ import { updates } from './updates.ts';
 import { versionRows } from './versions.ts';
 import { volumes } from './volumes.ts';
 
+const objects: readonly Row[] = [
+  ...services,
+  ...flags,
+  ...networks,
+  ...attached,
+  ...names,
+  ...dependencies,
+  ...volumes,
+  ...templates,
+  ...updates,
+  ...tasks,
+  ...jobs,
+  ...genericResources,
+  ...lists,
+  ...badSpecs,
+  ...versionRows,
+];
+
 export const table: readonly Row[] = [
   ...outside,
   ...networksOutside,
   ...started,
   ...nodes,
-  ...services,
-  // these mostly wait for containers and for dockerd's timeouts
-  ...(isFull ? [...flags, ...networks, ...attached, ...names] : []),
-  ...dependencies,
-  ...volumes,
-  ...(isFull ? [...templates, ...updates, ...tasks, ...jobs, ...genericResources] : []),
-  ...lists,
-  ...badSpecs,
-  ...versionRows,
+  // the default tier has the swarm's life cycle and its node
+  ...(isFull ? objects : []),
   ...ended,
 ];

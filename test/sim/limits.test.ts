@@ -5,6 +5,7 @@ import type { Outcome } from './check/acknowledged.ts';
 import { unconverged } from './check/converged.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
+import { fullTest } from '../support/full-test.ts';
 
 let cluster: Cluster;
 afterEach(() => cluster.end());
@@ -68,7 +69,7 @@ test('a hundred replicas of a spec at its limit run, are updated and stay throug
   expect(unconverged(cluster)).toEqual([]);
 });
 
-test('two thousand tasks on one node run, and go', async () => {
+fullTest('two thousand tasks on one node run, and go', async () => {
   await build();
   await create('many', { replicas: 2_000 });
   await until('all run', () => running() === 2_000);
@@ -78,18 +79,21 @@ test('two thousand tasks on one node run, and go', async () => {
 });
 
 const slots = 50;
-test('crash loops whose history takes more than a message keep no other service from running', async () => {
-  await build();
-  await create('loop', { replicas: slots, bytes: 20_000, image: 'crashing:1' });
-  const history = (): number =>
-    [...cluster.view().list('task')].filter(({ status }) => status.state === 'failed').length;
-  await until('each has a history', () => history() >= slots * 4, 600_000);
-  cluster.hosts[0]?.kill();
-  cluster.hosts[0]?.start();
-  await cluster.run(10_000);
-  await create('after', { replicas: 1 });
-  const { id = '' } = cluster.view().serviceByName('after') ?? {};
-  await until('the other one runs', () =>
-    [...cluster.view().tasksOfService(id)].some(({ status }) => status.state === 'running'),
-  );
-});
+fullTest(
+  'crash loops whose history takes more than a message keep no other service from running',
+  async () => {
+    await build();
+    await create('loop', { replicas: slots, bytes: 20_000, image: 'crashing:1' });
+    const history = (): number =>
+      [...cluster.view().list('task')].filter(({ status }) => status.state === 'failed').length;
+    await until('each has a history', () => history() >= slots * 4, 600_000);
+    cluster.hosts[0]?.kill();
+    cluster.hosts[0]?.start();
+    await cluster.run(10_000);
+    await create('after', { replicas: 1 });
+    const { id = '' } = cluster.view().serviceByName('after') ?? {};
+    await until('the other one runs', () =>
+      [...cluster.view().tasksOfService(id)].some(({ status }) => status.state === 'running'),
+    );
+  },
+);

@@ -4,6 +4,7 @@ import { newestLevel } from '../../../../domain/format/levels.ts';
 import { buildTask } from './builders.ts';
 import { description } from './fake-engine.ts';
 import { buildAgent, runningAgent } from './harness.ts';
+import { fullTest } from '../../../support/full-test.ts';
 
 const refusal = { ok: false, error: { code: 'Unavailable', message: 'no', origin: 'manager' } };
 
@@ -270,7 +271,7 @@ describe('is no failure, however often', () => {
     expect(h.state('session')).toBe('active.steady');
   });
 
-  test('but gaps are failures: the pause grows', async () => {
+  fullTest('but gaps are failures: the pause grows', async () => {
     const worst = await worstPause(({ leader }) => {
       leader.seq++;
       leader.send({});

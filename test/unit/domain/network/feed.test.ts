@@ -5,6 +5,7 @@ import type { Change } from '../../../../domain/store/changes.ts';
 import type { FedNode } from './feed.ts';
 import { FeedWorld } from './feed.ts';
 import { patchTask, put, status } from './state.ts';
+import { fullTest } from '../../../support/full-test.ts';
 import { sample } from '../../../support/tier.ts';
 
 const ingress = put.network('ing', 9, { Ingress: true });
@@ -63,7 +64,7 @@ describe('nodes are told of their networks', () => {
     for (const [i, { bytes }] of all.entries()) expect(bytes - (whole[i] ?? 0)).toBeLessThan(2_000);
   });
 
-  test('a large table comes in parts', async () => {
+  fullTest('a large table comes in parts', async () => {
     const world = await build();
     for (let part = 0; part < 6; part++)
       await world.commit(

@@ -3,6 +3,7 @@ import { DrivenSecrets } from '../../../../../../actors/manager/leader/dispatch/
 import type { SecretDrivers } from '../../../../../../actors/manager/ports.ts';
 import type { DrivenSecret } from '../../../../../../domain/assign/dependency.ts';
 import { limits } from '../../../../../../domain/limits.ts';
+import { fullTest } from '../../../../../support/full-test.ts';
 import { VirtualClock } from '../../../../../support/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../../support/virtual-time.ts';
 import { World } from '../../../../domain/commands/helpers.ts';
@@ -82,21 +83,24 @@ test('the reason is the driver’s', async () => {
   });
 });
 
-test('a driver gets a few requests at a time, and others wait; beyond the bound they are refused', async () => {
-  const { secrets, clock, load } = build(async (on) => {
-    await pauseOn(on, 1);
-    return 'x';
-  });
-  const all = Array.from({ length: limits.secretCallsPendingMax + 1 }, (_, i) =>
-    secrets.contentOf(secretOf(`t${i}`)).then(
-      () => 'given',
-      (error: { readonly code: string }) => error.code,
-    ),
-  );
-  const results = await settleOn(clock, Promise.all(all));
-  expect(load.most).toBe(limits.secretCallsMax);
-  expect(results.filter((one) => one !== 'given')).toEqual(['Unavailable']);
-});
+fullTest(
+  'a driver gets a few requests at a time, and others wait; beyond the bound they are refused',
+  async () => {
+    const { secrets, clock, load } = build(async (on) => {
+      await pauseOn(on, 1);
+      return 'x';
+    });
+    const all = Array.from({ length: limits.secretCallsPendingMax + 1 }, (_, i) =>
+      secrets.contentOf(secretOf(`t${i}`)).then(
+        () => 'given',
+        (error: { readonly code: string }) => error.code,
+      ),
+    );
+    const results = await settleOn(clock, Promise.all(all));
+    expect(load.most).toBe(limits.secretCallsMax);
+    expect(results.filter((one) => one !== 'given')).toEqual(['Unavailable']);
+  },
+);
 
 test('the end of the leader’s term ends what waits', async () => {
   const { secrets, clock } = build(() => new Promise(() => undefined));

@@ -33,6 +33,7 @@ import {
 import { ActorChild, type ActorSpec } from '../../../../../../supervisors/child.ts';
 import { systemClock } from '../../../../../../lib/clock.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
+import { sample } from '../../../../../support/tier.ts';
 
 const clusterId = 'c'.repeat(25);
 const nodeId = 'm'.repeat(25);
@@ -244,7 +245,7 @@ const cases = Object.keys(troubles).flatMap((name) =>
   [1, 2, 10].flatMap((times) => [true, false].map((third) => [name, times, third] as const)),
 );
 
-test.each(cases)('%s, %i times; a third manager: %s', async (name, times, third) => {
+test.each(sample(cases, 11))('%s, %i times; a third manager: %s', async (name, times, third) => {
   const here = new World(dir, third);
   world = here;
   for (let renewals = 0; renewals < 2; renewals++) {
