@@ -19,7 +19,8 @@ function fieldsOf(definition: Definition, transport: Transport): string {
       return field === needsOneOf[0] ? `\`${needsOneOf.join('` or `')}\`` : [];
     return `\`${nameOn(transport, definition, field)}\`${type === 'optional' ? '?' : ''}`;
   });
-  return fields.join(', ') || '–';
+  const isStrict = definition.released !== 'everywhere' && definition.released !== transport;
+  return (fields.join(', ') || '–') + (isStrict ? ' †' : '');
 }
 
 const permissionOf = ({ permission, effect }: Definition): string =>
