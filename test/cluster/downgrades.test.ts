@@ -49,6 +49,9 @@ async function expectRefusal(attempt: () => Promise<CommandResult>, later: strin
   expect(await installation()).toBe(before);
 }
 
+const untilShown = (shown: string): Promise<void> =>
+  until(async () => (await laptop('docker node ls')).stdout.includes(shown), 10_000, shown);
+
 const installer = (): Promise<CommandResult> => tryOn(1, 'bash /tmp/copy/deploy/install --copy');
 const dpkg = (): Promise<CommandResult> => tryOn(1, 'dpkg -i --force-depends /tmp/natswarm.deb');
 
@@ -66,9 +69,7 @@ test('the command of 4b02f0cd refuses to downgrade a node', async () => {
 test('a later release that has not raised the level is replaced by the installer, but not by node upgrade', async () => {
   await on(1, `sed -i 's/${built}/9.0.0+abcdef0/g' /usr/local/lib/natswarm/cmd/*.js`);
   await on(1, 'systemctl restart natswarm');
-  const isShown = async (): Promise<boolean> =>
-    (await laptop('docker node ls')).stdout.includes('natswarm-9.0.0');
-  await until(isShown, 10_000, 'the later version');
+  await untilShown('9.0.0.abcdef0');
   expect((await laptop('natswarm node upgrade')).stderr).toContain(
     `it runs 9.0.0, which is later than this client's ${built}`,
   );
@@ -88,6 +89,7 @@ test('a later build of this release raises the level, and every installation is 
       `"FeatureLevel":${newestLevel + 1}`,
     );
   await until(hasRisen, 20_000, 'the higher level');
+  await untilShown(`${version}.abcdef0`);
   await expectRefusal(() => laptop('natswarm node upgrade'), laterBuild);
   await expectRefusal(installer, laterBuild);
   await expectRefusal(dpkg, laterBuild);
@@ -101,7 +103,7 @@ test('a worker may still run this version', async () => {
 });
 
 test('the state is protected after it has moved, and after the program is uninstalled', async () => {
-  await on(1, 'natswarm uninstall; mv /var/lib/natswarm /srv/state');
+  await on(1, 'natswarm uninstall; mkdir /srv/state; mv /var/lib/natswarm/* /srv/state');
   await on(1, 'echo NATSWARM_STATE_DIR=/srv/state >/etc/default/natswarm');
   await expectRefusal(installer, laterBuild);
   await expectRefusal(dpkg, laterBuild);

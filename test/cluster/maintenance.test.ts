@@ -25,10 +25,10 @@ const create = (flags: string, script: string): Promise<string> =>
   must(
     `docker service create --quiet --no-resolve-image --update-monitor=1s ${flags} ${SLEEP} sh -c '${script}'`,
   );
-/** Kills the command when it has printed the pattern. */
-const killAt = (command: string, pattern: string): Promise<string> =>
+/** Kills the command when it has printed the pattern, and the shell's condition holds. */
+const killAt = (command: string, pattern: string, condition = 'true'): Promise<string> =>
   must(
-    `${command} >log 2>&1 & until grep -qi '${pattern}' log; do kill -0 $! || { cat log; exit 1; }; sleep 0.05; done; kill -9 $!`,
+    `${command} >log 2>&1 & until grep -qi '${pattern}' log && ${condition}; do kill -0 $! || { cat log; exit 1; }; sleep 0.05; done; kill -9 $!`,
   );
 const boots = (): Promise<string[]> =>
   Promise.all(hosts.all.map((host) => host.must('cut', '-d', ' ', '-f22', '/proc/1/stat')));
@@ -117,7 +117,9 @@ test('a reboot that is killed continues without a second boot, and starts what i
   await create(`--name=first --update-order=start-first ${onS3}`, 'sleep 9999');
   await create('--name=broken --detach --constraint=node.labels.absent==1', 'sleep 9999');
   const [, , before] = await boots();
-  await killAt('natswarm node reboot s3 --timeout=25s', 'rebooting');
+  // the line is printed before the reboot is requested
+  const hasBegun = `! ssh -o ConnectTimeout=1 root@s3 cat /proc/1/stat | grep -qw ${before}`;
+  await killAt('natswarm node reboot s3 --timeout=25s', 'rebooting', hasBegun);
   const isBack = async (): Promise<boolean> =>
     (await boots().then(
       (all) => all[2] !== before,
