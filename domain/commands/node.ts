@@ -1,4 +1,5 @@
 import { Fault } from '../errors.ts';
+import { levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { isVoter, majorityOf } from '../members/form.ts';
 import type { Node, Task } from '../model/objects.ts';
@@ -34,6 +35,16 @@ function checkDemotion(view: View, node: Node): void {
     );
 }
 
+/** A node that is down may have been upgraded meanwhile, so it is judged when it enrolls. */
+function checkPromotion(view: View, { id, status, description }: Node): void {
+  const [needed, supported] = [levelOf(view.cluster()), levelOf(description)];
+  if (status.state !== 'ready' || description === undefined || supported >= needed) return;
+  throw new Fault(
+    'FailedPrecondition',
+    `node ${description.hostname} is too old to be a manager: the swarm is at feature level ${needed}, and its natswarm supports at most level ${supported}. Run "natswarm node upgrade ${id}" first`,
+  );
+}
+
 /** The role changes at once, except for a manager with a log membership, which the leader ends first. */
 function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   const stays = spec.Role === 'worker' && node.manager !== undefined;
@@ -49,6 +60,7 @@ export const nodeUpdate: Command = command(
     const node = existing('node', body.id, view.node(body.id));
     checkLabelNames('node', spec.Labels, node.spec.Labels);
     if (node.spec.Role === 'manager' && spec.Role === 'worker') checkDemotion(view, node);
+    if (node.role === 'worker' && spec.Role === 'manager') checkPromotion(view, node);
     checkSpecVersion(node, body.version);
     const fields = { spec, ...roleAfter(node, spec) };
     const isChanged = spec.Availability !== node.spec.Availability;

@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals';
+import { newestLevel } from '../../../../domain/format/levels.ts';
+import type { NodeDescription } from '../../../../domain/model/objects.ts';
 import { fault, faultOf } from '../spec/helpers.ts';
-import { nodeDraft, now, taskDraft, World } from './helpers.ts';
+import { clusterDraft, nodeDraft, now, taskDraft, World } from './helpers.ts';
 
 const workerSpec = { Labels: {}, Role: 'worker', Availability: 'active' } as const;
 const withWorker = (state: 'ready' | 'down' = 'down') =>
@@ -44,6 +46,22 @@ test('an update needs the newest spec, not the newest state', () => {
     expect(faultOf(() => world.run('node.update', { ...promote, version }))).toBe(
       'Unknown: update out of sequence',
     );
+});
+
+test.each([
+  ['ready', newestLevel - 1, false],
+  ['ready', newestLevel, true],
+  ['down', newestLevel - 1, true],
+] as const)('a %s worker of level %i may be promoted: %s', (state, featureLevel, may) => {
+  const world = withWorker(state);
+  const description = { hostname: 'two', featureLevel } as NodeDescription;
+  world.apply([
+    { op: 'put', kind: 'cluster', object: clusterDraft },
+    { op: 'patch', kind: 'node', id: 'n2', fields: { description } },
+  ]);
+  const promote = () => world.run('node.update', { id: 'n2', version: 1, spec: manager });
+  if (may) expect(promote()).toEqual({});
+  else expect(faultOf(promote)).toMatch(/^FailedPrecondition: node two is too old/);
 });
 
 const refused: readonly [object, string][] = [
