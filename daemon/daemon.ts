@@ -28,6 +28,7 @@ import { actorLog, createLogger, type Logger } from './log.ts';
 import { storedList } from '../storage/stored-list.ts';
 import { nodeApi, serveApi } from './serve-api.ts';
 import { startTraces } from './traces.ts';
+import { pointToState } from './state-pointer.ts';
 
 /** Limit for a clean shutdown, ms. Containers continue in either case. */
 const stopLimitMs = 9_000;
@@ -90,10 +91,11 @@ async function serve(
   const files = new NodeFiles(config.stateDir);
   await claimDirectory('state-dir', config.stateDir);
   await claimDirectory('run-dir', config.runDir);
+  const report = actorLog(logger, { actor: 'daemon' });
+  pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
   const { registry = new Registry() } = parts;
-  const report = actorLog(logger, { actor: 'daemon' });
   let escalate: (reason: unknown) => void = () => undefined;
   const escalated = new Promise<never>((_, reject) => {
     escalate = reject;

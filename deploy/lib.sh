@@ -143,40 +143,23 @@ engine_obstacle() {
     say "Docker $DOCKER_MIN is required${found:+ (found: $found)}, but conflicts with installed packages. Run \"apt-get remove ${conflicts[*]}\" on the server, which stops its containers but keeps their images and volumes, and try again"
 }
 
-# configured NAME FILE…: every value that the files give to a setting of the daemon, as a flag, a variable or a JSON key.
-configured() {
-  local variable=${1//-/_}
-  local key="(?:--$1[= ]+|NATSWARM_${variable^^}=|\"$1\"\s*:\s*)"
-  # systemd allows quotes around the whole assignment, or around the value
-  local value="\"$key\K[^\"]+|$key\"\K[^\"]+|$key'\K[^']+|$key\K[^\s\"']+"
-  cat "${@:2}" 2>/dev/null | grep -v '^\s*#' | grep -oP -- "$value" || true
-}
-
-# Prints every place that may be the daemon's state directory. Listing one too many is harmless, so precedence is not evaluated.
-state_directories() {
-  set -- /etc/default/natswarm /etc/systemd/system/natswarm.service /etc/systemd/system/natswarm.service.d/*.conf
-  printf '%s\n' /var/lib/natswarm ${NATSWARM_STATE_DIR:+"$NATSWARM_STATE_DIR"}
-  configured state-dir "$@" /etc/natswarm/daemon.json "$(configured config "$@" | tail -n 1)"
-}
-
 # Prints why this natswarm cannot read the node's state, with the remedy. It reads the manager's level.json, because the daemon may be
 # stopped, locked or removed. Every version reads the state of a worker, and that of a 0.1 manager, which has no such file.
 state_obstacle() {
   local dir level writer
-  while read -r dir; do
-    [ -e "$dir/node.json" ] && [ -e "$dir/level.json" ] || continue
-    level=$(sed -n 's/.*"featureLevel": *\([0-9]*\).*/\1/p' "$dir/level.json")
-    writer=$(sed -n 's/.*"version": *"\([^"]*\)".*/\1/p' "$dir/level.json")
-    [ "${level:-0}" -gt "$OWN_LEVEL" ] || continue
+  # the daemon writes this file if its state is elsewhere
+  dir=${NATSWARM_STATE_DIR:-$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)}
+  [ -e "$dir/node.json" ] && [ -e "$dir/level.json" ] || return 0
+  level=$(sed -n 's/.*"featureLevel": *\([0-9]*\).*/\1/p' "$dir/level.json")
+  writer=$(sed -n 's/.*"version": *"\([^"]*\)".*/\1/p' "$dir/level.json")
+  [ "${level:-0}" -le "$OWN_LEVEL" ] ||
     printf '%s\n' "natswarm $OWN_VERSION cannot read the state in $dir: natswarm $writer wrote it at feature level $level, and this build supports level $OWN_LEVEL at most. Install $writer or a later version"
-    return
-  done <<<"$(state_directories)"
 }
 
 need_readable_state() {
   local obstacle
   obstacle=$(state_obstacle)
-  [ -z "$obstacle" ] || die "$obstacle"
+  [ -z "$obstacle" ] || die "$obstacle. To go back anyway, see docs/upgrades.md#downgrades"
 }
 
 # A busybox without shared libraries: all that is in the test images, and our HTTP client.

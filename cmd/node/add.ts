@@ -108,7 +108,8 @@ async function swarmOf(founder: Server): Promise<Target> {
   try {
     return { manager, members: facts.nodeId === undefined ? [] : await membersAt(manager) };
   } catch (error) {
-    throw founder.failure(`it is already in a swarm: ${errorText(error)}`, unchanged);
+    const obstacle = facts.stateObstacle ? installObstacle(facts, version) : undefined;
+    throw founder.failure(obstacle ?? `it is already in a swarm: ${errorText(error)}`, unchanged);
   }
 }
 

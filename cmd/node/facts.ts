@@ -23,8 +23,9 @@ echo "cpu=$(uname -m)"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
 /** Reads the installer's functions from its input. An unsupported system may lack bash. */
-export const obstaclesScript = `! command -v bash >/dev/null || {
+export const obstaclesScript = (version: string): string => `! command -v bash >/dev/null || {
   cat
+  echo 'OWN_VERSION=${version}'
   echo 'echo "engineObstacle=$(engine_obstacle)"; echo "stateObstacle=$(state_obstacle)"'
 } | bash --norc`;
 

@@ -81,7 +81,7 @@ export class Server {
     const facts = {
       ...login,
       ...(await read(asRoot, factsScript)),
-      ...(await read(asRoot, obstaclesScript, Buffer.from(installerLibrary()))),
+      ...(await read(asRoot, obstaclesScript(version), Buffer.from(installerLibrary()))),
       ...(info && { swarmState: info.Swarm.LocalNodeState }),
       ...(nodeId && { nodeId, nodeAddr }),
     };

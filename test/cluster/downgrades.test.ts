@@ -97,14 +97,26 @@ test('a later build of this release raises the level, and every installation is 
   await on(2, 'test ! -e /usr/local/bin/natswarm');
 });
 
-test('a worker may still run this version', async () => {
+test('a worker may still run this version, but cannot be promoted', async () => {
   expect((await laptop('natswarm node add root@s2')).stdout).toContain('1 manager and 1 worker');
   expect((await laptop('natswarm node upgrade s2 --reinstall')).stdout).toContain('Upgraded 1');
+  expect((await laptop('docker node promote s2')).stderr).toContain('s2 is too old');
 });
 
 test('the state is protected after it has moved, and after the program is uninstalled', async () => {
-  await on(1, 'natswarm uninstall; mkdir /srv/state; mv /var/lib/natswarm/* /srv/state');
-  await on(1, 'echo NATSWARM_STATE_DIR=/srv/state >/etc/default/natswarm');
+  await on(
+    1,
+    `systemctl stop natswarm.socket natswarm
+    mkdir '/srv/my state' /etc/systemd/system/natswarm.service.d
+    mv /var/lib/natswarm/* '/srv/my state'
+    echo 'DIR=/srv/my state' >/etc/other.env
+    printf '%s\\n' '[Service]' EnvironmentFile=/etc/other.env ExecStart= \\
+      'ExecStart=/usr/local/bin/natswarm daemon --state-dir \${DIR}' >/etc/systemd/system/natswarm.service.d/moved.conf
+    systemctl daemon-reload
+    systemctl start natswarm`,
+  );
+  await untilShown('Leader');
+  await on(1, 'natswarm uninstall');
   await expectRefusal(installer, laterBuild);
   await expectRefusal(dpkg, laterBuild);
   await expectRefusal(() => laptop('natswarm node add root@s1 --init'), laterBuild);

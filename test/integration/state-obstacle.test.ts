@@ -1,4 +1,4 @@
-// The installer's check of a manager's state, with its own /etc and /var/lib. test/cluster/downgrades.test.ts has the whole commands.
+// The installer's check of a manager's state, with its own /var/lib. test/cluster/downgrades.test.ts has the whole commands.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { BASH, type CommandResult, run } from '../support/engine.ts';
 let root: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'natswarm-obstacle-'));
-  for (const dir of ['etc', 'var/lib']) mkdirSync(join(root, dir), { recursive: true });
+  mkdirSync(join(root, 'var/lib'), { recursive: true });
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
@@ -29,7 +29,6 @@ function managerAt(dir: string, level: number): void {
 const script = `set -euo pipefail
 . deploy/lib.sh
 mount --bind "$0/var/lib" /var/lib
-mount --bind "$0/etc" /etc
 need_readable_state`;
 const check = (env = {}): Promise<CommandResult> =>
   run(['unshare', '--mount', ...BASH, script, root], { env });
@@ -56,31 +55,17 @@ test('only a member whose level is too high is refused', async () => {
   expect(await check()).toMatchObject(allowed);
 });
 
-const defaults = '/etc/default/natswarm';
-const override = '/etc/systemd/system/natswarm.service.d/override.conf';
-
-test.each([
-  ['/var/lib/a', defaults, 'NATSWARM_STATE_DIR=/var/lib/a\n'],
-  ['/var/lib/a', defaults, 'NATSWARM_LABEL=a=b\r\nNATSWARM_STATE_DIR=/var/lib/a\r\n'],
-  ['/var/lib/a b', defaults, 'NATSWARM_STATE_DIR="/var/lib/a b"'],
-  ['/var/lib/a b', defaults, "NATSWARM_STATE_DIR='/var/lib/a b'"],
-  ['/var/lib/a b', override, 'Environment="A=1" "NATSWARM_STATE_DIR=/var/lib/a b"'],
-  ['/var/lib/a', override, 'ExecStart=natswarm daemon --state-dir /var/lib/a --label a=b'],
-  ['/var/lib/a', override, 'ExecStart=natswarm daemon \\\n  --state-dir=/var/lib/a'],
-  ['/var/lib/a b', '/etc/natswarm/daemon.json', '{"label":[],"state-dir" : "/var/lib/a b"}'],
-])('the state in %s is found through %s: %j', async (dir, file, text) => {
+test('a state that is elsewhere is found through the daemon’s pointer, or the environment', async () => {
+  const dir = '/var/lib/my state';
   managerAt(dir, newestLevel + 1);
-  put(file, text);
+  expect(await check()).toMatchObject(allowed);
+  expect(await check({ NATSWARM_STATE_DIR: dir })).toMatchObject(refused(dir));
+  put('/var/lib/natswarm/state-dir', `${dir}\n`);
   expect(await check()).toMatchObject(refused(dir));
 });
 
-test('the state is found through --config and the environment, but not through a comment', async () => {
-  const dir = '/var/lib/a';
-  managerAt(dir, newestLevel + 1);
-  put(defaults, `#NATSWARM_STATE_DIR=${dir}\n`);
+test('a state that the daemon no longer uses does not count', async () => {
+  managerAt('/var/lib/natswarm', newestLevel + 1);
+  put('/var/lib/natswarm/state-dir', '/var/lib/empty\n');
   expect(await check()).toMatchObject(allowed);
-  expect(await check({ NATSWARM_STATE_DIR: dir })).toMatchObject(refused(dir));
-  put(override, 'ExecStart=natswarm daemon --config /etc/other.json');
-  put('/etc/other.json', `{"state-dir": "${dir}"}`);
-  expect(await check()).toMatchObject(refused(dir));
 });
