@@ -147,8 +147,10 @@ engine_obstacle() {
 # stopped, locked or removed. Every version reads the state of a worker, and that of a 0.1 manager, which has no such file.
 state_obstacle() {
   local dir level writer
-  # the daemon writes this file if its state is elsewhere
-  dir=${NATSWARM_STATE_DIR:-$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)}
+  # The daemon writes state-dir at its start if its state is elsewhere. The state may have been moved back since.
+  for dir in "${NATSWARM_STATE_DIR:-}" "$(cat /var/lib/natswarm/state-dir 2>/dev/null)" /var/lib/natswarm; do
+    [ -z "$dir" ] || [ ! -e "$dir/node.json" ] || break
+  done
   [ -e "$dir/node.json" ] && [ -e "$dir/level.json" ] || return 0
   level=$(sed -n 's/.*"featureLevel": *\([0-9]*\).*/\1/p' "$dir/level.json")
   writer=$(sed -n 's/.*"version": *"\([^"]*\)".*/\1/p' "$dir/level.json")

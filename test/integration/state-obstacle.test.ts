@@ -64,8 +64,10 @@ test('a state that is elsewhere is found through the daemon’s pointer, or the 
   expect(await check()).toMatchObject(refused(dir));
 });
 
-test('a state that the daemon no longer uses does not count', async () => {
+test('the default directory counts unless the pointer leads to a state', async () => {
   managerAt('/var/lib/natswarm', newestLevel + 1);
-  put('/var/lib/natswarm/state-dir', '/var/lib/empty\n');
+  put('/var/lib/natswarm/state-dir', '/var/lib/other\n');
+  expect(await check()).toMatchObject(refused('/var/lib/natswarm'));
+  managerAt('/var/lib/other', newestLevel);
   expect(await check()).toMatchObject(allowed);
 });
