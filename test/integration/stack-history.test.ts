@@ -11,7 +11,6 @@ import type { StackHistory } from '../../sdk/mod.ts';
 import { Programs } from '../support/bus-clients.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { loadImages, run, SLEEP, until } from '../support/engine.ts';
-import { freePort } from '../support/free-port.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { said } from '../support/swarm-hosts.ts';
@@ -23,9 +22,7 @@ let runDir: string;
 
 beforeAll(async () => {
   runDir = await mkdtemp('/dev/shm/natswarm-');
-  // without its image port, which other tests on this network may hold, a node pins no image
-  const args = ['--image-port', `${await freePort()}`];
-  manager = await startManager('history', { netns: '', runDir, args });
+  manager = await startManager('history', { netns: '', runDir });
   programs = new Programs(manager);
   await loadImages(manager.engine);
 });

@@ -304,7 +304,9 @@ async function ownPorts(options: DaemonOptions): Promise<DaemonOptions> {
   const listen = ['--listen-addr', `127.0.0.1:${await freePort()}`];
   // of two the last one counts
   const args = [...listen, ...(options.args ?? [])];
-  return { ...options, busPort: options.busPort ?? (await freePort()), args };
+  // a variable, because earlier releases refuse a flag that they do not know
+  const env = { NATSWARM_IMAGE_PORT: String(await freePort()), ...options.env };
+  return { ...options, busPort: options.busPort ?? (await freePort()), args, env };
 }
 
 function asJson(text: string): unknown {
