@@ -7,7 +7,7 @@ REPO=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 # This natswarm's release, and the highest feature level that it supports. The installer needs both before there is a Node.js or a build.
 OWN_VERSION=0.2.0
-OWN_LEVEL=23
+OWN_LEVEL=24
 NODE_MIN=20
 DOCKER_MIN=28
 NATS_MIN=2.15.1

@@ -24,6 +24,7 @@ export const sentLoadLevel = 20;
 export const homesLevel = 21;
 export const proxyLevel = 22;
 export const copiesLevel = 23;
+export const controllersLevel = 24;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -67,6 +68,10 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   {
     level: copiesLevel,
     adds: 'missing and staged copies of local volumes, backup histories, labels for engine options, options and checks of HTTPS routes, and recovery with paused and verified backups',
+  },
+  {
+    level: controllersLevel,
+    adds: 'durable consumers, standby actors, and bus credentials for services',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));
