@@ -28,6 +28,8 @@ export const faultReasons = [
   'no-container',
   'too-fast',
   'driver-failed',
+  'not-holder',
+  'client-removed',
 ] as const;
 export type FaultReason = (typeof faultReasons)[number];
 

@@ -3,7 +3,10 @@ export class SwarmError extends Error {
   override readonly name = 'SwarmError';
   /** The gRPC status name, such as `NotFound`, `PermissionDenied`, `InvalidArgument` or `Unavailable`. */
   readonly code: string;
-  /** A more specific cause, if known. `too-fast` means that the request was rate-limited, had no effect and can be retried. */
+  /**
+   * A more specific cause, if known. `too-fast` means that the request was rate-limited, had no effect and can be retried.
+   * `client-removed` and `certificate-rejected` come with the code `Unauthenticated`.
+   */
   readonly reason: string | undefined;
   constructor(code: string, message: string, reason?: string) {
     super(message);
@@ -11,3 +14,7 @@ export class SwarmError extends Error {
     this.reason = reason;
   }
 }
+
+/** Whether the same request may succeed later, without anybody's help. */
+export const isPassing = (error: unknown): boolean =>
+  error instanceof SwarmError && (error.code === 'Unavailable' || error.reason === 'too-fast');

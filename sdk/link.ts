@@ -1,6 +1,24 @@
 import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
+import { Queue, within } from '../lib/async.ts';
+import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
-import { SwarmError } from './errors.ts';
+import { inScope } from '../lib/scopes.ts';
+import { ConnectionMonitor, type ConnectionPorts, type ConnectionState } from './connection.ts';
+import { isPassing, SwarmError } from './errors.ts';
+
+export interface ConnectOptions {
+  /**
+   * Receives what a program's operator should know, such as a lost connection or a consumer's failing handler. By default it is printed
+   * to standard error.
+   */
+  readonly onWarning?: ((message: string) => void) | undefined;
+}
+
+export interface LinkOptions extends ConnectOptions, Pick<ConnectionPorts, 'diagnose'> {
+  readonly clock?: Clock;
+  /** Makes a unique name for the holder of a lease. */
+  readonly newHolder?: () => string;
+}
 
 interface Reply extends Partial<BusAnswer> {
   readonly ok: boolean;
@@ -33,10 +51,17 @@ const asked = 'natswarm.v1.ask.';
 /** Programs do not have natswarm's log. */
 export const untold = (): void => undefined;
 
+// oxlint-disable-next-line no-console
+const printWarning = (message: string): void => console.warn(`natswarm: ${message}`);
+
+/** An answerer's result if another copy of the program is to respond. */
+export const noAnswer = Symbol('no answer');
+
 const answerMs = 15_000;
 const retryMs = 500;
 /** Limit for concurrent requests: managers refuse more than 64 of one client, which may have several connections. */
 const inFlightMax = 32;
+const { signal: never } = new AbortController();
 
 /** Options for every platform. */
 export const connectionOptions = (id: string) =>
@@ -52,25 +77,31 @@ export const connectionOptions = (id: string) =>
 
 /** A client's bus connection. Reconnects automatically. */
 export class ClientLink {
+  readonly clock: Clock;
+  readonly warn: (message: string) => void;
+  readonly newHolder: () => string;
+  readonly monitor: ConnectionMonitor;
   readonly #id: string;
   readonly #connection: NatsConnection;
   /** One subscription for each subject, for any number of listeners: a connection may have 256. */
   readonly #heard = new Map<string, { readonly on: Subscription; readonly by: Set<Hearer> }>();
   readonly #onReturn = new Set<() => void>();
-  readonly #onClose = new Set<() => void>();
   /** Requests without a reply. */
   readonly #open = new Set<Open>();
-  #inFlight = 0;
-  /** Requests that wait for others to end. */
-  readonly #waiting: (() => void)[] = [];
+  readonly #inFlight = new Queue(inFlightMax);
 
   /**
    * @internal The types of NATS' client restrict a program's own settings more than the SDK does.
    * @param id of the client
    */
-  constructor(id: string, connection: NatsConnection) {
+  constructor(id: string, connection: NatsConnection, options: LinkOptions = {}) {
     this.#id = id;
     this.#connection = connection;
+    this.clock = options.clock ?? systemClock;
+    this.warn = options.onWarning ?? printWarning;
+    this.newHolder = options.newHolder ?? (() => crypto.randomUUID());
+    this.monitor = new ConnectionMonitor({ ...options, clock: this.clock, warn: this.warn });
+    this.onRefused((error) => this.#failAll(error));
     background(this.#follow(), untold, 'connection_not_followed');
   }
 
@@ -79,12 +110,20 @@ export class ClientLink {
       const { type } = status;
       // messages that were sent without a connection are lost as well
       if (type === 'disconnect' || type === 'reconnect')
-        for (const { fail } of this.#open) fail(new Error('the connection was lost'));
+        this.#failAll(new Error('the connection was lost'));
       if (type === 'error') this.#refuse(status.error);
-      if (type === 'reconnect') for (const listener of this.#onReturn) listener();
+      if (type === 'disconnect') this.monitor.lost();
+      if (type !== 'reconnect') continue;
+      this.monitor.settle({ status: 'connected' });
+      for (const listener of this.#onReturn) listener();
     }
-    await this.#connection.closed();
-    for (const listener of this.#onClose) listener();
+    const cause = await this.#connection.closed();
+    const error = cause && new SwarmError('Aborted', `the connection has ended: ${cause.message}`);
+    this.monitor.settle({ status: 'closed', ...(error && { error }) });
+  }
+
+  #failAll(error: Error): void {
+    for (const { fail } of this.#open) fail(error);
   }
 
   /** The server changes the subject of a request, so the library cannot match it. */
@@ -96,41 +135,46 @@ export class ClientLink {
 
   /** Calls the listener when the connection closes permanently. Returns an unsubscribe function. */
   onClose(listener: () => void): () => void {
-    if (this.#connection.isClosed()) listener();
-    this.#onClose.add(listener);
-    return () => this.#onClose.delete(listener);
+    return this.monitor.listen(({ status }) => {
+      if (status === 'closed') listener();
+    });
+  }
+
+  /** Calls the listener when the managers refuse this client, or at once if they do already. Returns an unsubscribe function. */
+  onRefused(listener: (error: SwarmError) => void): () => void {
+    return this.monitor.listen((state) => {
+      const error = refusalIn(state);
+      if (error !== undefined) listener(error);
+    });
   }
 
   /**
    * Sends a request to the managers without retrying. Rejects with a `SwarmError`; `Unavailable` means that no response arrived and the
    * outcome is unknown.
    */
-  async ask(operation: string, body: object): Promise<BusAnswer> {
-    if (this.#inFlight >= inFlightMax)
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#inFlight += 1;
-    try {
-      return await this.request(`natswarm.v1.client.${this.#id}.${operation}`, body);
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#inFlight -= 1;
-      else next();
-    }
+  ask(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
+    return this.#inFlight.run(() => this.askNow(operation, body), signal);
+  }
+
+  /** Like `ask`, ahead of the requests that wait for their turn: a lease must not expire behind them. */
+  askNow(operation: string, body: object, timeoutMs?: number): Promise<BusAnswer> {
+    return this.request(`natswarm.v1.client.${this.#id}.${operation}`, body, timeoutMs);
   }
 
   /**
    * Like `ask`, for any subject that the client may publish to. It does not count in `inFlightMax`: a slow actor must not delay requests
    * to managers.
    */
-  async request(subject: string, body: object): Promise<BusAnswer> {
+  async request(subject: string, body: object, timeout = answerMs): Promise<BusAnswer> {
+    const refusal = refusalIn(this.monitor.state);
+    if (refusal !== undefined) throw refusal;
     const text = JSON.stringify(body);
     let open: Open = { subject, fail: () => undefined };
     const failed = new Promise<never>((_, fail) => {
       open = { subject, fail };
     });
     this.#open.add(open);
-    const options = { timeout: answerMs };
-    const answered = this.#connection.request(subject, text, options);
+    const answered = this.#connection.request(subject, text, { timeout });
     const reply = await Promise.race([answered, failed])
       .then((message) => message.json<Reply>())
       .catch((error: unknown) => {
@@ -141,7 +185,8 @@ export class ClientLink {
     if (reply.ok)
       return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };
     const { code = 'Unknown', message = 'no reason given', reason } = reply.error ?? {};
-    throw new SwarmError(code, message, reason);
+    // the connection is about to be closed, and the caller should get the same error before and after that
+    throw new SwarmError(reason === 'client-removed' ? 'Unauthenticated' : code, message, reason);
   }
 
   /**
@@ -154,26 +199,23 @@ export class ClientLink {
     signal?: AbortSignal,
     patienceMs?: number,
   ): Promise<BusAnswer> {
-    return this.again(() => this.ask(operation, body), signal, patienceMs);
+    return this.again((scope) => this.ask(operation, body, scope), signal, patienceMs);
   }
   /** Retries an arbitrary request, like `askAgain`. */
   async again(
-    request: () => Promise<BusAnswer>,
-    signal?: AbortSignal,
+    request: (scope: AbortSignal) => Promise<BusAnswer>,
+    signal = never,
     patienceMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
-    const end = performance.now() + patienceMs;
+    const end = this.clock.now() + patienceMs;
     for (;;) {
-      signal?.throwIfAborted();
+      signal.throwIfAborted();
       try {
-        return await request();
+        return await inScope([signal], (scope) => within(scope, request(scope)));
       } catch (error) {
-        const isPassing =
-          error instanceof SwarmError &&
-          (error.code === 'Unavailable' || error.reason === 'too-fast');
-        if (!isPassing || this.#connection.isClosed() || performance.now() > end) throw error;
+        if (!isPassing(error) || this.#connection.isClosed() || this.clock.now() > end) throw error;
       }
-      await new Promise((resolve) => setTimeout(resolve, retryMs));
+      await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
     }
   }
 
@@ -201,7 +243,8 @@ export class ClientLink {
   /** Answers requests at the subject with the result or the error of `answerer`. `name` is the fifth token of the subject. */
   answer(subject: string, answerer: (name: string, body: unknown) => unknown): void {
     const callback = (error: Error | null, message: Msg): void => {
-      if (error === null) message.respond(replyOf(message, answerer));
+      const reply = error === null ? replyOf(message, answerer) : undefined;
+      if (reply !== undefined) message.respond(reply);
     };
     this.#connection.subscribe(subject, { callback });
   }
@@ -226,6 +269,9 @@ export class ClientLink {
   }
 }
 
+const refusalIn = ({ status, error }: ConnectionState): SwarmError | undefined =>
+  status === 'reconnecting' ? undefined : error;
+
 /** Malformed messages are ignored: an error would stop the library's reading. */
 function heed(hearer: Hearer, message: Msg): void {
   try {
@@ -236,6 +282,7 @@ function heed(hearer: Hearer, message: Msg): void {
 }
 
 function asSwarmError(subject: string, error: unknown): SwarmError {
+  if (error instanceof SwarmError) return error;
   // the library wraps errors that occur while it waits for a reply
   const cause = error instanceof errors.RequestError ? error.cause : error;
   if (cause instanceof errors.PermissionViolationError)
@@ -246,10 +293,13 @@ function asSwarmError(subject: string, error: unknown): SwarmError {
   return new SwarmError('Unavailable', `${subject}: no answer (${String(error)})`);
 }
 
-function replyOf(message: Msg, answerer: (name: string, body: unknown) => unknown): string {
+function replyOf(
+  message: Msg,
+  answerer: (name: string, body: unknown) => unknown,
+): string | undefined {
   try {
     const result = answerer(message.subject.split('.')[4] ?? '', bodyOf(message));
-    return JSON.stringify({ ok: true, result });
+    return result === noAnswer ? undefined : JSON.stringify({ ok: true, result });
   } catch (error) {
     const code = error instanceof SwarmError ? error.code : 'Unknown';
     const text = error instanceof Error ? error.message : String(error);

@@ -1,7 +1,11 @@
 import type { AnyActorLogic } from 'xstate';
 import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import { pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
+import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
 import { OwnActors, RemoteActor, type RunOptions } from './actors.ts';
+import type { Connection } from './connection.ts';
+import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
@@ -23,22 +27,35 @@ export interface Listed {
   readonly index: number;
 }
 
+export interface CallOptions {
+  /** Stops the wait. A change that was already sent may still be applied. */
+  readonly signal?: AbortSignal | undefined;
+}
+
 type KindOf<Name> = Name extends `${infer Kind}.list` ? Kind : never;
 type ListedKind = KindOf<BusOperation>;
 
 const patienceMs = 60_000;
+const closeMs = 10_000;
 /** Objects of a list in one request: an answer has at most 4 MiB. */
 const pageSize = 500;
 
 /** A swarm client. Failed requests reject with a `SwarmError`, and aborted requests with the signal's reason. */
 export class AnySwarm {
   readonly #link: ClientLink;
+  readonly #closing = sharedScope();
+  readonly #consumers = new Set<Promise<void>>();
   #own: Promise<OwnActors> | undefined;
 
   /** @param holder certificate storage; enables automatic renewal */
   constructor(link: ClientLink, holder?: ClientCertificate) {
     this.#link = link;
     if (holder !== undefined) background(keepRenewed(link, holder), untold, 'not_renewed');
+  }
+
+  /** The state of the connection to the bus. */
+  get connection(): Connection {
+    return this.#link.monitor;
   }
 
   /**
@@ -48,17 +65,18 @@ export class AnySwarm {
   async call<Name extends BusOperation>(
     operation: Name,
     request: RequestOf<Name> & { readonly idempotencyKey?: string },
+    options?: CallOptions,
   ): Promise<ResponseOf<Name>> {
-    return (await this.request(operation, request)) as ResponseOf<Name>;
+    return (await this.request(operation, request, options)) as ResponseOf<Name>;
   }
   /** Like `call`, without types. */
-  async request(operation: string, body: object = {}): Promise<unknown> {
-    return (await this.ask(operation, body)).result;
+  async request(operation: string, body: object = {}, options?: CallOptions): Promise<unknown> {
+    return (await this.ask(operation, body, options)).result;
   }
   /** Like `request`, but also returns `warnings`, and the log `index` from which `events` can resume. */
-  ask(operation: string, body: object = {}): Promise<BusAnswer> {
+  ask(operation: string, body: object = {}, { signal }: CallOptions = {}): Promise<BusAnswer> {
     const once = { idempotencyKey: crypto.randomUUID(), ...body };
-    return this.#link.askAgain(operation, once, undefined, patienceMs);
+    return this.#link.askAgain(operation, once, signal, patienceMs);
   }
   /** For watchers: retries until a manager responds, the signal aborts or the connection closes. */
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
@@ -137,6 +155,21 @@ export class AnySwarm {
   }
 
   /**
+   * Handles events in order and at least once. The swarm stores the position under `name`, so a restart continues there. Of the
+   * program's copies, one is the holder, and the others stand by. A handler that throws is retried with a backoff of up to 30 s.
+   * The handler receives `natswarm.gap` if `types` is absent or names it; otherwise a gap is a warning.
+   *
+   * Resolves when the signal aborts or the swarm is closed. Rejects if the managers refuse the consumer or the client.
+   */
+  async consume(name: string, options: ConsumeOptions, handler: EventHandler): Promise<void> {
+    const scopes = [this.#closing.signal, ...(options.signal ? [options.signal] : [])];
+    const consumer = new Consumer(this.#link, name, options, handler);
+    const running = inScope(scopes, (scope) => consumer.run(scope));
+    this.#consumers.add(running);
+    await running.finally(() => this.#consumers.delete(running));
+  }
+
+  /**
    * Runs a supervised actor at the address `PROGRAM/NAME`, where PROGRAM is this client's name. Other clients can send it events and watch
    * its state, and `natswarm tree --cluster` lists it. It is restarted if it fails. Rejects if an actor with this name is already running.
    */
@@ -171,9 +204,17 @@ export class AnySwarm {
     return own;
   }
 
-  /** Stops this client's actors and closes the connection. */
+  /** Stops this client's consumers and actors, and closes the connection. Running handlers get 10 s to finish. */
   async close(): Promise<void> {
+    this.#closing.abort();
     try {
+      // a handler that calls this cannot finish first
+      await untilDone(sharedScope().signal, (scope) =>
+        Promise.race([
+          Promise.allSettled(this.#consumers),
+          pause(this.#link.clock, closeMs, scope),
+        ]),
+      );
       await (await this.#own)?.stopAll();
     } finally {
       await this.#link.close();

@@ -1,0 +1,104 @@
+import { backoffMs, ChangeSignal } from '../lib/async.ts';
+import { type Clock, pause } from '../lib/clock.ts';
+import { background } from '../lib/report.ts';
+import { sharedScope } from '../lib/scopes.ts';
+import type { SwarmError } from './errors.ts';
+
+export interface ConnectionState {
+  /**
+   * While it is `reconnecting`, calls and streams wait. While it is `refused`, they fail, because the managers do not accept the
+   * credentials. The SDK keeps trying in both states.
+   */
+  readonly status: 'connected' | 'reconnecting' | 'refused' | 'closed';
+  /** The cause and its remedy, once they are known. */
+  readonly error?: SwarmError;
+}
+
+/** The connection to the bus, as a program observes it. */
+export interface Connection {
+  readonly state: ConnectionState;
+  /** Yields the current state, then the latest after each change, until the connection is closed or the signal aborts. */
+  follow(signal?: AbortSignal): AsyncGenerator<ConnectionState, void>;
+}
+
+export interface ConnectionPorts {
+  readonly clock: Clock;
+  readonly warn: (message: string) => void;
+  /** Finds out why no manager accepts a connection: `Unauthenticated` or `Unavailable`. Undefined if one does. Never rejects. */
+  readonly diagnose?: (downMs: number) => Promise<SwarmError | undefined>;
+}
+
+const diagnoses = { firstMs: 1_000, maxMs: 10_000, factor: 1.5 } as const;
+/** An election or a restart takes less, and needs no warning, ms. */
+const quietMs = 10_000;
+
+/** Tells an outage from a refusal. The NATS client retries both for ever, and reports neither. */
+export class ConnectionMonitor implements Connection {
+  readonly #ports: ConnectionPorts;
+  readonly #changes = new ChangeSignal();
+  readonly #listeners = new Set<(state: ConnectionState) => void>();
+  #state: ConnectionState = { status: 'connected' };
+  #outage: AbortController | undefined;
+
+  constructor(ports: ConnectionPorts) {
+    this.#ports = ports;
+  }
+
+  get state(): ConnectionState {
+    return this.#state;
+  }
+
+  async *follow(signal = sharedScope().signal): AsyncGenerator<ConnectionState, void> {
+    for (let last: ConnectionState | undefined; !signal.aborted && last?.status !== 'closed'; )
+      if (last === this.#state) await this.#changes.next(signal);
+      else yield (last = this.#state);
+  }
+
+  /** Calls the listener now and after each change. Returns an unsubscribe function. */
+  listen(listener: (state: ConnectionState) => void): () => void {
+    listener(this.#state);
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  lost(): void {
+    if (this.#outage !== undefined) return;
+    this.#outage = new AbortController();
+    this.#set({ status: 'reconnecting' });
+    background(this.#diagnose(this.#outage.signal), () => undefined, 'outage_not_diagnosed');
+  }
+
+  settle(state: ConnectionState): void {
+    this.#outage?.abort();
+    this.#outage = undefined;
+    this.#set(state);
+  }
+
+  async #diagnose(outage: AbortSignal): Promise<void> {
+    const { clock, diagnose, warn } = this.#ports;
+    const since = clock.now();
+    let [wasRefused, hasWarned] = [false, false];
+    for (let round = 1; ; round++) {
+      await pause(clock, backoffMs(diagnoses, round), outage);
+      const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since);
+      if (outage.aborted) return;
+      const isRefused = error?.code === 'Unauthenticated';
+      // once is not enough: a manager may be a moment behind the others
+      if (isRefused && wasRefused) {
+        warn(error.message);
+        return this.#set({ status: 'refused', error });
+      }
+      wasRefused = isRefused;
+      if (isRefused || hasWarned || clock.now() - since < quietMs) continue;
+      hasWarned = true;
+      warn(`${error?.message ?? 'the connection to the bus is lost'}. Retrying`);
+      if (error !== undefined) this.#set({ status: 'reconnecting', error });
+    }
+  }
+
+  #set(state: ConnectionState): void {
+    this.#state = state;
+    for (const listener of this.#listeners) listener(state);
+    this.#changes.notify();
+  }
+}

@@ -1,0 +1,169 @@
+import { TokenBucket } from '../domain/assign/bucket.ts';
+import { errorText } from '../domain/errors.ts';
+import { type EventFilter, matchesFilter } from '../domain/events/filter.ts';
+import { gap, placeAfter } from '../domain/events/id.ts';
+import { limits } from '../domain/limits.ts';
+import { backoffMs } from '../lib/async.ts';
+import { pause } from '../lib/clock.ts';
+import { inScope } from '../lib/scopes.ts';
+import { SwarmError } from './errors.ts';
+import type { ChangeEvent } from './events.ts';
+import { Lease, type LeaseOptions, type Tenure } from './lease.ts';
+import type { ClientLink } from './link.ts';
+
+export interface ConsumeOptions extends EventFilter, LeaseOptions {
+  /** Where a new consumer starts: the `index` of a list, or an event's ID. By default it starts now. An existing one keeps its position. */
+  readonly after?: number | string | undefined;
+  /** Ends the consumer after the event that is being handled. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called when this copy becomes the holder or a standby. The consumer exists from the first call on. */
+  readonly onRole?: ((role: 'holder' | 'standby') => void) | undefined;
+}
+
+export interface Delivery {
+  /** 1, and more after failures. */
+  readonly attempt: number;
+  /** Aborts when the consumer is ended, or when another copy may have taken over. */
+  readonly signal: AbortSignal;
+}
+
+export type EventHandler<Event = ChangeEvent> = (event: Event, delivery: Delivery) => unknown;
+
+interface Page {
+  readonly events: readonly Omit<ChangeEvent, 'index'>[];
+  readonly isMore: boolean;
+}
+
+const retries = { firstMs: 250, maxMs: 30_000 } as const;
+const pullWaitMs = 5_000;
+/** Under a steady stream, events gather for this time, so that consumers do not slow down commands, ms. */
+const gatherMs = 200;
+/**
+ * Each acknowledgement is a write to the log. Within this budget, each event has its own. Beyond it, the events that were handled
+ * within `combinedMs` share one.
+ */
+const singleAcks = { burst: 64, perS: 1 } as const;
+const combinedMs = 5;
+const lastAckMs = 5_000;
+
+/** One copy of a durable consumer. */
+export class Consumer {
+  readonly #link: ClientLink;
+  readonly #name: string;
+  readonly #options: ConsumeOptions;
+  readonly #handler: EventHandler;
+  readonly #lease: Lease;
+  readonly #budget: TokenBucket;
+  /** The last event that was handled, until the managers have its acknowledgement. */
+  #unacknowledged: string | undefined;
+
+  constructor(link: ClientLink, name: string, options: ConsumeOptions, handler: EventHandler) {
+    const { types, services, stacks, after, leaseMs } = options;
+    this.#link = link;
+    this.#name = name;
+    this.#options = options;
+    this.#handler = handler;
+    this.#budget = new TokenBucket(singleAcks, link.clock.now());
+    const request = { id: name, types, services, stacks, after, leaseMs };
+    this.#lease = new Lease(link, 'consumer', request);
+  }
+
+  /** Resolves when the scope has ended, and the lease is released. Rejects if the managers refuse the consumer or the client. */
+  async run(scope: AbortSignal): Promise<void> {
+    const { onRole } = this.#options;
+    try {
+      if (!(await this.#lease.decided(scope)) && !scope.aborted) onRole?.('standby');
+      for (;;) {
+        const tenure = await this.#lease.acquire(scope);
+        if (tenure === undefined) return;
+        onRole?.('holder');
+        await inScope([scope, tenure.signal], (signal) => this.#deliver({ ...tenure, signal }));
+        if (!scope.aborted) onRole?.('standby');
+      }
+    } finally {
+      await this.#acknowledge(undefined, lastAckMs).catch(() => {
+        // the next holder repeats these events
+      });
+      await this.#lease.release();
+    }
+  }
+
+  async #deliver(tenure: Tenure): Promise<void> {
+    const { signal } = tenure;
+    const { clock } = this.#link;
+    while (!signal.aborted)
+      try {
+        // also what an earlier tenure has left, so that it is not handled again
+        await this.#acknowledge(signal);
+        const { events, isMore } = await this.#pull(signal);
+        await this.#handleAll(events, tenure);
+        await this.#acknowledge(signal);
+        if (!isMore && events.length > 0) await pause(clock, gatherMs, signal);
+      } catch (error) {
+        const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
+        if (!isDeposed && !signal.aborted) throw error;
+        // the lease finds out with its next renewal
+        await pause(clock, gatherMs, signal);
+      }
+  }
+
+  async #pull(signal: AbortSignal): Promise<Page> {
+    return (await this.#ask('pull', { waitMs: pullWaitMs }, signal)) as Page;
+  }
+
+  async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
+    const { clock } = this.#link;
+    let since = clock.now();
+    for (const event of events) {
+      const index = placeAfter(event.id)?.after ?? 0;
+      if (!(await this.#handle({ ...event, index } as ChangeEvent, tenure))) return;
+      this.#unacknowledged = event.id;
+      if (clock.now() - since < combinedMs && !this.#budget.take(1, clock.now())) continue;
+      await this.#acknowledge(tenure.signal);
+      since = clock.now();
+    }
+  }
+
+  /** Repeats the handler until it succeeds. False if the tenure ends first. */
+  async #handle(event: ChangeEvent, { signal, isHeld }: Tenure): Promise<boolean> {
+    const { clock, warn } = this.#link;
+    if (event.type === gap && !matchesFilter({ types: this.#options.types }, event)) {
+      warn(`consumer ${this.#name} has lost events: they expired before it could handle them`);
+      return true;
+    }
+    for (let attempt = 1; isHeld() && !signal.aborted; attempt++)
+      try {
+        await this.#handler(event, { attempt, signal });
+        return true;
+      } catch (error) {
+        if (signal.aborted) return false;
+        const waitMs = backoffMs(retries, attempt);
+        const text = errorText(error);
+        warn(
+          `consumer ${this.#name} failed on ${event.type} ${event.id} (attempt ${attempt}), and retries in ${waitMs / 1_000} s: ${text}`,
+        );
+        await this.#acknowledge(signal);
+        const report = { event: event.id, error: text.slice(0, limits.clientEventTextMax) || '-' };
+        await this.#ask('fail', report, signal);
+        await pause(clock, waitMs, signal);
+      }
+    return false;
+  }
+
+  async #acknowledge(signal?: AbortSignal, timeoutMs?: number): Promise<void> {
+    if (this.#unacknowledged === undefined) return;
+    await this.#ask('ack', { event: this.#unacknowledged }, signal, timeoutMs);
+    this.#unacknowledged = undefined;
+  }
+
+  async #ask(
+    verb: string,
+    fields: object,
+    signal?: AbortSignal,
+    timeoutMs?: number,
+  ): Promise<unknown> {
+    const body = { id: this.#name, holder: this.#lease.holder, ...fields };
+    const ask = () => this.#link.askNow(`consumer.${verb}`, body, timeoutMs);
+    return (await this.#link.again(ask, signal, timeoutMs)).result;
+  }
+}

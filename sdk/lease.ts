@@ -1,0 +1,139 @@
+import { limits } from '../domain/limits.ts';
+import { ChangeSignal } from '../lib/async.ts';
+import { pause } from '../lib/clock.ts';
+import { sharedScope } from '../lib/scopes.ts';
+import { isPassing, SwarmError } from './errors.ts';
+import type { ClientLink } from './link.ts';
+
+export interface LeaseOptions {
+  /**
+   * How long another copy waits for a silent holder, ms; from 1 s to 10 minutes, and 3 s by default. Raise it if the program blocks its
+   * event loop for longer than two thirds of that.
+   */
+  readonly leaseMs?: number | undefined;
+}
+
+/** One uninterrupted time as the holder. */
+export interface Tenure {
+  /** Aborts when another copy may have taken over. */
+  readonly signal: AbortSignal;
+  /** Exact even if the event loop was blocked, and the signal has not aborted yet. */
+  readonly isHeld: () => boolean;
+}
+
+const standbyPollMs = 500;
+const releaseMs = 2_000;
+
+/** Acquires and renews the lease of a consumer or an actor. See "Leases" in docs/internals/bus.md. */
+export class Lease {
+  /** Identifies this copy of the program. */
+  readonly holder: string;
+  readonly #link: ClientLink;
+  readonly #noun: 'consumer' | 'actor';
+  readonly #request: { readonly id: string; readonly holder: string; readonly leaseMs: number };
+  readonly #changes = new ChangeSignal();
+  readonly #end = sharedScope();
+  readonly #polling: Promise<void>;
+  #tenure: AbortController | undefined;
+  #validUntil = 0;
+  #expiry: number | undefined;
+  #isAnswered = false;
+  #failure: unknown;
+
+  constructor(
+    link: ClientLink,
+    noun: 'consumer' | 'actor',
+    { leaseMs = limits.leaseMsDefault, ...request }: LeaseOptions & { readonly id: string },
+  ) {
+    this.#link = link;
+    this.#noun = noun;
+    this.holder = link.newHolder();
+    this.#request = { ...request, holder: this.holder, leaseMs };
+    this.#polling = this.#poll().catch((error: unknown) => {
+      this.#failure = error;
+      this.#lose();
+    });
+  }
+
+  /** Resolves with whether this copy is the holder, once a manager has responded. Rejects like `acquire`. */
+  async decided(scope: AbortSignal): Promise<boolean> {
+    await this.#until(() => this.#isAnswered, scope);
+    return this.#isHeld();
+  }
+
+  /** Waits until this copy is the holder. Undefined if the scope ends first. Rejects if the managers refuse the request or the client. */
+  async acquire(scope: AbortSignal): Promise<Tenure | undefined> {
+    await this.#until(() => this.#isHeld(), scope);
+    const signal = scope.aborted ? undefined : this.#tenure?.signal;
+    return signal && { signal, isHeld: () => !signal.aborted && this.#isHeld() };
+  }
+
+  /** Lets another copy take over at once. Never rejects: a lease that is not released expires. */
+  async release(): Promise<void> {
+    const { id, holder } = this.#request;
+    this.#end.abort();
+    this.#lose();
+    await this.#polling;
+    if (this.#link.monitor.state.status !== 'connected') return;
+    await this.#link.askNow(`${this.#noun}.release`, { id, holder }, releaseMs).catch(() => {});
+  }
+
+  #isHeld(): boolean {
+    return this.#tenure !== undefined && this.#link.clock.now() < this.#validUntil;
+  }
+
+  async #until(isSo: () => boolean, scope: AbortSignal): Promise<void> {
+    while (!scope.aborted) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (isSo()) return;
+      await this.#changes.next(scope);
+    }
+  }
+
+  async #poll(): Promise<void> {
+    const { clock } = this.#link;
+    const { signal } = this.#end;
+    const { leaseMs } = this.#request;
+    while (!signal.aborted) {
+      // the leader counts from the request's arrival, so this copy gives up first
+      const validUntil = clock.now() + leaseMs;
+      const isHeld = await this.#hold();
+      if (signal.aborted) return;
+      this.#isAnswered ||= isHeld !== undefined;
+      if (isHeld === true) this.#extend(validUntil);
+      if (isHeld === false) this.#lose();
+      await pause(clock, isHeld ? leaseMs / 3 : standbyPollMs, signal);
+    }
+  }
+
+  /** Undefined during an outage. */
+  async #hold(): Promise<boolean | undefined> {
+    const timeoutMs = limits.leaseMsDefault;
+    try {
+      const { result } = await this.#link.askNow(`${this.#noun}.hold`, this.#request, timeoutMs);
+      return (result as { readonly Held: boolean }).Held;
+    } catch (error) {
+      const isBusy = error instanceof SwarmError && error.code === 'ResourceExhausted';
+      if (isBusy || isPassing(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #extend(validUntil: number): void {
+    const { clock } = this.#link;
+    // after a lapse, another copy may have come and gone
+    if (!this.#isHeld()) this.#lose();
+    this.#tenure ??= sharedScope();
+    this.#validUntil = validUntil;
+    clock.clearTimeout(this.#expiry);
+    this.#expiry = clock.setTimeout(() => this.#lose(), validUntil - clock.now());
+    this.#changes.notify();
+  }
+
+  #lose(): void {
+    this.#link.clock.clearTimeout(this.#expiry);
+    this.#tenure?.abort();
+    this.#tenure = undefined;
+    this.#changes.notify();
+  }
+}
