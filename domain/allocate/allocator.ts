@@ -137,6 +137,7 @@ export class Allocator {
       case 'recovery':
       case 'registry':
       case 'home':
+      case 'lease':
       case 'volume':
         return false;
     }

@@ -9,6 +9,7 @@ import * as homeTransfer from './home-transfer.ts';
 import * as home from './home.ts';
 import * as join from './join.ts';
 import * as keys from './keys.ts';
+import * as lease from './lease.ts';
 import * as manager from './manager.ts';
 import * as network from './network.ts';
 import { renewOf } from './new-version.ts';
@@ -31,6 +32,7 @@ const modules: readonly object[] = [
   homeTransfer,
   join,
   keys,
+  lease,
   manager,
   network,
   node,

@@ -10,6 +10,7 @@ import type { ClusterVolume } from '../model/volume.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
 import { actorKind } from './actor.ts';
 import { type KindRow, kindRow } from './kind.ts';
+import { leaseKind } from './lease.ts';
 import { registryKind } from './registry.ts';
 import { requestKind } from './request.ts';
 import { serviceKind } from './service.ts';
@@ -44,6 +45,7 @@ export const table = {
       transfer: ({ transfer }) => transfer?.id,
     },
   }),
+  lease: leaseKind,
   network: kindRow<Network>()({
     hasVersionOfSpec: false,
     indexes: {

@@ -35,6 +35,7 @@ function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch)
     case 'recovery':
     case 'registry':
     case 'home':
+    case 'lease':
     case 'volume':
     case 'cluster': // rows use only fields that never change
       return;

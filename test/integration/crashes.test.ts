@@ -92,6 +92,7 @@ const others = [
   'manager/leader/autoscaler',
   'manager/leader/ca',
   'manager/leader/certificates',
+  'manager/leader/client-leases',
   'manager/leader/dispatcher',
   'manager/leader/feature-level',
   'manager/leader/image-cleanup',

@@ -110,6 +110,7 @@ describe('whatever actor crashes, the cluster converges', () => {
     'manager/leader/autoscaler',
     'manager/leader/ca',
     'manager/leader/certificates',
+    'manager/leader/client-leases',
     'manager/leader/dispatcher',
     'manager/leader/feature-level',
     'manager/leader/image-cleanup',
@@ -242,6 +243,7 @@ const supervisors = Object.entries({
   'manager/leader': [
     'ca',
     'certificates',
+    'client-leases',
     'dispatcher',
     'alerts',
     'allocator',

@@ -32,7 +32,8 @@ export interface LeaderCommandsPorts
   readonly secretDrivers?: SecretDrivers | undefined;
   readonly networkDrivers?: NetworkDrivers | undefined;
   readonly ca: Pick<CaReconciler, 'inquire'> | undefined;
-  readonly takeLoad: (sent: SentLoad) => void;
+  readonly leases: { renew(body: unknown): void };
+  readonly autoscaler: { takeLoad(sent: SentLoad): void };
 }
 
 const caCommands: ReadonlySet<string> = new Set(['cluster.update']);
@@ -59,6 +60,7 @@ export class LeaderCommands {
     const { committer, report, newJoinToken, newUnlockKey, random, room } = this.#ports;
     const refused = refusedFor(name, room());
     if (refused !== undefined) throw refused;
+    if (name === 'lease.hold') this.#ports.leases.renew(body);
     const sender = senderIn(body);
     const given = { newJoinToken, newUnlockKey, random, nextRun, sender: sender?.by };
     const context = { ...given, now: committer.now(), newId: () => '' };
@@ -73,7 +75,7 @@ export class LeaderCommands {
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent }),
     );
-    if (name === 'service.load') this.#ports.takeLoad(done.result as SentLoad);
+    if (name === 'service.load') this.#ports.autoscaler.takeLoad(done.result as SentLoad);
     const about = { command: name, id: idOf(body) ?? idOf(done.result), index: done.index };
     report('command', about, 'debug');
     return done;

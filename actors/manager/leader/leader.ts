@@ -30,6 +30,7 @@ import { CaReconciler } from './reconcile/ca.ts';
 import { Certificates } from './reconcile/certificates.ts';
 import { featureLevelOf } from './reconcile/feature-level.ts';
 import { imageCleanupOf } from './reconcile/image-cleanup.ts';
+import { Leases } from './reconcile/leases.ts';
 import { type LogServersEvent, LogServersReconciler } from './reconcile/log-servers.ts';
 import { nodeDisksOf } from './reconcile/node-disks.ts';
 import { type ClusterReconciler, Reconcilers } from './reconcile/reconciler.ts';
@@ -123,13 +124,10 @@ export class Leader {
       wake: (name: string) => this.#reconcilers.wake(name),
     };
     const ca = ports.ca && new CaReconciler({ ...shared, ...ports.ca });
-    this.commands = new LeaderCommands({
-      ...shared,
-      ca,
-      takeLoad: (sent) => this.#autoscaler.takeLoad(sent),
-    });
+    const leases = new Leases(shared);
     this.#logServers = new LogServersReconciler(shared);
     this.#autoscaler = new Autoscaler(shared);
+    this.commands = new LeaderCommands({ ...shared, ca, leases, autoscaler: this.#autoscaler });
     this.#reconcilers = new Reconcilers({
       ...shared,
       objects: objectReconcilers,
@@ -148,6 +146,7 @@ export class Leader {
         imageCleanupOf(shared),
         alertsOf(shared),
         stoppedHostsOf(shared),
+        leases,
       ],
       supervision: (name) => this.#supervision(name, 'transient'),
       actor: (name) => this.#parts.get(name),

@@ -98,7 +98,7 @@ export interface JoinHandler {
 /** This node's manager while it runs, as those need it that serve nodes and clients. */
 export type RunningManager = Pick<
   Manager,
-  'generation' | 'view' | 'read' | 'isLeading' | 'command' | 'watch'
+  'generation' | 'view' | 'read' | 'isLeading' | 'leaderId' | 'command' | 'watch'
 >;
 
 /** Authenticates connections to this manager's server, and serves clients of the bus. */

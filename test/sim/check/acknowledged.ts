@@ -82,6 +82,7 @@ export class AcknowledgedCheck {
         kind === 'task' ||
         kind === 'request' ||
         kind === 'actor' ||
+        kind === 'lease' ||
         kind === 'home' ||
         kind === 'domain' ||
         kind === 'proxy' ||

@@ -340,6 +340,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'recovery':
     case 'registry':
     case 'actor':
+    case 'lease':
     case 'cluster':
     case 'request':
       return kind;

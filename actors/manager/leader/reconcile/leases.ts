@@ -1,0 +1,55 @@
+import { type Lease, leaseId, type LeasePurpose } from '../../../../domain/kinds/lease.ts';
+import { planLeases } from '../../../../domain/leases/holders.ts';
+import type { Applied } from '../../../../domain/store/changes.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import type { PlanOutcome } from './reconciler.machine.ts';
+import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
+
+/**
+ * Ends the leases of consumers and actors whose holder is silent. Renewals are only in this leader's memory, so a new leader gives
+ * each holder its full time.
+ */
+export class Leases implements ClusterReconciler {
+  readonly name = 'client-leases';
+  readonly #ports: ReconcilerPorts & { readonly clock: Pick<Clock, 'now'> };
+  readonly #heardAt = new Map<string, number>();
+
+  constructor(ports: ReconcilerPorts & { readonly clock: Pick<Clock, 'now'> }) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Called when `lease.hold` arrives, before it is decided. Otherwise the lease could end between its decision and this note, although
+   * its holder is told that it has been renewed.
+   */
+  renew(body: unknown): void {
+    const { client, purpose, name, holder } = (body ?? {}) as Record<string, string | undefined>;
+    const id = leaseId(String(client), purpose as LeasePurpose, String(name));
+    const { view, clock } = this.#ports;
+    if (holder !== undefined && view.get('lease', id)?.holder?.id === holder)
+      this.#heardAt.set(id, clock.now());
+  }
+
+  readonly observe = (applied: readonly Applied[]): boolean => {
+    let isDue = false;
+    for (const { kind, id, before, after } of applied) {
+      const hasNewHolder = kind === 'lease' && before?.holder !== after?.holder;
+      if (hasNewHolder) this.#heardAt.delete(id);
+      isDue ||= hasNewHolder || ((kind === 'client' || kind === 'service') && after === undefined);
+    }
+    return isDue;
+  };
+
+  readonly plan = (): Promise<PlanOutcome> =>
+    commitPlan(this.#ports, { part: this.name }, (view, { now }) =>
+      planLeases(view, now, (lease) => this.#silentMs(lease)),
+    );
+
+  #silentMs({ id, holder }: Lease): number {
+    const { view, clock } = this.#ports;
+    // the plan sees changes that are not committed yet, and the note is still that of the former holder
+    if (view.get('lease', id)?.holder?.since !== holder?.since) return 0;
+    if (!this.#heardAt.has(id)) this.#heardAt.set(id, clock.now());
+    return clock.now() - (this.#heardAt.get(id) as number);
+  }
+}

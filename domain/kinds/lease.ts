@@ -1,0 +1,49 @@
+import type { EventFilter } from '../events/filter.ts';
+import type { Stored } from '../model/objects.ts';
+import type { RecordPlace } from '../record-place.ts';
+import { kindRow } from './kind.ts';
+
+export const leasePurposes = ['consumer', 'actor'] as const;
+export type LeasePurpose = (typeof leasePurposes)[number];
+
+/** Says which copy of a program runs a consumer or an actor. An actor's lease exists only while it has a holder. */
+export interface Lease extends Stored {
+  /** `leaseId`. */
+  readonly id: string;
+  readonly client: string;
+  readonly purpose: LeasePurpose;
+  readonly name: string;
+  readonly holder?: LeaseHolder;
+  readonly consumer?: ConsumerState;
+}
+
+export interface LeaseHolder {
+  /** Chosen by the copy. */
+  readonly id: string;
+  /** The ID of its task, if it is one. */
+  readonly task?: string;
+  readonly leaseMs: number;
+  /** ms. */
+  readonly since: number;
+}
+
+/** Times are in ms. */
+export interface ConsumerState {
+  readonly filter: EventFilter;
+  /** Every matching event up to here is acknowledged. */
+  readonly position: RecordPlace;
+  /** The last acknowledgement, or the consumer's creation. */
+  readonly movedAt: number;
+  readonly failure?: { readonly event: string; readonly error: string; readonly attempts: number };
+  readonly stalledSince?: number;
+  /** When it last acknowledged a gap. */
+  readonly gapAt?: number;
+}
+
+export const leaseId = (client: string, purpose: LeasePurpose, name: string): string =>
+  `${client}/${purpose}/${name}`;
+
+export const leaseKind = kindRow<Lease>()({
+  hasVersionOfSpec: false,
+  indexes: { client: ({ client }) => client },
+});
