@@ -1,5 +1,6 @@
 import type { Msg } from 'nats';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
+import { probeName } from '../../domain/clients/probe.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import {
@@ -31,6 +32,8 @@ export interface AuthOptions {
   readonly isRevoked: (nodeId: string, role: Role) => boolean;
   /** What a client may do besides sending requests to managers; undefined: unknown client. */
   readonly ofClient?: (clientId: string) => ClientSubjects | undefined;
+  /** Whether the state is current, so that a client which it lacks was removed. */
+  readonly isCurrent?: () => boolean;
   /** Nodes that are blocked for a while, because they sent too much. */
   readonly isBarred?: (nodeId: string) => boolean;
   readonly now: () => number;
@@ -44,6 +47,9 @@ interface Judge extends AuthOptions {
 }
 
 const noSubjects: ClientSubjects = { publishes: [], subscribes: [] };
+
+const nothing: Permissions = { publish: { allow: [] }, subscribe: { allow: [] } };
+const probeMs = 3_000;
 
 /** For logs only; the client receives "Authorization Violation". */
 export interface Denial {
@@ -144,6 +150,13 @@ function decide(request: AuthRequest, options: Judge, nowMs: number): Decision {
   if (proved === undefined && !isBrowserOf(verified, request))
     return { error: 'no valid signature for the certificate', nodeId };
   const ofClient = role === 'client' ? options.ofClient?.(nodeId) : noSubjects;
+  const user = { issuer: options.issuer, userKey: request.userKey, account: accounts.bus, nowMs };
+  // The server hides the reason of a refusal. So a removed client that asks is admitted for a moment, without any permission.
+  if (ofClient === undefined && request.connectName === probeName && options.isCurrent?.())
+    if (options.tries.take(1, nowMs)) {
+      const access = { name: nodeId, permissions: nothing, expiresAtMs: nowMs + probeMs };
+      return { nodeId, pem, userJwt: signUserJwt({ ...user, ...access }) };
+    }
   if (ofClient === undefined || (role !== 'client' && options.isRevoked(nodeId, role)))
     return { error: 'revoked', nodeId };
   if (options.isBarred?.(nodeId) === true)
@@ -153,12 +166,9 @@ function decide(request: AuthRequest, options: Judge, nowMs: number): Decision {
     nodeId,
     pem,
     userJwt: signUserJwt({
-      issuer: options.issuer,
-      userKey: request.userKey,
-      account: accounts.bus,
+      ...user,
       name: nodeId,
       permissions,
-      nowMs,
       expiresAtMs: verified.notAfterMs,
     }),
   };

@@ -7,6 +7,7 @@ import { type AuthOptions, keepEarlyRequests, serveAuth } from '../../bus/nats/a
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { isBarred } from '../../domain/assign/flood.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
+import { clientOf } from '../../domain/clients/identity.ts';
 import { asksLevel, levelOf } from '../../domain/format/levels.ts';
 import type { View } from '../../domain/store/view.ts';
 import { cachedRoots, nkeyFromSeed, readCertificate } from '../../pki/mod.ts';
@@ -32,7 +33,7 @@ export async function openAccess(
   let archived = Promise.resolve();
   const serve = (manager: RunningManager): Unsubscribe => {
     const noteKey = provedKeys(manager);
-    const endRelay = relayAsks(asks, (id) => manager.view().get('client', id) !== undefined);
+    const endRelay = relayAsks(asks, (id) => clientOf(manager.view(), id) !== undefined);
     const endClients = clientsOf(wiring, manager, clients, identity.nodeId, report);
     const options: AuthOptions = {
       onProved: (nodeId, pem) =>
@@ -45,13 +46,14 @@ export async function openAccess(
         return node === undefined || (role === 'manager' && node.role !== 'manager');
       },
       isBarred: (id) => {
-        const member = manager.view().node(id) ?? manager.view().get('client', id);
+        const member = manager.view().node(id) ?? clientOf(manager.view(), id);
         return member !== undefined && isBarred(member, Date.now());
       },
+      isCurrent: () => manager.leaderId() !== '',
       now: Date.now,
       ofClient: (clientId) => {
         const view = manager.view();
-        const client = view.get('client', clientId);
+        const client = clientOf(view, clientId);
         return client && subjectsOf(client, levelOf(view.cluster()) >= asksLevel);
       },
       onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
