@@ -112,6 +112,12 @@ groups:
         annotations:
           summary: '{{ $value }} scheduled jobs have missed a run.'
           todo: Run natswarm doctor on a manager for details. Often the previous run has not finished.
+      - alert: SwarmConsumerStalled
+        expr: max(natswarm_troubles{kind="consumer-stalled"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} consumers are not handling their events.'
+          todo: Find them with natswarm doctor on a manager. natswarm client inspect NAME shows the holder and its error.
       - alert: NatswarmDiskLow
         # the limits of docs/troubleshooting.md: 512 MiB, or a tenth of a small disk
         expr: natswarm_disk_free_bytes < clamp_max(natswarm_disk_size_bytes / 10, 512 * 2 ^ 20)

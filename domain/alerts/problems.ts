@@ -113,6 +113,7 @@ export function nextCommand(view: View, { kind, ids: [id = ''] }: Trouble): stri
   if (kind === 'backup-failed') return 'natswarm recovery status';
   if (kind === 'domain-failing') return 'natswarm proxy ls';
   if (kind === 'alert-failing') return 'natswarm alert ls';
+  if (kind === 'consumer-stalled') return 'natswarm client ls';
   if (kind.startsWith('volume-')) return 'natswarm volume ls';
   const service = view.service(id);
   return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';

@@ -20,6 +20,7 @@ export const troubleKinds = [
   'backup-failed',
   'job-failed',
   'run-missed',
+  'consumer-stalled',
   'alert-failing',
 ] as const;
 export type TroubleKind = (typeof troubleKinds)[number];

@@ -5,6 +5,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { alertTroubles } from './alerts.ts';
 import { clusterTroubles } from './cluster.ts';
+import { consumerTroubles } from './consumers.ts';
 import { diskTroubles } from './disks.ts';
 import { jobTroubles } from './jobs.ts';
 import { nodeTroubles } from './nodes.ts';
@@ -33,6 +34,7 @@ export function troubles(state: KnownState, now: number): readonly Trouble[] {
       ...recoveryTroubles(view, now),
       ...domainTroubles(view, now),
       ...portTroubles(view),
+      ...consumerTroubles(view),
       ...alertTroubles(view),
     );
   return found.sort(

@@ -1,0 +1,32 @@
+import { ownerOf } from '../clients/identity.ts';
+import type { Lease } from '../kinds/lease.ts';
+import type { View } from '../store/view.ts';
+import { counted, type Trouble } from './trouble.ts';
+
+/** The handler's error is left out, because alerts contain no output of programs. */
+function causeOf({ holder, consumer, name }: Lease, client: string): string {
+  if (holder === undefined)
+    return `No copy of its program is running. Start one, or remove the consumer with natswarm client rm-consumer ${client} ${name}.`;
+  const { failure } = consumer ?? {};
+  const cause = failure
+    ? `Its handler has failed ${counted(failure.attempts, 'time')} on event ${failure.event}`
+    : 'Its handler has not finished';
+  return `${cause}. For details, run natswarm client inspect ${client}.`;
+}
+
+export const consumerTroubles = (view: View): readonly Trouble[] =>
+  [...view.list('lease')].flatMap((lease) => {
+    const since = lease.consumer?.stalledSince;
+    const client = since === undefined ? undefined : ownerOf(view, lease.client);
+    if (since === undefined || client === undefined) return [];
+    return {
+      kind: 'consumer-stalled',
+      name: `Consumer ${lease.name} of ${client.spec.Name}`,
+      what: 'is not handling its events',
+      since,
+      why: causeOf(lease, client.spec.Name),
+      ids: [],
+      serviceIds: view.service(client.id) ? [client.id] : [],
+      missing: 0,
+    };
+  });
