@@ -10,6 +10,7 @@
  * | `natswarm.v1.actor.<client>.<actor>.send` | request | clients | an event for an actor that a client runs |
  * | `natswarm.v1.actor.<client>.<actor>.get` | request | clients | asks for its state |
  * | `natswarm.v1.actor.<client>.<actor>.state` | message | that client | its state, whenever that has changed |
+ * | `natswarm.v1.actor.<client>.<actor>.started` | message | that client | lets its other copies notice that they run the same actor |
  * | `natswarm.v1.actor.<client>.tree` | request | managers | asks which actors the client runs |
  * | `natswarm.v1.ask.<client>.>` | request | – | a question to an actor, as the server hands it to managers; they put it (`bus/nats/actor-relay.ts`) |
  * | `natswarm.v1.put.<client>.>` | request | managers | the same on its way on: the server makes it `natswarm.v1.actor.<client>.>` |
@@ -191,7 +192,7 @@ export interface ClientSubjects {
 }
 export type AgentVerb = (typeof agentVerbs)[number];
 export type NodeVerb = (typeof nodeVerbs)[number];
-export type ActorVerb = 'send' | 'get' | 'state';
+export type ActorVerb = 'send' | 'get' | 'state' | 'started';
 export type ManagerVerb =
   | 'beat'
   | 'canvass'

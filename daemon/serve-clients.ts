@@ -31,7 +31,7 @@ export function clientsOf(
     archive,
     api: api(),
     wallNow: Date.now,
-    now: () => systemClock.now(),
+    clock: systemClock,
     log,
     nodeId,
     version,

@@ -1,5 +1,6 @@
 import type { LogEntry } from '../../bus/log-entry.ts';
 import { subjects } from '../../bus/subjects.ts';
+import { hasClients } from '../../domain/clients/identity.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { type EventFeed, type PlacedEvent, toldEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';
@@ -17,12 +18,17 @@ export class EventNotifier {
     this.#feed = feed;
   }
 
-  tell(changes: readonly Applied[], record: Pick<LogEntry, 'at' | 'causes'>): void {
+  /** Returns the record's events. */
+  tell(
+    changes: readonly Applied[],
+    record: Pick<LogEntry, 'at' | 'causes'>,
+  ): readonly PlacedEvent[] {
     const { manager, archive } = this.#options;
     const { index } = manager.view();
     const events = this.#feed.take(changes, index, record.at, record.causes);
     archive.add(events, index);
     this.#publish(events);
+    return events;
   }
 
   /** Sends recent events again after the connection to the bus was restored. */
@@ -33,7 +39,7 @@ export class EventNotifier {
   #publish(events: readonly PlacedEvent[]): void {
     const { manager, publish } = this.#options;
     // without clients there are no subscribers
-    if (!manager.isLeading() || manager.view().count('client') === 0) return;
+    if (!manager.isLeading() || !hasClients(manager.view())) return;
     for (const event of events) publish(subjectOf(event), event.data, this.#headers(event));
   }
 

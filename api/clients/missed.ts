@@ -1,8 +1,13 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
+import { ownerOf } from '../../domain/clients/identity.ts';
 import { heardBy } from '../../domain/clients/rights.ts';
+import { Fault } from '../../domain/errors.ts';
+import { type EventFilter, matchesFilter } from '../../domain/events/filter.ts';
+import type { ConsumerState } from '../../domain/kinds/lease.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
+import type { Node } from '../../domain/model/objects.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
 import type { RequestOf } from '../../domain/operations/mod.ts';
 import { plainFields } from '../../domain/same-data.ts';
@@ -11,7 +16,7 @@ import type { EventFeed, EventPage, PlacedEvent } from './event-feed.ts';
 import { toldEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 
-type Asked = RequestOf<'event.missed'>;
+type Asked = RequestOf<'event.missed'> & { readonly filter?: EventFilter };
 
 /** How long another manager may take to answer, ms. */
 const othersMs = 5_000;
@@ -34,54 +39,80 @@ export class MissedEvents {
   ): Promise<{ readonly result: PastPage; readonly index: number }> {
     // only other managers may have the last records of a lost leader
     const { index } = await this.#options.manager.read();
-    const own = await this.#known(client, asked);
-    return { result: own.isWhole ? own : await this.#bestKnown(own, client, asked), index };
+    return { result: await this.#page(client, asked), index };
+  }
+
+  /**
+   * The oldest events that a consumer has not acknowledged. If there are none, and its position is no longer in memory, that moves past
+   * the events that it does not want. Otherwise a consumer of rare events would search the archive, and get a gap when that expires.
+   */
+  async pending(client: Client, name: string, state: ConsumerState): Promise<PastPage> {
+    const { position, filter } = state;
+    const page = await this.#page(client, { ...position, filter });
+    if (page.events.length === 0 && page.isWhole && !this.#feed.knows(position)) {
+      const note = { client: client.id, name, seen: { position, filter }, emptyUpTo: page.next };
+      await this.#options.manager.command('consumer.note', note);
+    }
+    return page;
   }
 
   /** Answers another manager that does not know all of the events: it started later, or was disconnected. */
   async answerManager({ body, reply }: BusMessage): Promise<void> {
-    const { client: id, asked } = plainFields(body) ?? {};
+    const { client: id, allow, asked } = plainFields(body) ?? {};
     // a manager that has just started may be behind the other one
-    const view = await this.#options.manager.read();
-    const client = view.get('client', String(id));
+    const owner = ownerOf(await this.#options.manager.read(), String(id));
+    // a task has the permissions of its own version of the service
+    const Allow = Array.isArray(allow) ? allow.map(String) : owner?.spec.Allow;
+    const client = owner && { ...owner, spec: { ...owner.spec, Allow: Allow ?? [] } };
     reply?.(client && (await this.#known(client, plainFields(asked) ?? {})));
   }
 
+  async #page(client: Client, asked: Asked): Promise<PastPage> {
+    const own = await this.#known(client, asked);
+    return own.isWhole ? own : this.#bestKnown(own, client, asked);
+  }
+
+  /** Throws `Unavailable` rather than report a gap while a reachable manager, which may have the events, has not answered. */
   async #bestKnown(own: PastPage, client: Client, asked: Asked): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
     const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
-    const answers = await Promise.all(
-      others.map(({ id }) =>
-        bus
-          .request(subjects.manager(id, 'missed'), { client: client.id, asked }, othersMs)
-          .catch(() => undefined),
-      ),
-    );
-    const known = [own, ...answers.filter(isMissed)];
-    return known.find(({ isWhole }) => isWhole) ?? known.toSorted(byBegin)[0] ?? own;
+    const body = { client: client.id, allow: client.spec.Allow, asked };
+    const known = [own];
+    const silent: Node[] = [];
+    const whole = async (other: Node): Promise<PastPage> => {
+      const answer = await bus
+        .request(subjects.manager(other.id, 'missed'), body, othersMs)
+        .catch(() => {
+          silent.push(other);
+        });
+      if (isMissed(answer) && answer.isWhole) return answer;
+      if (isMissed(answer)) known.push(answer);
+      throw new Error('incomplete');
+    };
+    return Promise.any(others.map(whole)).catch(() => {
+      if (silent.some(({ manager: place }) => place?.reachability === 'reachable'))
+        throw new Fault('Unavailable', 'a manager that may have older events has not responded');
+      return known.toSorted(byBegin)[0] ?? own;
+    });
   }
 
   /** Everything that this manager knows, for the live page. */
   all({ since, after, isWanted }: PastQuestion): Promise<PastPage> {
     const from = after ?? this.#options.archive.placeAt(since);
-    return this.#read(from, ({ at, kind, action }) => at >= since && isWanted(kind, action));
+    return this.#read(from, (one) => one.at >= since && isWanted(one.kind, one.action, one));
   }
 
-  #known(client: Client, { after = 0, part, since }: Asked): Promise<PastPage> {
+  #known(client: Client, { after = 0, part, since, filter }: Asked): Promise<PastPage> {
     const { archive } = this.#options;
     const sinceMs = since === undefined ? 0 : Date.parse(since);
-    const heard = heardBy(client);
-    const isHeard = ({ at, kind, stack = subjects.noStack, name }: PlacedEvent): boolean =>
-      at >= sinceMs &&
-      heard.some(
-        (one) => matches(one.kind, kind) && matches(one.stack, stack) && matches(one.name, name),
-      );
-    return this.#read(since === undefined ? { after, part } : archive.placeAt(sinceMs), isHeard);
+    const isWanted = isWantedBy(client, filter);
+    const from = since === undefined ? { after, part } : archive.placeAt(sinceMs);
+    return this.#read(from, (event) => event.at >= sinceMs && isWanted(event));
   }
 
   async #read(from: RecordPlace, isHeard: (event: PlacedEvent) => boolean): Promise<PastPage> {
-    const { archive, now } = this.#options;
-    const end = now() + lookMs;
+    const { archive, clock } = this.#options;
+    const end = clock.now() + lookMs;
     let place = from;
     let isWhole = true;
     for (;;) {
@@ -91,10 +122,22 @@ export class MissedEvents {
       isWhole &&= old.isWhole;
       place = old.next;
       const events = old.items.filter(isHeard);
-      if (events.length > 0 || now() > end)
+      if (events.length > 0 || clock.now() > end)
         return told({ events, next: place, isMore: true }, isWhole);
     }
   }
+}
+
+/** Whether the client may receive an event, and its filter selects it. */
+export function isWantedBy(
+  client: Client,
+  filter: EventFilter = {},
+): (event: PlacedEvent) => boolean {
+  const heard = heardBy(client);
+  return ({ kind, stack = subjects.noStack, name, action, data }) =>
+    heard.some(
+      (one) => matches(one.kind, kind) && matches(one.stack, stack) && matches(one.name, name),
+    ) && matchesFilter(filter, { type: `natswarm.${kind}.${action}`, data });
 }
 
 const matches = (pattern: string, token: string): boolean => pattern === '*' || pattern === token;

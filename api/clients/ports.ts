@@ -2,6 +2,7 @@ import type { RunningManager } from '../../actors/node/manager/ports.ts';
 import type { LogEntry } from '../../bus/log-entry.ts';
 import type { Archive, Bus, Unsubscribe } from '../../bus/ports.ts';
 import type { Applied } from '../../domain/store/changes.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import type { Deps } from '../call.ts';
 import type { PlacedEvent } from './event-feed.ts';
@@ -27,8 +28,7 @@ export interface ClientFrontOptions {
   /** What the routes of this daemon's API work with. */
   readonly api: Deps;
   readonly wallNow: () => number;
-  /** ms, monotonic */
-  readonly now: () => number;
+  readonly clock: Clock;
   readonly log: Report;
   readonly nodeId: string;
   readonly version: string;

@@ -4,12 +4,14 @@ import { subjects } from '../../bus/subjects.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
+import { clientOf } from '../../domain/clients/identity.ts';
 import { mayMiss, requireRight } from '../../domain/clients/rights.ts';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { keptActorId } from '../../domain/kinds/actor.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { Service } from '../../domain/model/objects.ts';
+import { consumerOperations } from '../../domain/operations/consumer.ts';
 import type { Definition } from '../../domain/operations/definition.ts';
 import { type BusOperation, busOperations, type RequestOf } from '../../domain/operations/mod.ts';
 import { changesSwarm, type Given, readRequest } from '../../domain/operations/request.ts';
@@ -24,6 +26,7 @@ import { Filters } from '../http/filters.ts';
 import { replyAgain } from '../idempotency.ts';
 import { grantClient } from '../operations/client.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
+import type { ConsumerOperation, Consumers } from './consumers.ts';
 import { describeApi } from './description.ts';
 import type { Discovery } from './discovery.ts';
 import type { MissedEvents } from './missed.ts';
@@ -35,6 +38,8 @@ import { subjectsHeardBy } from './subjects.ts';
 const kept = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
 /** Limit for new certificates: signing is expensive. */
 const renewals = { burst: 10, perS: 0.01 } as const;
+/** Limit for the requests of consumers and standby actors, most of which may write to the log. */
+const leases = { burst: 2_000, perS: 1_000 } as const;
 const descriptions = { burst: 100, perS: 20 } as const;
 
 type ListFields = RequestOf<'service.list'>;
@@ -47,6 +52,7 @@ interface Answer {
 interface Sender {
   readonly kept: TokenBucket;
   readonly renewals: TokenBucket;
+  readonly leases: TokenBucket;
   /** One at a time, so that no client delays others. */
   readonly expensive: Queue;
   /** Requests that have no answer yet. */
@@ -58,15 +64,22 @@ export class ClientRequests {
   readonly #options: ClientFrontOptions;
   readonly #missed: MissedEvents;
   readonly #discovery: Discovery;
+  readonly #consumers: Consumers;
   readonly #descriptions: TokenBucket;
   readonly #senders = new Map<string, Sender>();
   #described: object | undefined;
 
-  constructor(options: ClientFrontOptions, missed: MissedEvents, discovery: Discovery) {
+  constructor(
+    options: ClientFrontOptions,
+    missed: MissedEvents,
+    discovery: Discovery,
+    consumers: Consumers,
+  ) {
+    this.#consumers = consumers;
     this.#options = options;
     this.#missed = missed;
     this.#discovery = discovery;
-    this.#descriptions = new TokenBucket(descriptions, options.now());
+    this.#descriptions = new TokenBucket(descriptions, options.clock.now());
   }
 
   forget(client: string): void {
@@ -80,10 +93,11 @@ export class ClientRequests {
   #sender(client: string): Sender {
     const known = this.#senders.get(client);
     if (known !== undefined) return known;
-    const now = this.#options.now();
+    const now = this.#options.clock.now();
     const sender = {
       kept: new TokenBucket(kept, now),
       renewals: new TokenBucket(renewals, now),
+      leases: new TokenBucket(leases, now),
       expensive: new Queue(),
       open: 0,
     };
@@ -96,8 +110,8 @@ export class ClientRequests {
     const { client, operation } = subjects.clientOf(subject);
     const sender = this.#sender(client);
     sender.open += 1;
-    const { now } = this.#options;
-    const since = now();
+    const { clock } = this.#options;
+    const since = clock.now();
     const definition = busOperations.get(operation);
     const span =
       definition && changesSwarm(definition)
@@ -107,13 +121,13 @@ export class ClientRequests {
       .then(
         (answer) => {
           span?.end();
-          this.#discovery.count(operation, now() - since);
+          this.#discovery.count(operation, clock.now() - since);
           reply({ ok: true, ...answer });
         },
         (fault: unknown) => {
           span?.end(fault);
           const error = wireFault(fault);
-          this.#discovery.count(operation, now() - since, error.code);
+          this.#discovery.count(operation, clock.now() - since, error.code);
           reply({ ok: false, error });
         },
       )
@@ -124,28 +138,32 @@ export class ClientRequests {
   }
 
   /** Needs no right, and writes to the log, so it has a limit. */
-  async #keep(client: string, { id: name, state }: RequestOf<'actor.keep'>): Promise<Answer> {
-    const { manager, now } = this.#options;
+  async #keep(
+    client: string,
+    sender: Sender,
+    { id: name, state, holder }: RequestOf<'actor.keep'>,
+  ): Promise<Answer> {
+    const { manager, clock } = this.#options;
     const text = state === undefined ? '' : JSON.stringify(state);
-    if (!this.#sender(client).kept.take(text.length, now()))
+    if (!sender.kept.take(text.length, clock.now()))
       throw new Fault(
         'ResourceExhausted',
         `actor state writes are limited to ${kept.perS} bytes per second: try again`,
       );
-    await manager.command('actor.keep', { client, name, state: text });
+    await manager.command('actor.keep', { client, name, state: text, ...(holder && { holder }) });
     return { result: {}, index: manager.view().index };
   }
 
   /** Renews the certificate of the client itself, which its subject identifies; the request proves the key. */
   async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<Answer> {
-    const { manager, api, now } = this.#options;
+    const { manager, api, clock } = this.#options;
     const view = manager.view();
     const cluster = view.cluster();
     if (request === undefined) {
       const Servers = [...view.managers()].flatMap((node) => node.manager?.bus ?? []);
       return { result: { Roots: cluster && trustedRootsPem(cluster), Servers }, index: view.index };
     }
-    if (!this.#sender(client).renewals.take(1, now()))
+    if (!this.#sender(client).renewals.take(1, clock.now()))
       throw new Fault('ResourceExhausted', 'this client has just received several certificates');
     const result = await this.#call(client, () => grantClient(api, client, request));
     return { result, index: view.index };
@@ -153,7 +171,7 @@ export class ClientRequests {
 
   /** Needs no right and is large, so it has a limit. */
   #description(): object {
-    if (!this.#descriptions.take(1, this.#options.now()))
+    if (!this.#descriptions.take(1, this.#options.clock.now()))
       throw new Fault(
         'ResourceExhausted',
         'too many clients request it now: try again in a second',
@@ -172,8 +190,10 @@ export class ClientRequests {
   ): Promise<object> {
     const { manager } = this.#options;
     const view = manager.view();
-    const client = view.get('client', id);
-    if (client === undefined) throw new Fault('PermissionDenied', 'this client was removed');
+    // another manager may have made it just now
+    const client = clientOf(view, id) ?? clientOf(await manager.read(), id);
+    if (client === undefined)
+      throw new Fault('PermissionDenied', 'this client was removed', 'manager', 'client-removed');
     if (!isRecord(body)) throw new Fault('InvalidArgument', 'the body must be an object');
     if (open > limits.clientRequestsMax)
       throw new Fault(
@@ -199,7 +219,7 @@ export class ClientRequests {
       ...(traceparent !== undefined && { traceparent }),
     };
     const operation = name as BusOperation;
-    const answer = await (this.#own(client, operation, meant) ??
+    const answer = await (this.#own(client, id, operation, meant) ??
       this.#run(client, operation, meant, caller));
     if (warnings.length === 0) return { index: view.index, ...answer };
     return {
@@ -210,18 +230,38 @@ export class ClientRequests {
     };
   }
 
-  /** The operations that need the state of this client's connection. */
-  #own(client: Client, name: BusOperation, request: Given): Promise<Answer> | Answer | undefined {
-    const { expensive } = this.#sender(client.id);
+  /**
+   * The operations that need the state of this client's connection.
+   * @param certified the name in its certificate: the client's ID, or that of a task
+   */
+  #own(
+    client: Client,
+    certified: string,
+    name: BusOperation,
+    request: Given,
+  ): Promise<Answer> | Answer | undefined {
+    const sender = this.#sender(certified);
+    const { expensive } = sender;
     const id = String(request['id']);
     if (name === 'client.self')
       return { result: { ...client.spec, Events: subjectsHeardBy(client) } };
-    if (name === 'client.renew') return this.#renew(client.id, request);
+    if (name === 'client.renew') return this.#renew(certified, request);
     if (name === 'event.missed') return expensive.run(() => this.#missed.answer(client, request));
     if (name === 'service.logs') return expensive.run(() => this.#logs(id, request));
-    if (name === 'actor.keep') return this.#keep(client.id, { ...request, id });
+    if (name === 'actor.keep') return this.#keep(client.id, sender, { ...request, id });
     if (name === 'actor.kept') return this.#kept(client.id, id);
-    return name === 'api.describe' ? { result: this.#description() } : undefined;
+    if (name === 'api.describe') return { result: this.#description() };
+    if (!Object.hasOwn(consumerOperations, name)) return undefined;
+    if (!sender.leases.take(1, this.#options.clock.now()))
+      throw new Fault(
+        'ResourceExhausted',
+        `consumers and standby actors are limited to ${leases.perS} requests per second: try again`,
+        'manager',
+        'too-fast',
+      );
+    return this.#consumers
+      .answer(name as ConsumerOperation, { client, certified, reads: expensive }, request)
+      .then((result) => ({ result }));
   }
 
   async #logs(service: string, request: Given): Promise<Answer> {

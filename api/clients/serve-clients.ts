@@ -1,10 +1,13 @@
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
+import { clientOf } from '../../domain/clients/identity.ts';
 import { limits } from '../../domain/limits.ts';
 import { background } from '../../lib/report.ts';
 import { past } from '../watch/past.ts';
 import { ClientBounds } from './bounds.ts';
+import { watchConsumers } from './consumer-watch.ts';
+import { Consumers } from './consumers.ts';
 import { Discovery } from './discovery.ts';
 import { EventFeed } from './event-feed.ts';
 import { EventNotifier } from './event-notifier.ts';
@@ -23,21 +26,27 @@ const floodTodo = `fix this program; it cannot reach the bus for ${limits.client
 
 /** Serves programs on the bus. Every manager answers requests and remembers changes; only the leader sends events. */
 export function serveClients(options: ClientFrontOptions): Unsubscribe {
-  const { bus, manager, nodeId, version, wallNow, now, log } = options;
+  const { bus, manager, nodeId, version, wallNow, clock, log } = options;
+  const now = (): number => clock.now();
+  const scope = new AbortController();
   const feed = new EventFeed(manager.generation, manager.view().index);
   const events = new EventNotifier(options, feed);
   const missed = new MissedEvents(options, feed);
   const startedAt = new Date(wallNow());
   const discovery = new Discovery({ nodeId, version, queue, startedAt });
-  const requests = new ClientRequests(options, missed, discovery);
+  const consumers = new Consumers(options, missed);
+  const requests = new ClientRequests(options, missed, discovery, consumers);
+  background(watchConsumers(options, missed, scope.signal), log, 'consumers_not_watched');
   const cutOff = (id: string): void => {
-    const client = manager.view().get('client', id)?.spec.Name ?? id;
+    const client = clientOf(manager.view(), id)?.spec.Name ?? id;
     log('program_cut_off', { client, id, why: floodText, todo: floodTodo }, 'warn');
     background(manager.command('client.bar', { id }), log, 'client_not_cut_off');
   };
   const bounds = new ClientBounds({ now, openOf: (id) => requests.openOf(id), cutOff });
   const looks = new TokenBucket(lookRate, now());
   const ends = [
+    () => scope.abort(),
+    () => consumers.stop(),
     past.open((question) => missed.all(question)),
     bus.subscribe(subjects.clients, (message) => requests.answer(message), {
       queue,
@@ -53,15 +62,16 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
       bytesMax: lookBytesMax,
       admits: () => looks.take(1, now()),
       // an answer in a node's inbox could be mistaken for another one
-      answersTo: (id) => manager.view().get('client', id) !== undefined,
+      answersTo: (id) => clientOf(manager.view(), id) !== undefined,
     }),
     bus.onConnection((isConnected) => {
       if (isConnected) events.repeat();
     }),
     manager.watch((changes, record) => {
-      events.tell(changes, record);
+      consumers.take(events.tell(changes, record));
       for (const { kind, id, after } of changes) {
-        if (kind !== 'client') continue;
+        // a task may have been a client
+        if (kind !== 'client' && (kind !== 'task' || after !== undefined)) continue;
         bounds.forget(id);
         if (after === undefined) requests.forget(id);
       }

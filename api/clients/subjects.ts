@@ -16,6 +16,7 @@ export function subjectsOf(client: Client, areAsksPut = true): ClientSubjects {
   return {
     publishes: [
       subjects.actor(Name, '*', 'state'),
+      subjects.actor(Name, '*', 'started'),
       subjects.answer(Name, '*', '*'),
       ...others.flatMap((any) => verbs.map((verb) => subjects.asked(any, '*', verb))),
       ...(areAsksPut
@@ -25,6 +26,7 @@ export function subjectsOf(client: Client, areAsksPut = true): ClientSubjects {
     subscribes: [
       ...subjectsHeardBy(client),
       ...verbs.map((verb) => subjects.actor(Name, '*', verb)),
+      subjects.actor(Name, '*', 'started'),
       subjects.actorTree(Name),
       ...others.map((any) => subjects.actor(any, '*', 'state')),
     ],

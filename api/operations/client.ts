@@ -1,24 +1,40 @@
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
+import { allClients, ownerOf } from '../../domain/clients/identity.ts';
 import { Fault } from '../../domain/errors.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, senderIn } from '../call.ts';
+import { consumersOf, standbyActorsOf } from '../clients/consumer-view.ts';
 import { subjectsHeardBy } from '../clients/subjects.ts';
 import { pick, required } from '../resolve.ts';
 import { metaOf } from '../view/meta.ts';
 import { textOf } from '../view/readable.ts';
+import { past } from '../watch/past.ts';
 import type { Handlers } from './handler.ts';
 
 export const clientHandlers: Handlers = {
-  'client.list': async ({ swarm }) =>
-    [...(await swarm.read()).list('client')]
+  async 'client.list'({ swarm }) {
+    const view = await swarm.read();
+    return allClients(view)
       .toSorted((a, b) => compareText(a.spec.Name, b.spec.Name))
-      .map((client) => ({ ...metaOf(client), Spec: client.spec })),
+      .map((client) => clientView(view, client));
+  },
   async 'client.get'({ swarm }, { id }) {
-    const client = get(await swarm.read(), id);
-    return { ...metaOf(client), Spec: client.spec, Events: subjectsHeardBy(client) };
+    const view = await swarm.read();
+    const client = get(view, id);
+    return {
+      ...clientView(view, client),
+      Events: subjectsHeardBy(client),
+      Consumers: await consumersOf(view, client, past.read),
+      Actors: standbyActorsOf(view, client),
+    };
+  },
+  async 'client.forget'({ swarm }, { id, name }, caller) {
+    const { id: client } = get(await swarm.read(), id);
+    await swarm.command('consumer.remove', { client, name, ...senderIn(caller) });
+    return {};
   },
   async 'client.create'(deps, { spec: { Request, ...spec } }, caller) {
     const made = await deps.swarm.command('client.create', { spec, ...senderIn(caller) });
@@ -29,10 +45,10 @@ export const clientHandlers: Handlers = {
     });
   },
   'client.certify': async (deps, { id, request }) =>
-    grantClient(deps, get(await deps.swarm.read(), id).id, request),
+    grantClient(deps, stored(await deps.swarm.read(), id).id, request),
   async 'client.remove'({ swarm }, { id }, caller) {
     await swarm.command('client.remove', {
-      id: get(await swarm.read(), id).id,
+      id: stored(await swarm.read(), id).id,
       ...senderIn(caller),
     });
     return {};
@@ -56,11 +72,27 @@ export async function grantClient(
   };
 }
 
+const clientView = (view: View, client: Client): ResponseOf<'client.list'>[number] => ({
+  ...metaOf(client),
+  Spec: client.spec,
+  ...(view.service(client.id) && { IsService: true }),
+});
+
 function get(view: View, word: string): Client {
   const named = ({ spec }: Client): boolean => spec.Name === word;
   return required(
     'client',
     word,
-    view.get('client', word) ?? pick('client', word, view.list('client'), named),
+    ownerOf(view, word) ?? pick('client', word, allClients(view), named),
+  );
+}
+
+/** A client that is not a service. */
+function stored(view: View, word: string): Client {
+  const client = get(view, word);
+  if (view.service(client.id) === undefined) return client;
+  throw new Fault(
+    'FailedPrecondition',
+    `${client.spec.Name} is a service, whose nodes renew its credentials. To revoke them, remove its label natswarm.client.allow`,
   );
 }

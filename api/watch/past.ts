@@ -1,5 +1,5 @@
 import type { RecordPlace } from '../../domain/record-place.ts';
-import type { ToldEvent } from '../clients/event-feed.ts';
+import type { PlacedEvent, ToldEvent } from '../clients/event-feed.ts';
 
 /** Changes of the past, the oldest first. */
 export interface PastPage {
@@ -15,7 +15,7 @@ export interface PastQuestion {
   /** ms; used without `after`. */
   readonly since: number;
   readonly after?: RecordPlace;
-  readonly isWanted: (kind: string, action: string) => boolean;
+  readonly isWanted: (kind: string, action: string, event: PlacedEvent) => boolean;
 }
 
 type Reader = (question: PastQuestion) => Promise<PastPage>;

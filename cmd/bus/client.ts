@@ -49,7 +49,7 @@ export function addClientCommands(program: Command): void {
   daemonCommand(
     client,
     'inspect <NAME>',
-    'show a client’s permissions and the events it receives',
+    'show a client’s permissions, the events it receives, and its consumers with their holders and lag',
   ).action((name: string, { host }: HostOption) =>
     reporting(async () => {
       const found = await operationsAt(host)('client.get', { id: name });
@@ -62,6 +62,16 @@ export function addClientCommands(program: Command): void {
         await operationsAt(host)('client.remove', { id: name });
         return name;
       }),
+  );
+  daemonCommand(
+    client,
+    'rm-consumer <NAME> <CONSUMER>',
+    'remove a consumer of a client, and its position',
+  ).action((id: string, name: string, { host }: HostOption) =>
+    reporting(async () => {
+      await operationsAt(host)('client.forget', { id, name });
+      return name;
+    }),
   );
 }
 

@@ -9,6 +9,7 @@ import {
   text,
   whole,
 } from './definition.ts';
+import { consumerView, holder, holderView } from './consumer.ts';
 import { since } from './objects.ts';
 
 const strings = v.array(v.string());
@@ -17,7 +18,13 @@ const spec = v.object({
   Labels: v.record(v.string(), v.string()),
   Allow: strings,
 });
-const client = v.object({ ID: v.string(), CreatedAt: v.string(), Spec: spec });
+const client = v.object({
+  ID: v.string(),
+  CreatedAt: v.string(),
+  Spec: spec,
+  /** It is a service whose tasks have credentials. */
+  IsService: v.exactOptional(v.boolean()),
+});
 const grant = v.object({
   ID: v.string(),
   Certificate: v.string(),
@@ -40,11 +47,17 @@ export const clientOperations = {
   },
   'client.get': {
     ...onSocket,
-    summary: 'one bus client, with the subjects of its `Events`',
+    summary:
+      'one bus client, with the subjects of its `Events`, its `Consumers`, and the `Actors` that have a lease',
     effect: 'read',
     http: { route: 'GET /natswarm/clients/{id}' },
     request: { id },
-    response: v.object({ ...client.entries, Events: strings }),
+    response: v.object({
+      ...client.entries,
+      Events: strings,
+      Consumers: v.array(consumerView),
+      Actors: v.array(v.object({ Name: v.string(), Holder: holderView })),
+    }),
   },
   'client.create': {
     ...onSocket,
@@ -69,6 +82,14 @@ export const clientOperations = {
     effect: 'destroy',
     http: { route: 'DELETE /natswarm/clients/{id}', status: 204 },
     request: { id },
+    response: v.object({}),
+  },
+  'client.forget': {
+    summary: 'delete a consumer of a bus client, and its position',
+    permission: 'socket',
+    effect: 'destroy',
+    http: { route: 'DELETE /natswarm/clients/{id}/consumers', status: 204 },
+    request: { id, name: needs(text, 'name of the consumer') },
     response: v.object({}),
   },
   'client.self': {
@@ -104,7 +125,7 @@ export const clientOperations = {
     ...own,
     summary: 'store the state of an actor that the client runs; without `state`, remove it',
     effect: 'change',
-    request: { id, state: takes(objectOf(), 'the actor’s state') },
+    request: { id, state: takes(objectOf(), 'the actor’s state'), holder: v.optional(holder) },
     response: v.object({}),
   },
   'actor.kept': {

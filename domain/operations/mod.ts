@@ -2,6 +2,7 @@ import type * as v from 'valibot';
 import type { FieldsOf } from '../read-fields.ts';
 import { alertOperations } from './alert.ts';
 import { clientOperations } from './client.ts';
+import { consumerOperations } from './consumer.ts';
 import type { Definition } from './definition.ts';
 import { imageOperations } from './image.ts';
 import { maintenanceOperations } from './maintenance.ts';
@@ -22,6 +23,7 @@ export const operations = {
   ...proxyOperations,
   ...imageOperations,
   ...clientOperations,
+  ...consumerOperations,
 } as const;
 
 type Operations = typeof operations;

@@ -11,6 +11,7 @@ import { subjects } from '../../../../bus/subjects.ts';
 import { busOperations } from '../../../../domain/operations/mod.ts';
 import type { Network } from '../../../../domain/model/objects.ts';
 import { clusterOf } from '../../domain/orchestrate/world.ts';
+import { Consumers } from '../../../../api/clients/consumers.ts';
 
 /** The others refuse the shared body below; rights.test.ts and integration/operations have them. */
 const operations = new Map(
@@ -80,7 +81,7 @@ const options = {
   },
   api,
   wallNow: () => 0,
-  now: () => 0,
+  clock: { now: () => 0 },
   log: () => undefined,
 } as unknown as ClientFrontOptions;
 const discovery = new Discovery({
@@ -89,11 +90,8 @@ const discovery = new Discovery({
   queue: 'q',
   startedAt: new Date(0),
 });
-const requests = new ClientRequests(
-  options,
-  new MissedEvents(options, new EventFeed(1, 0)),
-  discovery,
-);
+const missed = new MissedEvents(options, new EventFeed(1, 0));
+const requests = new ClientRequests(options, missed, discovery, new Consumers(options, missed));
 
 const answerTo = (client: string, operation: string, body: object): Promise<unknown> =>
   new Promise((reply) => {

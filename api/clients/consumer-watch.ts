@@ -1,0 +1,44 @@
+import { ownerOf } from '../../domain/clients/identity.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { Lease } from '../../domain/kinds/lease.ts';
+import { stalledSince } from '../../domain/leases/stall.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { tick } from '../../lib/clock.ts';
+import type { MissedEvents } from './missed.ts';
+import type { ClientFrontOptions } from './ports.ts';
+
+const everyMs = 10_000;
+
+/** While this manager leads, records which consumers are stalled. It needs the event history, which the leader's reconcilers lack. */
+export async function watchConsumers(
+  options: ClientFrontOptions,
+  missed: MissedEvents,
+  scope: AbortSignal,
+): Promise<void> {
+  const { manager, clock, log } = options;
+  while (!scope.aborted) {
+    await tick(clock, everyMs, scope);
+    for (const lease of manager.isLeading() ? [...manager.view().list('lease')] : [])
+      if (!scope.aborted)
+        await check(options, missed, lease).catch((error: unknown) =>
+          log('consumer_not_checked', { consumer: lease.name, error: errorText(error) }),
+        );
+  }
+}
+
+async function check(
+  { manager, wallNow }: ClientFrontOptions,
+  missed: MissedEvents,
+  { client: id, name, consumer }: Lease,
+): Promise<void> {
+  const client = ownerOf(manager.view(), id);
+  if (client === undefined || consumer === undefined) return;
+  const { events, isWhole } = await missed.pending(client, name, consumer);
+  const [oldest] = events;
+  // a gap waits like an event, and nobody knows since when
+  const waitingSince = isWhole ? oldest && Date.parse(oldest.time) : 0;
+  const since = stalledSince(consumer, waitingSince, wallNow());
+  if ((since === undefined) === (consumer.stalledSince === undefined)) return;
+  const seen = { position: consumer.position, filter: consumer.filter };
+  await manager.command('consumer.note', compact({ client: id, name, seen, stalledSince: since }));
+}

@@ -1,0 +1,177 @@
+import { heardBy } from '../../domain/clients/rights.ts';
+import { requireFeature } from '../../domain/commands/feature.ts';
+import { Fault } from '../../domain/errors.ts';
+import { type EventFilter, filterError } from '../../domain/events/filter.ts';
+import { gap, gapId, placeAfter } from '../../domain/events/id.ts';
+import { controllersLevel } from '../../domain/format/levels.ts';
+import { type ConsumerState, leaseId, type LeasePurpose } from '../../domain/kinds/lease.ts';
+import { leaseHeldBy } from '../../domain/leases/holders.ts';
+import { limits } from '../../domain/limits.ts';
+import type { Client } from '../../domain/model/client.ts';
+import type { consumerOperations } from '../../domain/operations/consumer.ts';
+import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
+import { compact } from '../../domain/spec/compact.ts';
+import { ChangeSignal, type Queue } from '../../lib/async.ts';
+import { pause } from '../../lib/clock.ts';
+import { sharedScope, untilDone } from '../../lib/scopes.ts';
+import type { PastPage } from '../watch/past.ts';
+import { consumersOf } from './consumer-view.ts';
+import type { PlacedEvent } from './event-feed.ts';
+import { isWantedBy, type MissedEvents } from './missed.ts';
+import type { ClientFrontOptions } from './ports.ts';
+
+export type ConsumerOperation = keyof typeof consumerOperations;
+
+export interface ConsumerCaller {
+  readonly client: Client;
+  /** The name in its certificate: the client's ID, or that of a task. */
+  readonly certified: string;
+  /** For reads of the event history. */
+  readonly reads: Queue;
+}
+
+type Handlers = {
+  readonly [Name in ConsumerOperation]: (
+    caller: ConsumerCaller,
+    request: RequestOf<Name>,
+  ) => Promise<ResponseOf<Name>>;
+};
+
+interface Waiter {
+  readonly isWanted: (event: PlacedEvent) => boolean;
+  readonly wake: () => void;
+}
+
+/** Serves the consumers and standby actors of clients. Any manager can do so: their state is in the log, and they have no session. */
+export class Consumers {
+  readonly #options: ClientFrontOptions;
+  readonly #missed: MissedEvents;
+  readonly #waiters = new Set<Waiter>();
+  readonly #scope = sharedScope();
+
+  constructor(options: ClientFrontOptions, missed: MissedEvents) {
+    this.#options = options;
+    this.#missed = missed;
+  }
+
+  readonly #handlers: Handlers = {
+    'consumer.hold': (caller, { types, services, stacks, after, ...request }) => {
+      const filter = compact({ types, services, stacks });
+      const error = filterError(filter);
+      if (error !== undefined) throw new Fault('InvalidArgument', error);
+      requireAudible(caller.client, filter);
+      const start = typeof after === 'number' ? { after } : placeAfter(after ?? '');
+      return this.#hold(caller, 'consumer', request, compact({ filter, start }));
+    },
+    'consumer.pull': (caller, request) => this.#pull(caller, request),
+    'consumer.ack': (caller, request) => this.#send('consumer.ack', caller, request),
+    'consumer.fail': (caller, { error, ...request }) =>
+      this.#send('consumer.fail', caller, {
+        ...request,
+        error: error.slice(0, limits.clientEventTextMax),
+      }),
+    'consumer.release': (caller, request) =>
+      this.#send('lease.release', caller, { ...request, purpose: 'consumer' }),
+    'consumer.remove': (caller, request) => this.#send('consumer.remove', caller, request),
+    'consumer.list': async ({ client, reads }) => {
+      const view = await this.#options.manager.read();
+      return reads.run(() => consumersOf(view, client, (question) => this.#missed.all(question)));
+    },
+    'actor.hold': (caller, request) => this.#hold(caller, 'actor', request),
+    'actor.release': (caller, request) =>
+      this.#send('lease.release', caller, { ...request, purpose: 'actor' }),
+  };
+
+  async answer(name: ConsumerOperation, caller: ConsumerCaller, request: object): Promise<unknown> {
+    requireFeature(this.#options.manager.view(), controllersLevel, 'consumers and standby actors');
+    return this.#handlers[name](caller, request as never);
+  }
+
+  /** Wakes the requests that wait for one of these new events. */
+  take(events: readonly PlacedEvent[]): void {
+    for (const { isWanted, wake } of this.#waiters) if (events.some(isWanted)) wake();
+  }
+
+  stop(): void {
+    this.#scope.abort();
+  }
+
+  async #hold(
+    { client, certified }: ConsumerCaller,
+    purpose: LeasePurpose,
+    { id: name, holder, leaseMs = limits.leaseMsDefault }: RequestOf<'actor.hold'>,
+    fields: object = {},
+  ): Promise<ResponseOf<'actor.hold'>> {
+    const { manager } = this.#options;
+    // standbys do not load the leader: a state that is out of date only delays them
+    const other = manager.view().get('lease', leaseId(client.id, purpose, name))?.holder?.id;
+    if (other !== undefined && other !== holder) return { Held: false, Holder: other };
+    const task = certified === client.id ? {} : { task: certified };
+    const body = { client: client.id, purpose, name, holder, leaseMs, ...task, ...fields };
+    const { result } = await manager.command('lease.hold', body);
+    const { holder: Holder } = result as { readonly holder: string };
+    return { Held: Holder === holder, Holder };
+  }
+
+  async #send<Request extends { readonly id: string }>(
+    command: string,
+    { client }: ConsumerCaller,
+    { id: name, ...fields }: Request,
+  ): Promise<object> {
+    await this.#options.manager.command(command, { ...fields, client: client.id, name });
+    return {};
+  }
+
+  async #pull(
+    { client, reads }: ConsumerCaller,
+    { id: name, holder, waitMs = 1_000 }: RequestOf<'consumer.pull'>,
+  ): Promise<ResponseOf<'consumer.pull'>> {
+    const { manager, clock } = this.#options;
+    // another manager may have taken the last acknowledgement
+    const view = await manager.read();
+    const stateNow = (): ConsumerState =>
+      leaseHeldBy(view, client.id, 'consumer', name, holder).consumer as ConsumerState;
+    const { filter } = stateNow();
+    const read = (): Promise<PastPage> =>
+      reads.run(() => this.#missed.pending(client, name, stateNow()));
+    const page = await untilDone(this.#scope.signal, async (scope) => {
+      const arrivals = new ChangeSignal();
+      const arrived = arrivals.next(scope);
+      const waiter = { isWanted: isWantedBy(client, filter), wake: () => arrivals.notify() };
+      // before the first read, so that no event falls between the two
+      this.#waiters.add(waiter);
+      try {
+        const first = await read();
+        if (first.events.length > 0 || first.isMore || !first.isWhole) return first;
+        await Promise.race([arrived, pause(clock, waitMs, scope)]);
+        return await read();
+      } finally {
+        this.#waiters.delete(waiter);
+      }
+    });
+    // the lease may have moved during the read
+    stateNow();
+    const events = page.isWhole ? page.events : [this.#gapBefore(page), ...page.events];
+    return { events, isMore: page.isMore };
+  }
+
+  #gapBefore({ events: [first], next }: PastPage): object {
+    const { manager, wallNow } = this.#options;
+    const index = first === undefined ? next.after : (placeAfter(first.id)?.after ?? 0) - 1;
+    const time = new Date(wallNow()).toISOString();
+    return { id: gapId(manager.generation, index), type: gap, time, data: {} };
+  }
+}
+
+/** A consumer of events that its client may not receive would wait for ever. */
+function requireAudible(client: Client, { types = [] }: EventFilter): void {
+  const heard = heardBy(client);
+  const isHeard = (type: string): boolean =>
+    type === gap || heard.some(({ kind }) => kind === '*' || type.startsWith(`natswarm.${kind}.`));
+  const denied = heard.length === 0 ? 'any events' : types.find((type) => !isHeard(type));
+  if (denied === undefined) return;
+  throw new Fault(
+    'PermissionDenied',
+    `client ${client.spec.Name} may not receive ${denied}: it needs the permission "read" or "events:KIND"`,
+  );
+}
