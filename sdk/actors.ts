@@ -1,29 +1,22 @@
 import type { AnyActorLogic, AnyActorRef, InputFrom, SnapshotFrom } from 'xstate';
-import { systemClock } from '../lib/clock.ts';
+import { errorText } from '../domain/errors.ts';
+import { aborted } from '../lib/clock.ts';
+import { inScope } from '../lib/scopes.ts';
 import { type ChildActor, type Incarnation, Registry } from '../supervisors/registry.ts';
 import { Supervisor } from '../supervisors/supervisor.ts';
 import { objectRestarts } from '../supervisors/trees.ts';
 import { SwarmError } from './errors.ts';
 import { KeptState } from './kept-state.ts';
-import type { ClientLink } from './link.ts';
+import { Lease, type LeaseOptions } from './lease.ts';
+import { type ClientLink, noAnswer } from './link.ts';
+import { type ActorEvent, type ActorView, subjectOf } from './remote-actor.ts';
 
-/** An xstate event, sent over the bus as JSON. */
-export interface ActorEvent {
-  readonly type: string;
-  readonly [field: string]: unknown;
-}
-
-/** An actor's state as other bus clients see it. */
-export interface ActorView {
-  /** xstate's status: `active`, `done`, `error`, `stopped`. */
-  readonly status: string;
-  /** The state machine's current state value. */
-  readonly value?: unknown;
-  /** The result of the actor's `show` option. */
-  readonly shown?: unknown;
-}
-
-export interface RunOptions<T extends AnyActorLogic> {
+export interface RunOptions<T extends AnyActorLogic> extends LeaseOptions {
+  /**
+   * Runs the actor in only one copy of the program. The others stand by, and one of them starts it, with its kept state, when that copy
+   * stops or loses its connection.
+   */
+  readonly standby?: boolean;
   /**
    * Creates the actor's input on every start and restart.
    * @param kept the last state persisted by `keep`, possibly by an earlier process
@@ -46,9 +39,6 @@ interface Run extends RunOptions<AnyActorLogic> {
 
 /** Names of actors and, except for dots, of programs: one token of a subject each. */
 const actorName = /^[\w-]{1,63}$/;
-const wordOf = (program: string): string => program.replaceAll('.', '+');
-const subjectOf = (program: string, ...words: readonly string[]): string =>
-  ['natswarm.v1.actor', wordOf(program), ...words].join('.');
 const rowsMax = 1_000;
 
 /** Notifies of each incarnation and of its end. */
@@ -67,42 +57,61 @@ class ToldRegistry extends Registry {
   }
 }
 
+/** An actor that runs only while this copy holds its lease. */
+interface Standby {
+  readonly end: AbortController;
+  readonly ended: Promise<void>;
+}
+
 /** Supervises this client's actors and exposes them on the bus, where other clients can send them events and watch their state. */
 export class OwnActors {
   readonly #link: ClientLink;
   readonly #program: string;
+  readonly #copy: string;
   readonly #options = new Map<string, Run>();
+  readonly #standbys = new Map<string, Standby>();
   /** Their stored states are being fetched. */
   readonly #beginning = new Set<string>();
   readonly #registry = new ToldRegistry((name, actor) => this.#tell(name, actor));
-  readonly #supervisor = new Supervisor({
-    clock: systemClock,
-    registry: this.#registry,
-    // `onFailure` notifies the program
-    report: () => undefined,
-    restarts: {
-      restart: 'transient',
-      flags: objectRestarts,
-      random: Math.random,
-      onEscalate: () => undefined,
-      onRestart: (name, error) => this.#options.get(name)?.onFailure?.(error),
-    },
-  });
+  readonly #supervisor: Supervisor;
 
   /** @param program the client's name */
   constructor(link: ClientLink, program: string) {
     this.#link = link;
     this.#program = program;
-    link.answer(subjectOf(program, '*', 'send'), (name, event) => this.#send(name, event));
-    link.answer(subjectOf(program, '*', 'get'), (name) => this.#view(name, this.#running(name)));
-    link.answer(subjectOf(program, 'tree'), () => this.#tree());
+    this.#copy = link.newHolder();
+    this.#supervisor = new Supervisor({
+      clock: link.clock,
+      registry: this.#registry,
+      // `onFailure` notifies the program
+      report: () => undefined,
+      restarts: {
+        restart: 'transient',
+        flags: objectRestarts,
+        random: Math.random,
+        onEscalate: () => undefined,
+        onRestart: (name, error) => this.#options.get(name)?.onFailure?.(error),
+      },
+    });
+    const answer = (verb: string, result: (name: string, body: unknown) => unknown): void =>
+      link.answer(subjectOf(program, '*', verb), (name, body) =>
+        this.#standbys.has(name) && !this.#options.has(name) ? noAnswer : result(name, body),
+      );
+    answer('send', (name, event) => this.#send(name, event));
+    answer('get', (name) => this.#view(name, this.#running(name)));
+    link.answer(subjectOf(program, 'tree'), () =>
+      this.#standbys.size > 0 && this.#options.size === 0 ? noAnswer : this.#tree(),
+    );
+    link.hear(subjectOf(program, '*', 'started'), (message) =>
+      this.#noteTwin(message.subject.split('.')[4] ?? '', message.json()),
+    );
     // messages were lost meanwhile
     link.onReturn(() => {
       for (const [name, actor] of this.#supervisor.list()) this.#tell(name, actor);
     });
   }
 
-  /** Starts an actor. Rejects if one with this name is already running. */
+  /** Starts an actor, or stands by for it. Rejects if one with this name is already running. */
   async run<T extends AnyActorLogic>(
     name: string,
     logic: T,
@@ -113,28 +122,105 @@ export class OwnActors {
         'InvalidArgument',
         `invalid name "${name}": use letters, digits, "_" and "-"`,
       );
-    if (this.#supervisor.has(name) || this.#beginning.has(name))
+    if (this.#supervisor.has(name) || this.#beginning.has(name) || this.#standbys.has(name))
       throw new SwarmError('AlreadyExists', `an actor "${name}" runs`);
+    const run = options as RunOptions<AnyActorLogic>;
+    if (options.standby) return this.#standBy(name, logic, run);
     this.#beginning.add(name);
     try {
       // an actor that has ended by itself may have a final state
       await this.#options.get(name)?.kept?.end();
-      const kept = options.keep && (await KeptState.load(this.#link, name, options.onFailure));
-      this.#options.set(name, { ...(options as RunOptions<AnyActorLogic>), kept });
-      this.#supervisor.start(name, logic, () => options.input?.(kept?.value) as InputFrom<T>);
+      const kept = run.keep && (await KeptState.load(this.#link, name, run.onFailure));
+      this.#start(name, logic, { ...run, kept });
     } finally {
       this.#beginning.delete(name);
     }
   }
 
   async stop(name: string): Promise<void> {
+    const standby = this.#standbys.get(name);
+    standby?.end.abort();
+    await (standby?.ended ?? this.#halt(name));
+  }
+  async stopAll(): Promise<void> {
+    const names = new Set([...this.#options.keys(), ...this.#standbys.keys()]);
+    await Promise.all([...names].map((name) => this.stop(name)));
+  }
+
+  #start(name: string, logic: AnyActorLogic, run: Run): void {
+    this.#options.set(name, run);
+    this.#supervisor.start(name, logic, () => run.input?.(run.kept?.value));
+    this.#announce(name, false);
+  }
+
+  async #halt(name: string): Promise<void> {
     const run = this.#options.get(name);
     await this.#supervisor.stop(name);
     await run?.kept?.end();
     if (this.#options.get(name) === run) this.#options.delete(name);
   }
-  async stopAll(): Promise<void> {
-    await Promise.all([...this.#options.keys()].map((name) => this.stop(name)));
+
+  /** Resolves when the actor runs here, or another copy is known to have it. */
+  #standBy(name: string, logic: AnyActorLogic, run: Run): Promise<void> {
+    const lease = new Lease(this.#link, 'actor', { id: name, leaseMs: run.leaseMs });
+    const end = new AbortController();
+    return new Promise((resolve, reject) => {
+      let isDecided = false;
+      const decided = (): void => {
+        isDecided = true;
+        resolve();
+      };
+      const ended = this.#runWhileHeld(name, logic, run, { lease, scope: end.signal, decided })
+        .catch((error: unknown) => {
+          if (!isDecided) return reject(error);
+          this.#link.warn(`actor ${name} has stopped for good: ${errorText(error)}`);
+          run.onFailure?.(error);
+        })
+        .then(async () => {
+          await lease.release();
+          this.#standbys.delete(name);
+          resolve();
+        });
+      this.#standbys.set(name, { end, ended });
+    });
+  }
+
+  async #runWhileHeld(
+    name: string,
+    logic: AnyActorLogic,
+    run: Run,
+    { lease, scope, decided }: { lease: Lease; scope: AbortSignal; decided: () => void },
+  ): Promise<void> {
+    if (!(await lease.decided(scope))) decided();
+    for (let tenure; (tenure = await lease.acquire(scope)); ) {
+      const { signal } = tenure;
+      const fence = { holder: lease.holder, signal };
+      const kept = run.keep && (await KeptState.load(this.#link, name, run.onFailure, fence));
+      if (!tenure.isHeld() || scope.aborted) continue;
+      this.#start(name, logic, { ...run, kept });
+      decided();
+      await inScope([scope, signal], aborted);
+      await this.#halt(name);
+    }
+  }
+
+  #announce(name: string, isReply: boolean): void {
+    const standby = this.#standbys.has(name);
+    this.#link.say(subjectOf(this.#program, name, 'started'), {
+      copy: this.#copy,
+      standby,
+      isReply,
+    });
+  }
+
+  /** Another copy has started an actor, or replies that it runs it too. Two that have the lease in turn are no twins. */
+  #noteTwin(name: string, { copy, standby, isReply }: Readonly<Record<string, unknown>>): void {
+    if (copy === this.#copy || !this.#supervisor.has(name)) return;
+    if (standby === true && this.#standbys.has(name)) return;
+    this.#link.warn(
+      `another copy of ${this.#program} also runs the actor ${name}, so both act on every event. To run it once, give all copies the option standby: true`,
+    );
+    if (isReply !== true) this.#announce(name, true);
   }
 
   #running(name: string): ChildActor {
@@ -177,86 +263,8 @@ export class OwnActors {
     const lines = this.#registry.tree();
     const rows = lines.slice(0, rowsMax).map(({ since, ...line }) => ({
       ...line,
-      forMs: Math.max(0, Math.round(systemClock.now() - since)),
+      forMs: Math.max(0, Math.round(this.#link.clock.now() - since)),
     }));
     return { rows, left: lines.length - rows.length };
-  }
-}
-
-/** A handle to an actor that runs in another bus client. */
-export class RemoteActor {
-  readonly #link: ClientLink;
-  readonly #subject: (verb: string) => string;
-
-  /** @param address `PROGRAM/ACTOR` */
-  constructor(link: ClientLink, address: string) {
-    const [program = '', name = ''] = address.split('/');
-    this.#link = link;
-    this.#subject = (verb) => subjectOf(program, name, verb);
-  }
-
-  /** Sends an event and resolves on delivery. Rejects with `NotFound` if the actor is not running. */
-  async send(event: ActorEvent): Promise<void> {
-    await this.#link.request(this.#subject('send'), event);
-  }
-  async view(): Promise<ActorView> {
-    return (await this.#link.request(this.#subject('get'), {})).result as ActorView;
-  }
-
-  /** @param isKnown it ran before, so its end was reported */
-  async #ask(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
-    const ask = () => this.#link.request(this.#subject('get'), {});
-    try {
-      return (await this.#link.again(ask, signal)).result as ActorView;
-    } catch (error) {
-      if (isKnown && error instanceof SwarmError && error.code === 'NotFound') return undefined;
-      throw error;
-    }
-  }
-
-  /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
-  async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
-    let next: ActorView | undefined;
-    /** Messages may have been lost meanwhile. */
-    let mustAsk = true;
-    let last: ActorView | undefined;
-    let isOver = signal?.aborted === true;
-    let wake = (): void => undefined;
-    const end = (): void => {
-      isOver = true;
-      wake();
-    };
-    signal?.addEventListener('abort', end, { once: true });
-    const ends = [
-      this.#link.hear(this.#subject('state'), (message) => {
-        next = message.json();
-        wake();
-      }),
-      this.#link.onReturn(() => {
-        mustAsk = true;
-        wake();
-      }),
-      this.#link.onClose(end),
-    ];
-    try {
-      while (!isOver) {
-        if (mustAsk) {
-          mustAsk = false;
-          const heard = next;
-          next = undefined;
-          const answer = await this.#ask(last !== undefined, signal);
-          // it has ended meanwhile, and its last state was lost
-          const isEnded = (heard ?? last)?.status === 'active';
-          next ??= answer ?? (isEnded ? { status: 'stopped' } : heard);
-        }
-        const view = next;
-        next = undefined;
-        if (view !== undefined) yield (last = view);
-        else await new Promise<void>((resolve) => (wake = resolve));
-      }
-    } finally {
-      signal?.removeEventListener('abort', end);
-      for (const stop of ends) stop();
-    }
   }
 }

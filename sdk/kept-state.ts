@@ -6,11 +6,18 @@ const pauseMs = 1_000;
 /** How long the end of an actor waits until its last state is stored, ms. */
 const lastMs = 5_000;
 
+/** For an actor with a lease: nothing is stored once another copy may have taken over. */
+export interface Fence {
+  readonly holder: string;
+  readonly signal: AbortSignal;
+}
+
 /** Stores the state of one actor in the cluster: only the newest value, with a pause behind each. */
 export class KeptState {
   readonly #link: ClientLink;
   readonly #name: string;
   readonly #onFailure: ((error: unknown) => void) | undefined;
+  readonly #holder: string | undefined;
   #value: object | undefined;
   #text: string | undefined;
   /** The stored value. */
@@ -26,7 +33,11 @@ export class KeptState {
     name: string,
     value: object | undefined,
     onFailure?: (error: unknown) => void,
+    fence?: Fence,
   ) {
+    this.#holder = fence?.holder;
+    const lost = new Error('the actor has lost its lease before its state was saved');
+    fence?.signal.addEventListener('abort', () => this.#givenUp.abort(lost), { once: true });
     this.#link = link;
     this.#name = name;
     this.#value = value;
@@ -43,9 +54,10 @@ export class KeptState {
     link: ClientLink,
     name: string,
     onFailure?: (error: unknown) => void,
+    fence?: Fence,
   ): Promise<KeptState> {
     const { result } = await link.askAgain('actor.kept', { id: name });
-    return new KeptState(link, name, (result as object | null) ?? undefined, onFailure);
+    return new KeptState(link, name, (result as object | null) ?? undefined, onFailure, fence);
   }
 
   get value(): object | undefined {
@@ -72,7 +84,7 @@ export class KeptState {
     while (this.#text !== this.#sent && !this.#givenUp.signal.aborted) {
       const text = this.#text;
       try {
-        const body = { id: this.#name, state: this.#value };
+        const body = { id: this.#name, state: this.#value, holder: this.#holder };
         await this.#link.askAgain('actor.keep', body, this.#givenUp.signal);
         this.#sent = text;
       } catch (error) {

@@ -3,7 +3,7 @@ import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/m
 import { pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
-import { OwnActors, RemoteActor, type RunOptions } from './actors.ts';
+import { OwnActors, type RunOptions } from './actors.ts';
 import type { Connection } from './connection.ts';
 import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
 import { SwarmError } from './errors.ts';
@@ -11,6 +11,7 @@ import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
+import { RemoteActor } from './remote-actor.ts';
 import { callOf } from './requester.ts';
 import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';

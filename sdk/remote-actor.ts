@@ -1,0 +1,114 @@
+import { within } from '../lib/async.ts';
+import { SwarmError } from './errors.ts';
+import type { BusAnswer, ClientLink } from './link.ts';
+
+interface Abortable {
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** An xstate event, sent over the bus as JSON. */
+export interface ActorEvent {
+  readonly type: string;
+  readonly [field: string]: unknown;
+}
+
+/** An actor's state as other bus clients see it. */
+export interface ActorView {
+  /** xstate's status: `active`, `done`, `error`, `stopped`. */
+  readonly status: string;
+  /** The state machine's current state value. */
+  readonly value?: unknown;
+  /** The result of the actor's `show` option. */
+  readonly shown?: unknown;
+}
+
+const wordOf = (program: string): string => program.replaceAll('.', '+');
+export const subjectOf = (program: string, ...words: readonly string[]): string =>
+  ['natswarm.v1.actor', wordOf(program), ...words].join('.');
+
+/** A handle to an actor that runs in another bus client. */
+export class RemoteActor {
+  readonly #link: ClientLink;
+  readonly #subject: (verb: string) => string;
+
+  /** @param address `PROGRAM/ACTOR` */
+  constructor(link: ClientLink, address: string) {
+    const [program = '', name = ''] = address.split('/');
+    this.#link = link;
+    this.#subject = (verb) => subjectOf(program, name, verb);
+  }
+
+  /** Sends an event and resolves on delivery. Rejects with `NotFound` if the actor is not running. */
+  async send(event: ActorEvent, { signal }: Abortable = {}): Promise<void> {
+    await this.#request('send', event, signal);
+  }
+  async view({ signal }: Abortable = {}): Promise<ActorView> {
+    return (await this.#request('get', {}, signal)).result as ActorView;
+  }
+
+  #request(verb: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
+    signal?.throwIfAborted();
+    const answer = this.#link.request(this.#subject(verb), body);
+    return signal === undefined ? answer : within(signal, answer);
+  }
+
+  /** @param isKnown it ran before, so its end was reported */
+  async #ask(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
+    const ask = () => this.#link.request(this.#subject('get'), {});
+    try {
+      return (await this.#link.again(ask, signal)).result as ActorView;
+    } catch (error) {
+      if (isKnown && error instanceof SwarmError && error.code === 'NotFound') return undefined;
+      throw error;
+    }
+  }
+
+  /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
+  async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
+    let next: ActorView | undefined;
+    /** Messages may have been lost meanwhile. */
+    let mustAsk = true;
+    let last: ActorView | undefined;
+    let isOver = signal?.aborted === true;
+    let wake = (): void => undefined;
+    const end = (): void => {
+      isOver = true;
+      wake();
+    };
+    const askAgain = (): void => {
+      mustAsk = true;
+      wake();
+    };
+    signal?.addEventListener('abort', end, { once: true });
+    const ends = [
+      this.#link.hear(this.#subject('state'), (message) => {
+        next = message.json();
+        wake();
+      }),
+      this.#link.onReturn(askAgain),
+      // the request then fails with the cause
+      this.#link.onRefused(askAgain),
+      this.#link.onClose(end),
+    ];
+    try {
+      while (!isOver) {
+        if (mustAsk) {
+          mustAsk = false;
+          const heard = next;
+          next = undefined;
+          const answer = await this.#ask(last !== undefined, signal);
+          // it has ended meanwhile, and its last state was lost
+          const isEnded = (heard ?? last)?.status === 'active';
+          next ??= answer ?? (isEnded ? { status: 'stopped' } : heard);
+        }
+        const view = next;
+        next = undefined;
+        if (view !== undefined) yield (last = view);
+        else if (!mustAsk && !isOver) await new Promise<void>((resolve) => (wake = resolve));
+      }
+    } finally {
+      signal?.removeEventListener('abort', end);
+      for (const stop of ends) stop();
+    }
+  }
+}
