@@ -1,8 +1,10 @@
 /** `natswarm/sdk/browser`: the SDK for browsers. It connects over WebSocket and needs neither files nor TLS client authentication. */
-import { wsconnect } from '@nats-io/nats-core';
+import { type ConnectionOptions, errors, type NatsConnection, wsconnect } from '@nats-io/nats-core';
 import { p256 } from '@noble/curves/nist.js';
+import { probeName } from '../domain/clients/probe.ts';
+import { SwarmError } from './errors.ts';
 import { secretIn } from './key.ts';
-import { ClientLink, connectionOptions } from './link.ts';
+import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { AnySwarm } from './swarm.ts';
 
 export * from './common.ts';
@@ -11,7 +13,7 @@ export * from './common.ts';
  * The credentials written by `natswarm client create`. Anyone who has them can act as this client, so serve them only to the user they
  * belong to.
  */
-export interface BrowserIdentity {
+export interface BrowserIdentity extends ConnectOptions {
   /** The `id` field in client.json. */
   readonly id: string;
   /** The contents of cert.pem; `key` holds those of key.pem. */
@@ -27,20 +29,26 @@ const dayMs = 24 * 3_600_000;
 
 export class Swarm extends AnySwarm {
   static async connect(identity: BrowserIdentity): Promise<Swarm> {
-    const { id, key, servers, onRenewed } = identity;
+    const { id, key, servers, onRenewed, onWarning } = identity;
     let { certificate } = identity;
     const secret = await secretIn(key);
-    const connection = await wsconnect({
-      ...connectionOptions(id),
-      servers: [...servers],
-      authenticator: (nonce = '') => ({
-        auth_token: certificate,
-        sig: base64url(p256.sign(new TextEncoder().encode(`natswarm-bus:${nonce}`), secret)),
-      }),
+    const dial: Dial = (options) =>
+      wsconnect({
+        ...connectionOptions(id),
+        servers: [...servers],
+        authenticator: (nonce = '') => ({
+          auth_token: certificate,
+          sig: base64url(p256.sign(new TextEncoder().encode(`natswarm-bus:${nonce}`), secret)),
+        }),
+        ...options,
+      });
+    const connection = await dial().catch(async (error: unknown) => {
+      throw (await diagnose(dial, id)) ?? error;
     });
+    const link = new ClientLink(id, connection, { onWarning, diagnose: () => diagnose(dial, id) });
     let known: string | undefined;
     let renewedAt = Date.now();
-    return new Swarm(new ClientLink(id, connection), {
+    return new Swarm(link, {
       key: () => key,
       isDue: (roots) => {
         const isOther = known !== undefined && known !== roots;
@@ -53,6 +61,31 @@ export class Swarm extends AnySwarm {
         onRenewed?.(certificate);
       },
     });
+  }
+}
+
+type Dial = (options?: ConnectionOptions) => Promise<NatsConnection>;
+
+/** Like `probe` in Node.js. A browser's certificate is not part of TLS, so its rejection looks like a manager that is starting. */
+async function diagnose(dial: Dial, id: string): Promise<SwarmError | undefined> {
+  let connection: NatsConnection | undefined;
+  try {
+    connection = await dial({ name: probeName, reconnect: false, timeout: 3_000 });
+    await connection.request(`natswarm.v1.client.${id}.client.self`, '{}', { timeout: 3_000 });
+    return undefined;
+  } catch (error) {
+    if (((error as Error).cause ?? error) instanceof errors.PermissionViolationError)
+      return new SwarmError(
+        'Unauthenticated',
+        'this client was removed from the swarm. Create new credentials with natswarm client create',
+        'client-removed',
+      );
+    return new SwarmError(
+      'Unavailable',
+      `no manager accepts a connection to the bus (${String(error)}). If the certificate has expired or the CA was rotated, run on a manager: natswarm client renew DIR`,
+    );
+  } finally {
+    await connection?.close();
   }
 }
 

@@ -1,5 +1,6 @@
 /** Exports shared by the Node.js and browser SDKs. */
-export type { ActorEvent, ActorView, RemoteActor, RunOptions } from './actors.ts';
+export type { RunOptions } from './actors.ts';
+export type { ActorEvent, ActorView, RemoteActor } from './remote-actor.ts';
 export type { Connection, ConnectionState } from './connection.ts';
 export type { ConsumeOptions, Delivery, EventHandler } from './consumer.ts';
 export type { ConnectOptions } from './link.ts';

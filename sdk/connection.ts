@@ -48,7 +48,7 @@ export class ConnectionMonitor implements Connection {
     return this.#state;
   }
 
-  async *follow(signal = sharedScope().signal): AsyncGenerator<ConnectionState, void> {
+  async *follow(signal: AbortSignal = sharedScope().signal): AsyncGenerator<ConnectionState, void> {
     for (let last: ConnectionState | undefined; !signal.aborted && last?.status !== 'closed'; )
       if (last === this.#state) await this.#changes.next(signal);
       else yield (last = this.#state);

@@ -204,7 +204,7 @@ export class ClientLink {
   /** Retries an arbitrary request, like `askAgain`. */
   async again(
     request: (scope: AbortSignal) => Promise<BusAnswer>,
-    signal = never,
+    signal: AbortSignal = never,
     patienceMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
     const end = this.clock.now() + patienceMs;

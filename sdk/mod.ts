@@ -1,68 +1,59 @@
 /** `natswarm/sdk`: the Node.js client for a swarm's bus. */
-import { randomUUID, X509Certificate } from 'node:crypto';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { connect } from 'nats';
-import { ClientLink, connectionOptions } from './link.ts';
-import type { ClientCertificate } from './renewal.ts';
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { connect, type NatsConnection } from 'nats';
+import { pause, systemClock } from '../lib/clock.ts';
+import { untilDone } from '../lib/scopes.ts';
+import { Credentials } from './credentials.ts';
+import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { AnySwarm } from './swarm.ts';
 
 export * from './common.ts';
 
-/** The file that `natswarm client create` writes beside the certificate. */
-interface Identity {
-  readonly id: string;
-  /** The managers' bus addresses, as `host:port`. */
-  readonly servers: readonly string[];
-}
-
 export class Swarm extends AnySwarm {
   /**
-   * Connects to the swarm. The certificate on disk is renewed automatically before it expires and after a root CA rotation.
+   * Connects to the swarm. The certificate on disk is renewed automatically before it expires and after a root CA rotation. Rejects
+   * with a `SwarmError` that names the cause if no manager accepts the connection.
    * @param dir the credentials directory from `natswarm client create`; defaults to NATSWARM_CLIENT
    */
-  static async connect(dir = process.env['NATSWARM_CLIENT']): Promise<Swarm> {
+  static async connect(
+    dir = process.env['NATSWARM_CLIENT'],
+    options: ConnectOptions = {},
+  ): Promise<Swarm> {
     if (dir === undefined)
       throw new Error(
-        'no client: say which folder `natswarm client create` made, or set NATSWARM_CLIENT',
+        'no client: say which folder `natswarm client create` made, or set NATSWARM_CLIENT. A service gets that variable with the label natswarm.client.allow',
       );
-    const { id, servers } = JSON.parse(readFileSync(join(dir, 'client.json'), 'utf8')) as Identity;
-    // The files are read for each connection, so a renewed certificate is used. The library passes `servername` on, though its types omit
-    // it: only managers have this name.
-    const tls = {
-      certFile: join(dir, 'cert.pem'),
-      keyFile: join(dir, 'key.pem'),
-      caFile: join(dir, 'ca.pem'),
-      servername: 'swarm-manager',
-    };
-    const connection = await connect({ ...connectionOptions(id), servers: [...servers], tls });
-    return new Swarm(new ClientLink(id, connection), holderIn(dir, id));
+    const credentials = new Credentials(dir);
+    const connection = await connectWith(credentials);
+    const link = new ClientLink(credentials.id, connection, {
+      ...options,
+      newHolder: () =>
+        `${hostname().replace(/[^\w.-]/g, '')}/${process.pid}/${randomUUID().slice(0, 8)}`,
+      diagnose: (downMs) => credentials.diagnose(downMs),
+    });
+    credentials.onServers = (servers) => connection.setServers(servers);
+    return new Swarm(link, credentials);
   }
 }
 
-/** The certificate is renewed when this share of its life is left. */
-const leftShare = 0.4;
+/** A connection that takes longer is examined, ms. The NATS client would wait 20 s for each manager that rejects the certificate. */
+const slowMs = 1_000;
 
-function holderIn(dir: string, id: string): ClientCertificate {
-  const read = (name: string): string => readFileSync(join(dir, name), 'utf8');
-  /** Replaces the file atomically. */
-  const write = (name: string, text: string): void => {
-    const next = join(dir, `.${name}.${randomUUID()}`);
-    writeFileSync(next, text, { mode: 0o600, flag: 'wx' });
-    renameSync(next, join(dir, name));
-  };
-  return {
-    key: () => read('key.pem'),
-    isDue: (roots) => {
-      const { validFrom, validTo } = new X509Certificate(read('cert.pem'));
-      const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
-      return read('ca.pem').trim() !== roots.trim() || to - Date.now() < (to - from) * leftShare;
-    },
-    take: ({ Certificate, Roots, Servers }) => {
-      // the roots first: managers that already have the new one are trusted from here on
-      write('ca.pem', Roots);
-      write('cert.pem', Certificate);
-      write('client.json', `${JSON.stringify({ id, servers: Servers }, undefined, 2)}\n`);
-    },
-  };
+async function connectWith(credentials: Credentials): Promise<NatsConnection> {
+  const { id, tls } = credentials;
+  const connecting = connect({ ...connectionOptions(id), servers: credentials.servers(), tls });
+  const early = await untilDone(new AbortController().signal, (scope) =>
+    Promise.race([connecting, pause(systemClock, slowMs, scope)]),
+  ).catch(() => undefined);
+  if (early !== undefined) return early;
+  const diagnosis = credentials.diagnose();
+  const refused = diagnosis.then((error) => {
+    if (error?.code !== 'Unauthenticated') return connecting;
+    throw error;
+  });
+  return Promise.race([connecting, refused]).catch(async (error: unknown) => {
+    connecting.then((late) => late.close()).catch(() => undefined);
+    throw (await diagnosis) ?? error;
+  });
 }

@@ -1,5 +1,7 @@
+import { errorText } from '../domain/errors.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
+import { SwarmError } from './errors.ts';
 import { requestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
 
@@ -18,14 +20,17 @@ export interface ClientCertificate {
   /** Whether the certificate is due for renewal, given the swarm's current root CAs. */
   readonly isDue: (roots: string) => boolean;
   readonly take: (grant: Grant) => void;
+  /** Receives the managers' current addresses. */
+  readonly takeServers?: (servers: readonly string[]) => void;
 }
 
-const lookEveryMs = 6 * 3_600_000;
-const retry = { firstMs: 120_000, maxMs: lookEveryMs } as const;
+const lookEveryMs = 30_000;
+/** A rotation of the root waits a minute for clients, so a failed attempt is repeated soon. */
+const retry = { firstMs: 2_000, maxMs: lookEveryMs } as const;
 
 /**
- * Checks after each connection, and every few hours, whether the client needs a new certificate, and gets it. A rotation of the cluster's
- * root ends all connections once, so each program notices it in time.
+ * Checks after each connection, and twice a minute, whether the managers have changed and whether the client needs a new certificate.
+ * A rotation of the cluster's root ends all connections once, so each program notices it in time.
  */
 export async function keepRenewed(link: ClientLink, holder: ClientCertificate): Promise<void> {
   const end = new AbortController();
@@ -36,13 +41,22 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
   });
   link.onReturn(() => wake.abort());
   let failures = 0;
+  let hasWarned = false;
   while (!end.signal.aborted) {
     wake = new AbortController();
-    await renewIfDue(link, holder).then(
-      () => (failures = 0),
-      // older managers do not support it, an external CA may be away, and the folder may be read-only
-      () => (failures += 1),
-    );
+    try {
+      await renewIfDue(link, holder);
+      [failures, hasWarned] = [0, false];
+    } catch (error) {
+      failures += 1;
+      // the managers' errors pass, or reach the program in other ways; a directory that is read-only does neither
+      if (!(error instanceof SwarmError) && !hasWarned) {
+        hasWarned = true;
+        link.warn(
+          `cannot save the renewed certificate, so this client will lose its access: ${errorText(error)}. Make its directory writable, or run "natswarm client renew" on a manager`,
+        );
+      }
+    }
     // it may have been closed meanwhile
     if (end.signal.aborted) return;
     const waitMs = failures === 0 ? lookEveryMs : backoffMs(retry, failures);
@@ -51,7 +65,8 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
 }
 
 async function renewIfDue(link: ClientLink, holder: ClientCertificate): Promise<void> {
-  const { Roots } = (await link.ask('client.renew', {})).result as Grant;
+  const { Roots, Servers } = (await link.ask('client.renew', {})).result as Grant;
+  holder.takeServers?.(Servers);
   if (!holder.isDue(Roots)) return;
   const request = await requestFor(holder.key());
   holder.take((await link.ask('client.renew', { request })).result as Grant);

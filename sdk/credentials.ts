@@ -1,0 +1,153 @@
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { SwarmError } from './errors.ts';
+import { probe, type ProbeResult } from './probe.ts';
+import type { ClientCertificate, Grant } from './renewal.ts';
+
+/** client.json. */
+interface Identity {
+  readonly id: string;
+  /** The managers' bus addresses, as `host:port`. */
+  readonly servers: readonly string[];
+  /** Set for a task, whose node keeps the files current. */
+  readonly renewedBy?: 'node';
+}
+
+/** The certificate is renewed when this share of its life is left. */
+const leftShare = 0.4;
+/** How long a node may take to renew a task's certificate after it was cut off, ms. */
+const nodeRenewalMs = 60_000;
+/** Only managers have this name. */
+const servername = 'swarm-manager';
+
+/** A directory that `natswarm client create` or a task's node has written. Each use reads the files, which may have been renewed. */
+export class Credentials implements ClientCertificate {
+  readonly id: string;
+  /** Called with `servers()` when they may have changed. */
+  onServers: (servers: string[]) => void = () => undefined;
+  readonly #dir: string;
+  readonly #isOfTask: boolean;
+  /** The addresses that the managers have named last. */
+  #reported: readonly string[] = [];
+  readonly #everReported = new Set<string>();
+  #listed: readonly string[];
+
+  constructor(dir: string) {
+    this.#dir = dir;
+    const { id, servers, renewedBy } = this.#identity();
+    this.id = id;
+    this.#listed = servers;
+    this.#isOfTask = renewedBy === 'node';
+  }
+
+  /** For the NATS client, which passes `servername` on, though its types omit it. */
+  get tls(): object {
+    const [certFile, keyFile, caFile] = ['cert', 'key', 'ca'].map((name) =>
+      join(this.#dir, `${name}.pem`),
+    );
+    return { certFile, keyFile, caFile, servername };
+  }
+
+  /** Without former managers. Addresses that only the file has stay, because the user may reach a manager through them. */
+  servers(): string[] {
+    const own = this.#listed.filter((server) => !this.#everReported.has(server));
+    return [...own, ...this.#reported];
+  }
+
+  takeServers(reported: readonly string[]): void {
+    if (reported.length === 0) return;
+    this.#reported = reported;
+    for (const server of reported) this.#everReported.add(server);
+    this.onServers(this.servers());
+  }
+
+  key(): string {
+    return this.#read('key.pem');
+  }
+
+  isDue(roots: string): boolean {
+    if (this.#isOfTask) return false;
+    const { validFrom, validTo } = new X509Certificate(this.#read('cert.pem'));
+    const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
+    const hasOtherRoots = this.#read('ca.pem').trim() !== roots.trim();
+    return hasOtherRoots || to - Date.now() < (to - from) * leftShare;
+  }
+
+  take({ Certificate, Roots, Servers }: Grant): void {
+    // the roots first: managers that already have the new one are trusted from here on
+    this.#write('ca.pem', Roots);
+    this.#write('cert.pem', Certificate);
+    this.#write(
+      'client.json',
+      `${JSON.stringify({ id: this.id, servers: Servers }, undefined, 2)}\n`,
+    );
+  }
+
+  /** Why no manager accepts a connection; undefined if one does. Never rejects. */
+  async diagnose(downMs = 0): Promise<SwarmError | undefined> {
+    try {
+      this.#listed = this.#identity().servers;
+      this.onServers(this.servers());
+      const tls = {
+        cert: this.#read('cert.pem'),
+        key: this.key(),
+        ca: this.#read('ca.pem'),
+        servername,
+      };
+      const results = await Promise.all(this.servers().map((one) => probe(one, this.id, tls)));
+      return this.#errorFor(results, downMs);
+    } catch (error) {
+      return new SwarmError('Unavailable', `cannot read the credentials: ${String(error)}`);
+    }
+  }
+
+  #errorFor(results: readonly ProbeResult[], downMs: number): SwarmError | undefined {
+    const has = (wanted: ProbeResult['outcome']): boolean =>
+      results.some(({ outcome }) => outcome === wanted);
+    const dir = this.#dir;
+    if (has('accepted')) return undefined;
+    if (has('removed')) {
+      const text = this.#isOfTask
+        ? 'this task has no access to the bus any more, because the swarm has ended it or given up its node'
+        : `the client in ${dir} was removed from the swarm. To restore its access, run on a manager: natswarm client create NAME ${dir} --allow PERMISSION…, and restart this program`;
+      return new SwarmError('Unauthenticated', text, 'client-removed');
+    }
+    const details = results.map(({ server, detail }) => `${server}: ${detail}`).join(', ');
+    if (has('rejected') && !(this.#isOfTask && downMs < nodeRenewalMs)) {
+      const remedy = this.#isOfTask
+        ? 'Its node has not renewed it; run natswarm doctor on that node'
+        : `Run on a manager: natswarm client renew ${dir}, and keep that directory writable, so that the SDK can renew it`;
+      const text = `the certificate in ${dir} is no longer accepted (${details}): it has expired, or the swarm's CA was rotated or is another one. ${remedy}`;
+      return new SwarmError('Unauthenticated', text, 'certificate-rejected');
+    }
+    return new SwarmError(
+      'Unavailable',
+      `no manager accepts a connection to the bus (${details}). ${this.#advice(results)}`,
+    );
+  }
+
+  #advice(results: readonly ProbeResult[]): string {
+    if (!this.#isOfTask) return `To check the way, run: natswarm client check ${this.#dir}`;
+    if (results.every(({ server }) => /^(?:127\.|\[::1\])/.test(server)))
+      return 'The managers advertise a loopback address, which a task reaches only on the network host';
+    if (results.every(({ detail }) => detail === 'ENETUNREACH'))
+      return 'This task has no route out of its networks. Attach its service to a network that is not internal';
+    return 'Check that the managers are running, and that their firewalls admit this node and its containers on that port';
+  }
+
+  #identity(): Identity {
+    return JSON.parse(this.#read('client.json')) as Identity;
+  }
+
+  #read(name: string): string {
+    return readFileSync(join(this.#dir, name), 'utf8');
+  }
+
+  /** Replaces the file atomically. */
+  #write(name: string, text: string): void {
+    const next = join(this.#dir, `.${name}.${randomUUID()}`);
+    writeFileSync(next, text, { mode: 0o600, flag: 'wx' });
+    renameSync(next, join(this.#dir, name));
+  }
+}
