@@ -10,8 +10,9 @@ const id = name(limits.descriptionNameMax);
 /** What a node requests for a task. */
 const dependencyAsk: v.GenericSchema<unknown, DependencyAsk> = v.object({
   taskId: id,
-  kind: v.picklist([...dependencyKinds, 'network', 'volume']),
+  kind: v.picklist([...dependencyKinds, 'network', 'volume', 'client']),
   id,
+  request: v.optional(v.string()),
 });
 export const dependencyAskFrom = reader(dependencyAsk);
 

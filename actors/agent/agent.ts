@@ -3,6 +3,7 @@ import type { Unsubscribe } from '../../bus/ports.ts';
 import type { Assign, LeaderTerm } from '../../bus/protocol.ts';
 import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import type { EngineTrouble } from '../../domain/assign/engine-status.ts';
+import type { Membership } from '../../domain/ca/membership.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { newestLevel } from '../../domain/format/levels.ts';
 import type { Task } from '../../domain/model/objects.ts';
@@ -18,6 +19,7 @@ import { grow, jointRestarts, type Part, trees } from '../../supervisors/trees.t
 import { receive } from '../mailboxes.ts';
 import { engineLogic } from './engine.machine.ts';
 import { feedHandlerLogic } from './feed-handler.ts';
+import { CredentialsHook } from './hooks/credentials.ts';
 import { LocalNetworksHook } from './hooks/local-networks.ts';
 import { ProxyHook } from './hooks/proxy.ts';
 import { SocketsHook } from './hooks/sockets.ts';
@@ -26,6 +28,7 @@ import { logHandler } from './log-handler.ts';
 import { NetworkTables } from './network-tables.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { Executor } from './ports/executor.ts';
+import type { CredentialStore } from './ports/hooks.ts';
 import type { ContainerPlace, ServiceClients } from './ports/networks.ts';
 import type { ProxyHost } from './ports/proxy.ts';
 import { Reporter } from './reporter.ts';
@@ -72,6 +75,8 @@ export interface AgentOptions
   readonly imageParts?: Readonly<Record<'image-server' | 'image-watcher', Part>> | undefined;
   /** Loaded when the node gets a task of the HTTPS proxy, or one with routes. */
   readonly proxyHost?: (() => Promise<ProxyHost>) | undefined;
+  /** Without it tasks get no bus credentials. */
+  readonly credentialStore?: CredentialStore | undefined;
   /** The tree gave up: its actors have ended, the containers run on. */
   readonly onEscalate?: (reason: unknown) => void;
 }
@@ -130,15 +135,18 @@ export class Agent {
   readonly #localNetworks: LocalNetworksHook | undefined;
   readonly #proxy: ProxyHook | undefined;
   readonly #sockets: SocketsHook | undefined;
+  readonly #credentials: CredentialsHook | undefined;
   readonly #tablesGiven: Set<string>;
 
   constructor(options: AgentOptions) {
-    const { nodeId, clock, random, log, epochStore, registry } = options;
+    const { nodeId, clock, random, log, epochStore, registry, credentialStore } = options;
     const { localNetworks } = options.executor;
     this.#options = options;
     this.#localNetworks = localNetworks && new LocalNetworksHook(options, localNetworks);
     this.#proxy = options.proxyHost && new ProxyHook(options, options.proxyHost);
     this.#sockets = this.#proxy && new SocketsHook(options, this.#proxy.host.bind(this.#proxy));
+    this.#credentials =
+      credentialStore && new CredentialsHook({ ...options, note: this.#note }, credentialStore);
     this.#tablesGiven = new Set(options.netplane?.networks());
     this.#gate = new TermGate(epochStore, log, (epoch) => options.onLeaderTerm?.(epoch));
     this.#reporter = new Reporter(options);
@@ -203,7 +211,8 @@ export class Agent {
 
   async #end(): Promise<void> {
     for (const close of this.#mailboxes.splice(0)) close();
-    for (const part of [this.#reporter, this.#proxy, this.#sockets]) part?.close();
+    for (const part of [this.#reporter, this.#proxy, this.#sockets, this.#credentials])
+      part?.close();
     await this.#supervisor.stopAll();
   }
 
@@ -258,6 +267,16 @@ export class Agent {
   refresh(): void {
     this.#supervisor.send('session', { type: 'refresh' });
   }
+
+  setMembership(membership: Membership): void {
+    this.#credentials?.setMembership(membership);
+  }
+
+  /** The docker CLI lists errors only, also those of tasks that have not failed. */
+  readonly #note = (taskId: string, err: string): void => {
+    const at = this.#options.wallNow();
+    this.#reporter.report(taskId, { state: 'preparing', at, message: 'preparing', err });
+  };
 
   #sessionLogic(scope: () => AbortSignal): Part['logic'] {
     const { executor, onSession, describe = (signal) => executor.describe(signal) } = this.#options;
@@ -324,21 +343,14 @@ export class Agent {
 
   #tasksPart(): Part {
     const hasSession = (): boolean => this.#hasSession;
-    // the docker CLI lists errors only, also those of tasks that have not failed
-    const note = (taskId: string, err: string): void =>
-      this.#reporter.report(taskId, {
-        state: 'preparing',
-        at: this.#options.wallNow(),
-        message: 'preparing',
-        err,
-      });
     const ports = {
       ...this.#options,
       localNetworks: this.#localNetworks,
       proxy: this.#proxy,
       sockets: this.#sockets,
+      credentials: this.#credentials,
       hasSession,
-      note,
+      note: this.#note,
     };
     const hooks = new TaskHooks(taskHooks(ports), this.#options.log);
     return {

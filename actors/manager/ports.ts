@@ -6,7 +6,7 @@ import type { KnownState } from '../../domain/troubles/trouble.ts';
 import type { SecretRequest } from '../../domain/assign/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/commands/command.ts';
 import type { Room } from '../../domain/disk-room.ts';
-import type { LogForm, Network } from '../../domain/model/objects.ts';
+import type { Cluster, LogForm, Network } from '../../domain/model/objects.ts';
 import type { AcmeAccount, AcmeSettings, Registration } from '../../domain/model/proxy.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
@@ -74,6 +74,8 @@ export interface ManagerOptions extends Runtime {
   readonly probeHost?: ProbeHost;
   /** Without it the CA stays as it is. */
   readonly ca?: CaPorts;
+  /** Signs a bus client's request, and resolves with the certificate. Rejects with a `Fault`. Without it tasks get no credentials. */
+  readonly signClient?: (cluster: Cluster, name: string, request: string) => Promise<string>;
   /** Loaded when the HTTPS proxy is enabled. */
   readonly siteCertificates?: () => Promise<SiteCertificates>;
   /** Loaded when recovery is enabled. */

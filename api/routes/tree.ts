@@ -1,5 +1,6 @@
 import type { NodeTree } from '../../actors/manager/remote/trees.ts';
 import type { TreeRow } from '../../bus/tree-bodies.ts';
+import { allClients } from '../../domain/clients/identity.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, okList, type Routes } from '../call.ts';
 import { tooOld } from '../older-node.ts';
@@ -12,7 +13,7 @@ export function treeRoutes({ swarm }: Deps): Routes {
       if (!query.flag('cluster')) return okList([swarm.tree()], (tree) => treeView(tree));
       const view = await swarm.read();
       const ids = [...view.list('node')].map(({ id }) => id);
-      const clients = [...view.list('client')].map(({ spec }) => spec.Name);
+      const clients = allClients(view).map(({ spec }) => spec.Name);
       return okList(await swarm.trees(ids, clients), (tree) => treeView(tree, view));
     },
     'GET /natswarm/tree/{id}': async ({ id }) => {

@@ -24,8 +24,8 @@ const runsAnew = (spec: ServiceSpec): boolean => isJob({ spec }) && scheduleOf(s
 function effectOf(before: ServiceSpec, after: ServiceSpec): string {
   if (isJob({ spec: after }))
     return runsAnew(after) ? 'the job runs again' : 'takes effect on the next scheduled run';
-  const { TaskTemplate: spec, EndpointSpec: endpoint } = before;
-  const task = { spec, ...(endpoint && { endpoint }) };
+  const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = before;
+  const task = { spec, serviceLabels, ...(endpoint && { endpoint }) };
   const { rest, placement } = specDifference({ spec: after }, task);
   if (rest) return 'its tasks are replaced';
   return placement ? 'tasks on nodes that no longer fit are replaced' : 'its tasks keep running';

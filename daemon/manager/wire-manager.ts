@@ -1,3 +1,4 @@
+import type { ManagerOptions } from '../../actors/manager/ports.ts';
 import type { ManagerPorts } from '../../actors/node/manager/ports.ts';
 import { createOwnUsers } from '../../bus/nats/users.ts';
 import {
@@ -36,6 +37,12 @@ export function managerPorts(
 ): ManagerPorts {
   const wiring: ManagerWiring = { ...options, users: createOwnUsers() };
   const { config, files, logger, registry } = options;
+  const toolsOf = (report: Report) =>
+    certificateTools({
+      now: Date.now,
+      connect: externalCas(files),
+      onCaFailure: caFailure(report),
+    });
   return {
     files: managerFiles(files),
     client: managerClient(() => tlsOf(files)),
@@ -48,17 +55,13 @@ export function managerPorts(
       recordLevel(manager, files, config.featureLevel, given.report);
       return manager;
     },
-    certificateTools: (report) =>
-      certificateTools({
-        now: Date.now,
-        connect: externalCas(files),
-        onCaFailure: caFailure(report),
-      }),
+    certificateTools: toolsOf,
     listen: async (...args) => (await load()).runJoinListener(files, ...args),
     told: (identity) => managerPlace(identity, config),
     leading: (report) => ({
       newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),
       newUnlockKey: () => formatUnlockKey(newKey()),
+      signClient: clientSigner(toolsOf(report)),
       probeHost: hostProber(config.imagePort),
       siteCertificates: () => import('../../pki/adapters/acme.ts'),
       recoveryStore: () => import('../../storage/recovery/state-store.ts'),
@@ -84,6 +87,11 @@ export function managerPorts(
     reportOf: (part) => actorLog(logger, { actor: part, node: nodeId }),
   };
 }
+
+const clientSigner =
+  (tools: ReturnType<typeof certificateTools>): NonNullable<ManagerOptions['signClient']> =>
+  async (cluster, name, request) =>
+    tools.sign(cluster, name, 'client', tools.request(request));
 
 const caFailure =
   (report: Report) =>

@@ -16,6 +16,7 @@ import { connectHere } from '../connect-here.ts';
 import { actorLog } from '../log.ts';
 import { probeTask } from '../probe-task.ts';
 import { storedList } from '../../storage/stored-list.ts';
+import { taskCredentials } from '../task-credentials.ts';
 import { taskDirIn, taskFileStore } from '../task-file-store.ts';
 import { netplanes } from '../wire-netplane.ts';
 import { busAddress, type ManagerWiring, newId, openBus, tlsOf } from '../wiring.ts';
@@ -148,6 +149,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       engineGraceMs: config.engineGraceMs,
       featureLevel: config.featureLevel,
       isShuttingDown,
+      credentialStore: taskCredentials((taskId) => taskDirIn(config.runDir, taskId)),
       proxyHost: async () => {
         const { TraefikHost } = await import('../proxy/proxy-host.ts');
         return new TraefikHost((taskId) => taskDirIn(config.runDir, taskId), config.engineSocket);

@@ -1,3 +1,4 @@
+import { clientOf } from '../clients/identity.ts';
 import { Fault } from '../errors.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import type { NetworkSpec } from '../model/network.ts';
@@ -10,15 +11,30 @@ import { assignmentOf } from './assignments.ts';
 import { nodeVolumeOf } from './node-volume.ts';
 import { type SecretRequest, secretRequestOf } from './secret-request.ts';
 
-/** A node's request for a dependency of one of its tasks: a secret, a config, or a local network. */
+/** A node's request for a dependency of one of its tasks: a secret, a config, a local network, a volume, or bus credentials. */
 export interface DependencyAsk {
   readonly taskId: string;
-  readonly kind: DependencyKind | 'network' | 'volume';
+  readonly kind: DependencyKind | 'network' | 'volume' | 'client';
   readonly id: string;
+  /** For `client`: a certificate request, PEM. */
+  readonly request?: string | undefined;
+}
+
+/** What a task needs beside its key to connect to the bus. */
+export interface TaskGrant {
+  readonly certificate: string;
+  readonly roots: string;
+  /** The managers' bus addresses, as `host:port`. */
+  readonly servers: readonly string[];
+}
+
+/** A task whose certificate the leader may sign. */
+export interface ClientTask {
+  readonly clientTaskId: string;
 }
 
 export interface DependencyAnswer {
-  /** The content of a secret or config, base64, or the spec of a network or a `NodeVolume`, as JSON. */
+  /** The content of a secret or config, base64, or the spec of a network, a `NodeVolume` or a `TaskGrant`, as JSON. */
   readonly data: string;
   /** Whether the data is a template, which the node expands for the task. */
   readonly isTemplate?: true;
@@ -36,7 +52,7 @@ export function dependencyFor(
   view: View,
   nodeId: string,
   { taskId, kind, id }: DependencyAsk,
-): DependencyAnswer | DrivenSecret {
+): DependencyAnswer | DrivenSecret | ClientTask {
   const task = assignmentOf(view, nodeId, taskId);
   const isAlive = task !== undefined && !isTerminal(task.status.state);
   const answer = isAlive ? answerOf(view, task, kind, id) : undefined;
@@ -67,8 +83,9 @@ function answerOf(
   task: Task,
   kind: DependencyAsk['kind'],
   id: string,
-): DependencyAnswer | DrivenSecret | undefined {
+): DependencyAnswer | DrivenSecret | ClientTask | undefined {
   const { spec } = task;
+  if (kind === 'client') return clientOf(view, task.id) && { clientTaskId: task.id };
   if (kind === 'network') {
     const network = clusterNetworks(spec).includes(id) ? view.get('network', id) : undefined;
     return network && { data: JSON.stringify(specForNode(network)) };

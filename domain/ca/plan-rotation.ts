@@ -1,3 +1,4 @@
+import { hasClients } from '../clients/identity.ts';
 import { compareText } from '../ids.ts';
 import { limits } from '../limits.ts';
 import type { Cluster, Node } from '../model/objects.ts';
@@ -40,7 +41,7 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
   const behind = [...view.list('node')].filter((node) => isBehind(cluster, node, wanted));
   if (behind.length > 0) return nextBatch(behind, ctx.now);
   const endsAt = (rootRotation?.startedAt ?? 0) + limits.clientRenewalMs;
-  if (view.count('client') > 0 && ctx.now < endsAt)
+  if (hasClients(view) && ctx.now < endsAt)
     return {
       changes: [],
       renew: [],

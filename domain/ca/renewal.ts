@@ -40,14 +40,17 @@ export function renewalOf(
   if (wanted.issuer !== undefined && !isSame(held.issuer, wanted.issuer))
     return { at: 0, reason: 'issuer' };
   if (wanted.role !== undefined && wanted.role !== held.role) return { at: 0, reason: 'role' };
-  const share = lifeShare.least + random * (lifeShare.most - lifeShare.least);
-  return { at: atShare(held, share), reason: 'age' };
+  return { at: renewAt(held, random), reason: 'age' };
 }
+
+/** When a certificate is renewed for its age. */
+export const renewAt = (held: Validity, random: number): number =>
+  atShare(held, lifeShare.least + random * (lifeShare.most - lifeShare.least));
 
 /** After this time a certificate that was not renewed needs a person: many attempts have failed. */
 export const renewBy = (held: Validity): number => atShare(held, lifeShare.late);
 
-type Validity = Pick<HeldCertificate, 'notBefore' | 'notAfter'>;
+export type Validity = Pick<HeldCertificate, 'notBefore' | 'notAfter'>;
 
 function atShare({ notBefore, notAfter }: Validity, share: number): number {
   const issuedAt = notBefore + backdateMs;

@@ -1,13 +1,92 @@
+/**
+ * A bus client is a stored object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own
+ * certificate and the permissions that it was created with. Consumers and actors belong to the service, and outlive its tasks.
+ */
+import { isGivenUp } from '../assign/node-state.ts';
 import type { Client } from '../model/client.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { Labels } from '../model/spec.ts';
+import { hasClientLabel, permissionsIn } from '../spec/client-label.ts';
+import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { isTerminal } from '../task-state.ts';
+
+function asClient({ id, meta, spec: { Name } }: Service, labels: Labels): Client | undefined {
+  const Allow = permissionsIn(labels);
+  return Allow && { id, meta, spec: { Name, Labels: {}, Allow } };
+}
+
+const isLiveClient = (task: Task | undefined): task is Task =>
+  task !== undefined && hasClientLabel(task.serviceLabels) && !isTerminal(task.status.state);
+
+/** A task loses access with its node, because the node may never report the task's end. */
+function clientOfTask(view: View, task: Task | undefined): Client | undefined {
+  if (!isLiveClient(task)) return undefined;
+  const node = view.node(task.nodeId);
+  const service = view.service(task.serviceId);
+  if (service === undefined || node === undefined || isGivenUp(node)) return undefined;
+  const client = asClient(service, task.serviceLabels);
+  const { barredUntil } = task;
+  return client && barredUntil !== undefined ? { ...client, barredUntil } : client;
+}
+
+/** One for each task that has access. Their permissions differ during an update. */
+export const taskClientsOf = (view: View, serviceId: string): readonly Client[] =>
+  [...view.tasksOfService(serviceId)].flatMap((task) => clientOfTask(view, task) ?? []);
 
 /** The client that the name in a certificate stands for; undefined if it has no access. Its `id` owns its consumers and actors. */
 export const clientOf = (view: View, certified: string): Client | undefined =>
-  view.get('client', certified);
+  view.get('client', certified) ?? clientOfTask(view, view.task(certified));
 
-/** The client with this `id`, as its consumers and actors refer to it. */
-export const ownerOf = (view: View, id: string): Client | undefined => view.get('client', id);
+/** The client with this `id`, as its consumers and actors refer to it. A service whose label was removed counts while tasks have access. */
+export function ownerOf(view: View, id: string): Client | undefined {
+  const service = view.service(id);
+  if (service === undefined) return view.get('client', id);
+  return asClient(service, service.spec.Labels) ?? taskClientsOf(view, id)[0];
+}
 
-export const allClients = (view: View): readonly Client[] => [...view.list('client')];
+export function allClients(view: View): readonly Client[] {
+  const serviceIds = new Set([
+    ...Array.from(view.where('service', 'client', 'client'), ({ id }) => id),
+    ...Array.from(view.where('task', 'client', 'client'), ({ serviceId }) => serviceId),
+  ]);
+  return [...view.list('client'), ...[...serviceIds].flatMap((id) => ownerOf(view, id) ?? [])];
+}
 
-export const hasClients = (view: View): boolean => view.count('client') > 0;
+export function hasClients(view: View): boolean {
+  const [service] = view.where('service', 'client', 'client');
+  const [task] = view.where('task', 'client', 'client');
+  return view.count('client') > 0 || service !== undefined || task !== undefined;
+}
+
+/**
+ * The clients that may have sent a command; undefined if no client did. A command names a service, not the task, so a decision must
+ * hold for all of them.
+ */
+export function sendersOf(view: View, sender: string | undefined): readonly Client[] | undefined {
+  const name = /^client (.+)/.exec(sender?.toLowerCase() ?? '')?.[1];
+  if (name === undefined) return undefined;
+  const [stored] = view.where('client', 'name', name);
+  if (stored !== undefined) return [stored];
+  const service = view.serviceByName(name);
+  return service === undefined ? [] : taskClientsOf(view, service.id);
+}
+
+/** The certificate names of clients that these changes have revoked or blocked. Their connections must be closed. */
+export const revokedBy = (view: View, applied: readonly Applied[]): readonly string[] =>
+  applied.flatMap((change) => {
+    const { kind, id, before, after } = change;
+    if (kind === 'client')
+      return after === undefined || after.barredUntil !== before?.barredUntil ? [id] : [];
+    if (kind === 'task') {
+      const staysConnected = isLiveClient(after) && after.barredUntil === before?.barredUntil;
+      return isLiveClient(before) && !staysConnected ? [id] : [];
+    }
+    return [...tasksLostBy(view, change)].filter(isLiveClient).map((task) => task.id);
+  });
+
+function tasksLostBy(view: View, { kind, id, before, after }: Applied): Iterable<Task> {
+  if (kind === 'service' && after === undefined) return view.tasksOfService(id);
+  if (kind !== 'node' || before === undefined || isGivenUp(before)) return [];
+  return after === undefined || isGivenUp(after) ? view.tasksOfNode(id) : [];
+}

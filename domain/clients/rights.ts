@@ -1,9 +1,12 @@
 import { Fault } from '../errors.ts';
+import { limits } from '../limits.ts';
 import type { Client } from '../model/client.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { didYouMean } from '../nearest.ts';
 import type { Definition } from '../operations/definition.ts';
 import { busOperations } from '../operations/mod.ts';
+import { invalid } from '../spec/faults.ts';
+import { quote } from '../spec/go-text.ts';
 
 /**
  * Rights of clients of the bus:
@@ -72,6 +75,17 @@ export function isRight(word: string): boolean {
   return words.has(word) || ['service', 'stack', ...serviceRights].includes(about);
 }
 
+/** @param context precedes the error's text */
+export function checkRights(allow: readonly string[], context = ''): void {
+  if (allow.length > limits.clientRightsMax)
+    throw invalid(`${context}a client can have at most ${limits.clientRightsMax} permissions`);
+  const unknown = allow.find((word) => !isRight(word));
+  if (unknown !== undefined)
+    throw invalid(
+      `${context}unknown right ${quote(unknown)}; valid: ${rightsThereAre}${rightMeant(unknown)}`,
+    );
+}
+
 /** The rights with which a client can run its own programs, or make a node a manager. */
 export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
   allow.filter((word) => rootRights.includes(word.split(':')[0] ?? ''));
@@ -86,16 +100,31 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
 export function requireRight(
   { spec: { Name, Allow } }: Client,
   operation: string,
-  { permission, effect }: Definition,
+  definition: Definition,
   service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
 ): void {
-  if (permission === 'any') return;
+  if (definition.permission === 'any') return;
+  const granting = rightsFor(operation, definition, service);
+  if (Allow.some((word) => granting.includes(word))) return;
+  throw new Fault(
+    'PermissionDenied',
+    `client ${Name} may not do this: it needs the permission "${granting[0]}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
+  );
+}
+
+/** The permissions of which each allows the operation. */
+function rightsFor(
+  operation: string,
+  { permission, effect }: Definition,
+  service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
+): readonly (string | undefined)[] {
   const sufficient = {
     read: ['read', 'services'],
     service: effect === 'read' ? ['read', 'services'] : ['services'],
     logs: [logs, 'services'],
     admin: [],
     socket: [],
+    any: [],
   }[permission];
   const stack = stackOf(service?.Labels);
   const ofService = service && [
@@ -103,12 +132,26 @@ export function requireRight(
     `${operation}:${service.Name}`,
     stack && `stack:${stack}`,
   ];
-  const granting = [...sufficient, 'admin', operation, ...(ofService ?? [])];
-  if (Allow.some((word) => granting.includes(word))) return;
-  throw new Fault(
-    'PermissionDenied',
-    `client ${Name} may not do this: it needs the permission "${granting[0]}", and has ${Allow.map((word) => `"${word}"`).join(', ') || 'none'}`,
-  );
+  return [...sufficient, 'admin', operation, ...(ofService ?? [])];
+}
+
+/** The wider permissions that include one which is not an operation, beside `admin`. */
+const includedIn: Readonly<Record<string, readonly string[]>> = {
+  events: ['read', 'services'],
+  read: ['services'],
+  logs: ['services'],
+  service: ['services'],
+  stack: ['services'],
+};
+
+/** Whether the client has this permission, or one that includes it. */
+export function holdsRight({ spec: { Allow } }: Client, word: string): boolean {
+  const [right = '', Name] = word.split(':');
+  const definition = busOperations.get(right);
+  const wider = definition
+    ? rightsFor(right, definition, Name === undefined ? undefined : { Name, Labels: {} })
+    : (includedIn[right] ?? []);
+  return Allow.some((own) => own === word || own === 'admin' || wider.includes(own));
 }
 
 /** Whether the client may take routes from a service: it may change that service, or is not limited to some. */

@@ -4,6 +4,7 @@ import type { Client } from '../model/client.ts';
 import { orderFor } from '../proxy/certificates.ts';
 import type { Claim, Route } from '../proxy/routes.ts';
 import type { View } from '../store/view.ts';
+import { sendersOf } from './identity.ts';
 import { mayRouteTo } from './rights.ts';
 
 /**
@@ -16,15 +17,16 @@ export function checkRouteRights(
   { own, old }: Readonly<Record<'own' | 'old', readonly Claim[]>>,
   all: ReadonlyMap<string, readonly Route[]>,
 ): void {
-  const name = /^client (.+)/.exec(sender?.toLowerCase() ?? '')?.[1];
-  const [client] = view.where('client', 'name', name ?? '');
-  if (client === undefined) return;
-  for (const claim of own) {
-    const had = old.find(({ key }) => key === claim.key);
-    checkClaim(client, claim, had, all.get(claim.host) ?? []);
+  // the tasks of a service mostly have the same permissions
+  const senders = new Map(sendersOf(view, sender)?.map((one) => [one.spec.Allow.join(), one]));
+  for (const client of senders.values()) {
+    for (const claim of own) {
+      const had = old.find(({ key }) => key === claim.key);
+      checkClaim(client, claim, had, all.get(claim.host) ?? []);
+    }
+    for (const id of new Set(own.map(({ secretId }) => secretId)))
+      if (id && !old.some(({ secretId }) => secretId === id)) checkOverlap(view, client, id, all);
   }
-  for (const id of new Set(own.map(({ secretId }) => secretId)))
-    if (id && !old.some(({ secretId }) => secretId === id)) checkOverlap(view, client, id, all);
 }
 
 /** A path belongs to the route that gets its requests now, and a domain to the route with the shortest path. */

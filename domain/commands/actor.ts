@@ -1,3 +1,4 @@
+import { ownerOf } from '../clients/identity.ts';
 import { Fault } from '../errors.ts';
 import { actorsLevel } from '../format/levels.ts';
 import { keptActorId } from '../kinds/actor.ts';
@@ -20,7 +21,7 @@ export const actorKeep: Command = command(
         'actor.keep: "name" must be 1 to 63 of a-z, A-Z, 0-9, _ and -',
       );
     requireFeature(view, actorsLevel, 'persistent client actors');
-    if (view.get('client', client) === undefined) throw objectNotFound('client', client);
+    if (ownerOf(view, client) === undefined) throw objectNotFound('client', client);
     const id = keptActorId(client, name);
     const before = view.get('actor', id);
     if (state === (before?.state ?? '')) return { changes: [], result: {} };

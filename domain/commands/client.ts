@@ -1,12 +1,15 @@
 import { isBarred } from '../assign/flood.ts';
-import { isRight, rightMeant, rightsThereAre } from '../clients/rights.ts';
+import { clientOf } from '../clients/identity.ts';
+import { checkRights } from '../clients/rights.ts';
+import { isServiceClientName } from '../clients/service-clients.ts';
 import { Fault } from '../errors.ts';
 import { asksLevel, clientsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { clientLabel } from '../spec/client-label.ts';
 import { always, decode, listType, stringMap, struct, textType } from '../spec/decode.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import { type Command, command, field } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
@@ -29,29 +32,33 @@ export const clientCreate: Command = command(
       throw invalid(
         `invalid name ${quote(Name)}: use at most 64 of a-z, A-Z, 0-9, "-", "_" and "."`,
       );
-    if (Allow.length > limits.clientRightsMax)
-      throw invalid(`a client can have at most ${limits.clientRightsMax} permissions`);
-    const unknown = Allow.find((word) => !isRight(word));
-    if (unknown !== undefined)
-      throw invalid(
-        `unknown right ${quote(unknown)}; valid: ${rightsThereAre}${rightMeant(unknown)}`,
-      );
+    checkRights(Allow);
     requireFeature(view, clientsLevel, 'bus clients');
     const [same] = view.where('client', 'name', Name.toLowerCase());
     if (same !== undefined) throw new Fault('AlreadyExists', `client ${Name} already exists`);
+    if (isServiceClientName(view, Name))
+      throw new Fault(
+        'AlreadyExists',
+        `client ${Name} already exists: the service of that name has, or had before its last update, the label ${clientLabel}`,
+      );
     const id = ctx.newId();
     return { changes: [{ op: 'put', kind: 'client', object: { id, spec } }], result: { id } };
   },
 );
 
-/** Blocks a client that sends too much for a while, and closes its connections. */
+/** Blocks a client that sends too much for a while, and closes its connections. Of a service, only the task is blocked. */
 export const clientBar: Command = command('client.bar', { id: field.id }, (view, { now }, body) => {
-  const client = view.get('client', body.id);
+  const client = clientOf(view, body.id);
   // other managers may have sent the same command
   if (client === undefined || isBarred(client, now)) return { changes: [], result: {} };
   requireFeature(view, asksLevel, 'temporary client blocks');
-  const barred = { ...client, barredUntil: now + limits.clientBarredMs };
-  return { changes: [{ op: 'put', kind: 'client', object: barred }], result: {} };
+  const barredUntil = now + limits.clientBarredMs;
+  if (view.task(body.id) !== undefined)
+    return { changes: [patchOf('task', body.id, { barredUntil })], result: {} };
+  return {
+    changes: [{ op: 'put', kind: 'client', object: { ...client, barredUntil } }],
+    result: {},
+  };
 });
 
 /** Closes its connections, and revokes its certificate. */

@@ -1,3 +1,4 @@
+import { checkGrants } from '../clients/service-clients.ts';
 import { Fault } from '../errors.ts';
 import { clientsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
@@ -15,7 +16,12 @@ export function decideOnce(
 ): Decision {
   const { name } = command;
   const { idempotencyKey: key } = readBody(name, { idempotencyKey: field.text }, input);
-  if (key === '') return command.decide(view, ctx, input);
+  const decide = (): Decision => {
+    const decision = command.decide(view, ctx, input);
+    checkGrants(view, ctx.sender, decision.changes);
+    return decision;
+  };
+  if (key === '') return decide();
   if (key.length > limits.idempotencyKeyLengthMax)
     throw new Fault(
       'InvalidArgument',
@@ -24,7 +30,7 @@ export function decideOnce(
   requireFeature(view, clientsLevel, 'idempotency keys');
   if (view.get('request', key) !== undefined)
     throw new Fault('AlreadyExists', 'this request has been carried out');
-  const { changes, result } = command.decide(view, ctx, input);
+  const { changes, result } = decide();
   const { id = readBody(name, { id: field.text }, input).id } = result as { readonly id?: string };
   const done: Change = { op: 'put', kind: 'request', object: { id: key, objectId: id } };
   return { changes: [...changes, done, ...forgotten(view, ctx.now)], result };

@@ -1,6 +1,8 @@
+import { checkClientLabel, clientWarnings } from '../clients/service-clients.ts';
 import { daemonFault, Fault } from '../errors.ts';
 import {
   connectionsLevel,
+  controllersLevel,
   copiesLevel,
   homesLevel,
   jobsLevel,
@@ -96,12 +98,15 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
     requireFeature(view, connectionsLevel, 'services that autoscale on connections');
   if (takesSentLoad(spec.Labels))
     requireFeature(view, sentLoadLevel, 'services that autoscale on a pushed metric');
+  if (checkClientLabel(view, spec))
+    requireFeature(view, controllersLevel, 'bus credentials for services');
 }
 
 function warningsOf(view: View, spec: ServiceSpec, before?: ServiceSpec): readonly string[] | null {
   const warnings = [
     ...startFirstWarnings(view, { spec }),
     ...routeWarnings(view, spec),
+    ...clientWarnings(view, spec),
     ...uncheckedPortWarnings(view, spec, before),
   ];
   return warnings.length > 0 ? warnings : null;
@@ -200,6 +205,7 @@ function rolledBack(
   checkConnections(view, spec, service);
   const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
+  checkClientLabel(view, spec);
   return {
     ...claims,
     spec: withNewerAuth(spec, sent),
@@ -245,6 +251,7 @@ export function restoredTo(
 export function recreated(view: View, ctx: CommandContext, id: string, spec: ServiceSpec): Change {
   checkConnections(view, spec, undefined);
   checkDependencies(view, spec);
+  checkClientLabel(view, spec);
   // newer than the version of any task that is still stopping
   const specVersion = Math.max(
     view.index,

@@ -2,6 +2,7 @@ import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../model/spec.ts';
 import { volumesSavedBy } from '../spec/backup-labels.ts';
+import { hasClientLabel } from '../spec/client-label.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { kindRow, listIn } from './kind.ts';
@@ -24,6 +25,7 @@ export const serviceKind = kindRow<Service>()({
     owner: ({ spec }) => ownerNameOf(spec.TaskTemplate)?.toLowerCase(),
     /** Backup jobs, by their volumes. */
     backup: ({ spec }) => volumesSavedBy(spec.TaskTemplate),
+    client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
     routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },

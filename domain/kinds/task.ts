@@ -2,6 +2,7 @@ import { shortIdOf } from '../model/container-id.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Task, TaskStatus } from '../model/objects.ts';
 import type { VolumeAttachment } from '../model/csi.ts';
+import { hasClientLabel } from '../spec/client-label.ts';
 import { isTerminal } from '../task-state.ts';
 import { kindRow, listIn } from './kind.ts';
 
@@ -16,6 +17,9 @@ export const taskKind = kindRow<Task>()({
     /** The volumes that it uses, until it ends. */
     volume: ({ volumes, status }) =>
       hasEnded(status) ? undefined : listIn<VolumeAttachment>(volumes).map(({ id }) => id),
+    /** Bus clients, until they end. */
+    client: ({ serviceLabels, status }) =>
+      hasClientLabel(serviceLabels) && !hasEnded(status) ? 'client' : undefined,
     container: ({ status }) => (hasEnded(status) ? undefined : shortIdOf(status?.container?.id)),
   },
 });

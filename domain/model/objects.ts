@@ -335,6 +335,8 @@ export interface Task extends Stored {
   readonly startAfter?: number;
   /** A task of higher priority needs its place, or an operation its volume, so it stops, and its replacement waits for a node. */
   readonly displaced?: true;
+  /** Until when its bus client is blocked because it sent too much, ms. */
+  readonly barredUntil?: number;
   /** A user has stopped this run of a backup, so it is not retried. */
   readonly isCancelled?: true;
   /** The task that this one replaces, which must stop before this one starts. */

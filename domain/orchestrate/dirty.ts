@@ -5,6 +5,7 @@ import { withoutBackupLabels } from '../recovery/volume-labels.ts';
 import { sameData } from '../same-data.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
+import { permissionsIn } from '../spec/client-label.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 
 /** The parts in which a task's spec differs from its service's. */
@@ -16,7 +17,7 @@ export interface SpecDifference {
 
 export function specDifference(
   service: Pick<Service, 'spec'>,
-  task: Pick<Task, 'spec' | 'endpoint'>,
+  task: Pick<Task, 'spec' | 'endpoint' | 'serviceLabels'>,
 ): SpecDifference {
   const wanted = service.spec.TaskTemplate;
   const found = task.spec;
@@ -25,6 +26,7 @@ export function specDifference(
     registryAuth: !sameData(wanted.ContainerSpec.PullOptions, found.ContainerSpec.PullOptions),
     rest:
       !sameData(remainder(wanted), remainder(found)) ||
+      !sameData(permissionsIn(service.spec.Labels), permissionsIn(task.serviceLabels)) ||
       !sameData(endpoint(service.spec.EndpointSpec), endpoint(task.endpoint)),
   };
 }

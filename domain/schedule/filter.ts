@@ -1,5 +1,6 @@
 import {
   dependenciesLevel,
+  controllersLevel,
   copiesLevel,
   homesLevel,
   levelOf,
@@ -18,6 +19,7 @@ import { isProxyNetwork } from '../proxy/service.ts';
 import { drillRefusal, isDrill } from '../recovery/drill.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { hasClientLabel } from '../spec/client-label.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { hasEngineLabels, hostAddressesOf } from '../spec/engine-labels.ts';
 import { referencesOf } from '../spec/dependency.ts';
@@ -60,6 +62,7 @@ export function filtersOf(
     ...sidecarsAndBackups(task.spec),
     ...engineOptions(task.spec),
     ...routesAndVariables(task, view),
+    ...credentials(task),
     ...constraints(task.spec),
     ...platforms(task.spec),
     ...access(task.spec),
@@ -207,6 +210,10 @@ const routesAndVariables = ({ spec, addresses = [] }: Task, view: View): readonl
   addresses.some(({ networkId }) => isProxyNetwork(view, networkId))
     ? [tooOldFor('HTTPS routes and secrets in variables', proxyLevel)]
     : [];
+
+/** Older nodes would start the task without its credentials. */
+const credentials = ({ serviceLabels }: Task): readonly Filter[] =>
+  hasClientLabel(serviceLabels) ? [tooOldFor('bus credentials', controllersLevel)] : [];
 
 function constraints(spec: TaskSpec): readonly Filter[] {
   const parsed = parseConstraints(spec.Placement?.Constraints ?? []);

@@ -6,6 +6,7 @@ import { satisfiesLabel } from '../schedule/constraint.ts';
 import { accessLabels } from './access-labels.ts';
 import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
+import { clientLabel } from './client-label.ts';
 import { clusterLabels } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
 import { engineLabels } from './engine-labels.ts';
@@ -34,6 +35,7 @@ export const knownLabels = {
     priorityLabel,
     startLabel,
     restartLabel,
+    clientLabel,
     ...Object.values(volumeLabels),
     ...Object.values(httpLabels),
   ],

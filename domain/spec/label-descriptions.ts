@@ -127,6 +127,11 @@ export const labelDescriptions = {
     value: '`unless-done`',
     description: 'A task that exits by itself with code 0 counts as complete and is not restarted.',
   },
+  'natswarm.client.allow': {
+    value: '[permissions](bus.md#permissions), separated by commas or spaces',
+    description:
+      'Gives each task its own [bus credentials](security.md#credentials-for-services). Changing the permissions replaces the tasks.',
+  },
   'natswarm.volumes': {
     value: '`pinned`, `prefer` or `any`',
     description:

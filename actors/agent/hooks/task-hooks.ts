@@ -23,6 +23,7 @@ export interface HookPorts extends WaitingPorts {
   readonly localNetworks?: TaskHook | undefined;
   readonly proxy?: TaskHook | undefined;
   readonly sockets?: TaskHook | undefined;
+  readonly credentials?: TaskHook | undefined;
   /** Without it tasks are on the engine's own networks only. */
   readonly netplane?: Netplane;
   /** Without it tasks get no secrets and configs. */
@@ -41,13 +42,14 @@ export const taskHooks = ({
   localNetworks,
   proxy,
   sockets,
+  credentials,
   ...ports
 }: HookPorts): TaskHook[] => [
   ...(fileStore === undefined ? [] : [filesHook(ports, fileStore)]),
   ...(netplane === undefined ? [] : [new NetworksHook(ports, netplane)]),
   ...(images === undefined ? [] : [new ImagesHook(ports, images)]),
   ...(volumes === undefined ? [] : [volumesHook(ports, volumes)]),
-  ...[localNetworks, proxy, sockets].filter((hook) => hook !== undefined),
+  ...[localNetworks, proxy, sockets, credentials].filter((hook) => hook !== undefined),
 ];
 
 /** Runs each step of a task for all hooks at the same time. */

@@ -1,3 +1,5 @@
+import type { TaskGrant } from '../../../domain/assign/dependency.ts';
+import type { Validity } from '../../../domain/ca/renewal.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import type { TemplateNode } from '../../../domain/spec/template/data.ts';
@@ -33,6 +35,17 @@ export interface FileStore {
     root: FileOwner,
   ): Promise<string>;
   remove(taskId: string): Promise<void>;
+}
+
+/** Stores the bus credentials of tasks, never on a disk. A task's key never changes, and never leaves the node. */
+export interface CredentialStore {
+  has(taskId: string): boolean;
+  /** Creates the task's directory and key unless they exist. Returns the directory's path. */
+  create(taskId: string): string;
+  /** A certificate request for the task's key. */
+  request(taskId: string): string;
+  /** Replaces each file atomically. */
+  write(taskId: string, grant: TaskGrant): Validity;
 }
 
 /** What a hook adds to a container before it is created. */

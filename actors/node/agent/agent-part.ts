@@ -81,7 +81,7 @@ export interface AgentPorts {
   readonly load?: () => Promise<NodeLoad>;
   readonly settings: Pick<
     AgentOptions,
-    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot' | 'proxyHost'
+    'engineGraceMs' | 'featureLevel' | 'isShuttingDown' | 'boot' | 'proxyHost' | 'credentialStore'
   >;
 }
 
@@ -206,6 +206,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
       const notice = membershipFrom(body);
       if (notice === undefined || isNewer(files.terms.load(), notice)) return;
       applyNotice(options, notice, bus);
+      agent.setMembership(notice);
     }),
     ...answerManagers({ bus, nodeId, report, handler, prober, volumes, storage, agent }, scope),
     // the node's description contains its certificate and its roots; a rotation waits for it

@@ -1,3 +1,4 @@
+import { clientOf, revokedBy } from '../../../domain/clients/identity.ts';
 import { type DiskSpace, type Room, roomOf } from '../../../domain/disk-room.ts';
 import { asksLevel, levelOf } from '../../../domain/format/levels.ts';
 import { routePeers } from '../../../domain/members/form.ts';
@@ -41,7 +42,7 @@ export function followState(
   seen.noteStarts(manager.view(), nodeId);
   links.limit((id) => {
     const view = manager.view();
-    return view.node(id)?.role === 'worker' || view.get('client', id) !== undefined;
+    return view.node(id)?.role === 'worker' || clientOf(view, id) !== undefined;
   });
   const lockKeys = persist(() => {
     if (own.applyLock(lockOf(manager.view())))
@@ -54,7 +55,12 @@ export function followState(
       writePeers();
       seen.noteStarts(manager.view(), nodeId);
     }
-    for (const member of [...expelled(applied), ...withOldRights(applied, manager.view())])
+    const view = manager.view();
+    for (const member of [
+      ...expelled(applied),
+      ...revokedBy(view, applied),
+      ...withOldRights(applied, view),
+    ])
       background(
         links.cutOff(member).then((connections) => report('node_cut_off', { member, connections })),
         report,
@@ -89,14 +95,10 @@ function untilWritten(
 const concernsPeers = ({ before, after }: Extract<Applied, { kind: 'node' }>): boolean =>
   before?.manager !== after?.manager || before?.pins !== after?.pins;
 
-/** Members whose connections must end although their certificates are valid. */
+/** Nodes whose connections must end although their certificates are valid. */
 const expelled = (applied: readonly Applied[]): readonly string[] =>
   applied.flatMap((change) =>
-    (change.kind === 'client' &&
-      (change.after === undefined || change.after.barredUntil !== change.before?.barredUntil)) ||
-    (change.kind === 'node' &&
-      change.before !== undefined &&
-      isExpelled(change.before, change.after))
+    change.kind === 'node' && change.before !== undefined && isExpelled(change.before, change.after)
       ? [change.id]
       : [],
   );

@@ -145,6 +145,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'newJoinToken'
     | 'newUnlockKey'
     | 'ca'
+    | 'signClient'
     | 'probeHost'
     | 'secretDrivers'
     | 'siteCertificates'

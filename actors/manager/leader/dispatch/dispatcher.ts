@@ -44,7 +44,7 @@ import {
 
 export interface DispatcherPorts
   extends TermPorts,
-    Pick<NodeMessagesPorts, 'onHello' | 'secretDrivers'>,
+    Pick<NodeMessagesPorts, 'onHello' | 'secretDrivers' | 'signClient'>,
     Pick<AbsencePorts, 'acknowledgedAt' | 'probeHost'> {
   /** When this leader began, on the clock, ms. */
   readonly since: number;

@@ -25,10 +25,12 @@ import { DrivenSecrets, type DrivenSecretsPorts } from './driven-secrets.ts';
 import { ImageSources } from './image-sources.ts';
 import type { NodeRecords, NodeRecordsPorts } from './node-records.ts';
 import { nodeAddress } from './node.machine.ts';
+import { TaskCertificates, type TaskCertificatesPorts } from './task-certificates.ts';
 
 export interface NodeMessagesPorts
   extends NodeRecordsPorts,
     DrivenSecretsPorts,
+    TaskCertificatesPorts,
     Pick<TermPorts, 'bus' | 'registry' | 'mayServe'> {
   /** Throws a `Fault` to refuse the hello. */
   readonly onHello: (nodeId: string, hello: Hello) => void;
@@ -44,6 +46,7 @@ export class NodeMessages {
   readonly #admission: Admission;
   readonly #heartbeats: Heartbeats;
   readonly #secrets: DrivenSecrets;
+  readonly #certificates: TaskCertificates;
   readonly #subscriptions: readonly Unsubscribe[];
 
   constructor(
@@ -57,6 +60,7 @@ export class NodeMessages {
     this.#admission = admission;
     this.#heartbeats = new Heartbeats(ports.clock, onHeartbeat);
     this.#secrets = new DrivenSecrets(ports);
+    this.#certificates = new TaskCertificates(ports);
     const images = new ImageSources(ports);
     this.#subscriptions = [
       admission.listen('hello', (message) => this.#onHello(message)),
@@ -79,6 +83,7 @@ export class NodeMessages {
   forget(nodeId: string): void {
     this.#admission.forget(nodeId);
     this.#heartbeats.forget(nodeId);
+    this.#certificates.forget(nodeId);
   }
 
   #isKnown(nodeId: string): boolean {
@@ -130,7 +135,10 @@ export class NodeMessages {
     const answered = respond(reply, async () => {
       const ask = dependencyAskFrom(body);
       if (ask === undefined) throw new Fault('InvalidArgument', 'malformed question');
-      const found = dependencyFor(this.#ports.replica.store, subjects.agentOf(subject), ask);
+      const nodeId = subjects.agentOf(subject);
+      const found = dependencyFor(this.#ports.replica.store, nodeId, ask);
+      if ('clientTaskId' in found)
+        return this.#certificates.sign(nodeId, found.clientTaskId, ask.request ?? '');
       return 'driver' in found ? this.#secrets.contentOf(found) : found;
     });
     background(answered, this.#ports.report, 'dependency_not_answered');

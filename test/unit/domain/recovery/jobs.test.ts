@@ -193,6 +193,7 @@ describe('volume labels', () => {
     const { spec } = world.service(world.serve('db', [volume('a')]));
     const differs = (labels: Record<string, string>): boolean =>
       specDifference(world.service(world.serve(world.ctx.newId(), [volume('a', labels)])), {
+        serviceLabels: {},
         spec: spec.TaskTemplate,
       }).rest;
     expect([differs({ 'natswarm.backup': 'none' }), differs({ team: 'a' })]).toEqual([false, true]);

@@ -1,0 +1,52 @@
+import { TokenBucket } from '../../../../domain/assign/bucket.ts';
+import type { DependencyAnswer, TaskGrant } from '../../../../domain/assign/dependency.ts';
+import { membershipOf } from '../../../../domain/ca/membership.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { entryIn } from '../../../../domain/maps.ts';
+import type { ManagerOptions } from '../../ports.ts';
+import type { TermPorts } from '../ports.ts';
+
+export interface TaskCertificatesPorts
+  extends Pick<TermPorts, 'clock' | 'replica'>,
+    Pick<ManagerOptions, 'signClient'> {}
+
+/** Signatures per node and in total. One node cannot use up the total. */
+export const signingRates = {
+  node: { burst: 100, perS: 20 },
+  all: { burst: 500, perS: 200 },
+} as const;
+
+/** Signs the certificates of tasks that are bus clients. */
+export class TaskCertificates {
+  readonly #ports: TaskCertificatesPorts;
+  readonly #nodes = new Map<string, TokenBucket>();
+  readonly #all: TokenBucket;
+
+  constructor(ports: TaskCertificatesPorts) {
+    this.#ports = ports;
+    this.#all = new TokenBucket(signingRates.all, ports.clock.now());
+  }
+
+  forget(nodeId: string): void {
+    this.#nodes.delete(nodeId);
+  }
+
+  /** The caller has checked that the task is the node's. Rejects with `Unavailable` if the node should retry. */
+  async sign(nodeId: string, taskId: string, request: string): Promise<DependencyAnswer> {
+    const { clock, replica, signClient } = this.#ports;
+    const now = clock.now();
+    const own = entryIn(this.#nodes, nodeId, () => new TokenBucket(signingRates.node, now));
+    if (!own.take(1, now) || !this.#all.take(1, now))
+      throw new Fault('Unavailable', 'too many certificate requests');
+    const cluster = replica.store.cluster();
+    const membership = membershipOf(replica.store);
+    if (cluster === undefined || membership === undefined || signClient === undefined)
+      throw new Fault('Unavailable', 'the leader cannot sign certificates');
+    const grant: TaskGrant = {
+      certificate: await signClient(cluster, taskId, request),
+      roots: membership.roots,
+      servers: membership.managers.map(({ bus }) => bus),
+    };
+    return { data: JSON.stringify(grant) };
+  }
+}

@@ -1,0 +1,115 @@
+/** Rules for services whose tasks are bus clients. */
+import { Fault } from '../errors.ts';
+import { runsPlugin } from '../model/plugin.ts';
+import { usesMesh } from '../model/ports.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { templateFrom } from '../model/template.ts';
+import { specDifference } from '../orchestrate/dirty.ts';
+import { sameData } from '../same-data.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { recordErrorOf } from '../schedule/record-error.ts';
+import { clientLabel, hasClientLabel, permissionsIn } from '../spec/client-label.ts';
+import { ownerNameOf } from '../spec/compose-labels.ts';
+import { invalid } from '../spec/faults.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { ownerOf, sendersOf } from './identity.ts';
+import { checkRights, holdsRight, rootRightsIn } from './rights.ts';
+
+/** Returns whether the service has the label. Actors are addressed by their client's name, so it must be unique. */
+export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): boolean {
+  const allow = permissionsIn(Labels);
+  if (allow === undefined) return false;
+  checkRights(allow, `label ${clientLabel}: `);
+  if (runsPlugin(TaskTemplate)) throw invalid(`label ${clientLabel} is not supported for plugins`);
+  const [same] = view.where('client', 'name', Name.toLowerCase());
+  if (same !== undefined)
+    throw new Fault(
+      'AlreadyExists',
+      `label ${clientLabel}: a bus client named ${same.spec.Name} already exists; rename the service, or run "natswarm client rm ${same.spec.Name}"`,
+    );
+  return true;
+}
+
+/** The previous spec counts too, because an automatic rollback cannot be refused. */
+export function isServiceClientName(view: View, name: string): boolean {
+  const service = view.serviceByName(name);
+  if (service === undefined) return false;
+  return hasClientLabel(service.previousSpec?.Labels) || ownerOf(view, service.id) !== undefined;
+}
+
+/**
+ * Throws `PermissionDenied` if a client's command grants permissions that the client lacks. Whoever decides what a service runs, or where,
+ * can use its credentials. The changes are checked instead of the request, to cover rollbacks, releases and rotated secrets alike.
+ */
+export function checkGrants(
+  view: View,
+  sender: string | undefined,
+  changes: readonly Change[],
+): void {
+  for (const change of changes) {
+    if (change.kind !== 'service' || change.op === 'delete') continue;
+    const spec = change.op === 'put' ? change.object.spec : change.fields.spec;
+    const allow = permissionsIn(spec?.Labels);
+    if (spec === undefined || allow === undefined) continue;
+    const senders = sendersOf(view, sender);
+    if (senders === undefined || runsTheSame(view.serviceByName(spec.Name)?.spec, spec)) continue;
+    const lacking = allow.find(
+      (word) => senders.length === 0 || !senders.every((one) => holdsRight(one, word)),
+    );
+    if (lacking !== undefined)
+      throw new Fault(
+        'PermissionDenied',
+        `${sender} may not create or change service ${spec.Name}: its label ${clientLabel} grants the permission "${lacking}", which this client lacks`,
+      );
+  }
+}
+
+/** Labels count, because templates can read them. */
+function runsTheSame(before: ServiceSpec | undefined, spec: ServiceSpec): boolean {
+  if (before === undefined) return false;
+  const tasks = templateFrom({ id: '', spec: before, specVersion: 0 });
+  const { rest, placement } = specDifference({ spec }, tasks);
+  return !rest && !placement && sameData(before.Labels, spec.Labels);
+}
+
+export function clientWarnings(view: View, spec: ServiceSpec): readonly string[] {
+  const allow = permissionsIn(spec.Labels);
+  if (allow === undefined) return [];
+  const warnings: string[] = [];
+  const root = rootRightsIn(allow);
+  if (root.length > 0 && mayRunOnWorker(view, spec))
+    warnings.push(
+      `service ${spec.Name} has root-equivalent permissions (${root.join(', ')}) and can run on a worker: root on that worker would control the swarm. Add the constraint node.role==manager.`,
+    );
+  const obstacle = obstacleToBus(view, spec);
+  if (obstacle !== undefined)
+    warnings.push(`tasks of service ${spec.Name} cannot reach the bus: ${obstacle}`);
+  return warnings;
+}
+
+/** Without constraints, any worker that joins later qualifies. */
+function mayRunOnWorker(view: View, { TaskTemplate }: ServiceSpec): boolean {
+  const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
+  const workers = [...view.list('node')].filter(
+    (node) => node.role === 'worker' && recordErrorOf(node) === undefined,
+  );
+  return constraints.length === 0 || workers.some((node) => nodeMatches(constraints, node));
+}
+
+const loopback = /^(?:127\.|\[::1\]:|localhost:)/;
+
+function obstacleToBus(view: View, spec: ServiceSpec): string | undefined {
+  // a sidecar uses its owner's networks
+  const { TaskTemplate, EndpointSpec } =
+    view.serviceByName(ownerNameOf(spec.TaskTemplate) ?? '')?.spec ?? spec;
+  const networks = (TaskTemplate.Networks ?? []).map(({ Target }) => Target);
+  if (networks.includes('host')) return undefined;
+  const isInternal = (id: string): boolean => view.get('network', id)?.spec.Internal === true;
+  if (networks.length > 0 && networks.every(isInternal) && !usesMesh(EndpointSpec))
+    return 'all their networks are internal. Add a network that is not.';
+  const servers = [...view.managers()].flatMap(({ manager }) => manager?.bus ?? []);
+  if (servers.length > 0 && servers.every((server) => loopback.test(server)))
+    return `the managers advertise a loopback address (${servers.join(', ')}). Use the network host, or advertise another address.`;
+  return undefined;
+}
