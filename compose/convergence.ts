@@ -65,10 +65,11 @@ async function progress(
         ? [[Description?.Hostname ?? ID, { state: 'waiting', text: 'stopping tasks' }]]
         : [],
     );
+    const context = { isRollback, now: Date.now() };
     const own = groupBy(tasks, ({ ServiceID }) => ServiceID);
     return services
       .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
-      .map((one): Named => [one.Spec.Name, progressOf(one, own.get(one.ID) ?? [], isRollback)])
+      .map((one): Named => [one.Spec.Name, progressOf(one, own.get(one.ID) ?? [], context)])
       .concat(stopping);
   } catch (error) {
     return [['the swarm', { state: 'waiting', text: userMessage(error) }]];

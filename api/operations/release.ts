@@ -67,7 +67,7 @@ export const releaseHandlers: Handlers = {
       historyOf(view, stack).find(({ number }) => number === release.number) ?? release;
     const isOfSites = outcome === 'running' && runningSince !== undefined;
     const sites = isOfSites ? siteStandings(view, stack, wallNow()) : [];
-    const own = work ? serviceStandings(view, release) : [];
+    const own = work ? serviceStandings(view, release, wallNow()) : [];
     return {
       ...releaseView({ ...release, content }),
       Progress: [

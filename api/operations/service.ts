@@ -1,15 +1,24 @@
 import { Fault } from '../../domain/errors.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { Service } from '../../domain/model/objects.ts';
+import { storedStatusOf } from '../../domain/stacks/stored-status.ts';
+import { Queue } from '../../lib/async.ts';
 import type { Caller, Deps } from '../call.ts';
 import { mergePatch } from '../http/merge-patch.ts';
+import type { LocalSwarm } from '../ports.ts';
 import { getService } from '../resolve.ts';
 import { serviceView } from '../view/service.ts';
 import type { Handlers } from './handler.ts';
 
-/** How often a change is decided again because another client has changed the service meanwhile. */
-const triesMax = 10;
+/** How long a change is retried while other clients change the service, ms. The SDK waits 15 s for a response. */
+const retryLimitMs = 10_000;
 
-/** Changes of services without their whole spec. */
+/** A service's status, and changes without its whole spec. */
 export const serviceHandlers: Handlers = {
+  async 'service.status'({ swarm, wallNow }, { id }) {
+    const view = await swarm.read();
+    return storedStatusOf(view, getService(view, id), wallNow());
+  },
   'service.patch': (deps, { id, patch }, caller) => change(deps, caller, id, patched(patch)),
   'service.scale': (deps, { id, replicas }, caller) =>
     change(deps, caller, id, patched({ Mode: { Replicated: { Replicas: replicas } } })),
@@ -27,23 +36,50 @@ const patched =
   (spec: object): object => ({ spec: mergePatch(spec, patch) });
 
 async function change(
-  { swarm }: Deps,
+  { swarm, wallNow }: Deps,
   caller: Caller,
   word: string,
   asked: (spec: object) => object,
 ): Promise<{ readonly ID: string }> {
-  for (let tries = 1; ; tries++) {
-    const service = getService(await swarm.read(), word);
+  const deadline = wallNow() + retryLimitMs;
+  const first = getService(await swarm.read(), word);
+  const { id } = first;
+  const current = async (): Promise<Service> => getService(await swarm.read(), id);
+  /** False if another change came first. */
+  const attempt = async (service: Service): Promise<boolean> => {
     const { Spec: spec, Version } = serviceView(service);
-    const as = { id: service.id, version: Version.Index, registryAuthFrom: 'spec' };
+    const as = { id, version: Version.Index, registryAuthFrom: 'spec' };
     try {
       await swarm.command('service.update', { ...as, spec, ...asked(spec), ...caller });
-      return { ID: service.id };
+      return true;
     } catch (error) {
-      if (!isOutdated(error) || tries === triesMax) throw error;
+      // Swarm's "update out of sequence" has no code of its own
+      const mayConflict = error instanceof Fault && error.code === 'Unknown';
+      if (mayConflict && (await current()).meta.version !== Version.Index) return false;
+      throw error;
     }
-  }
+  };
+  const retry = async (): Promise<void> => {
+    while (wallNow() < deadline) if (await attempt(await current())) return;
+    const text = `service ${first.spec.Name} has too many concurrent changes, and this one was not applied: try again`;
+    throw new Fault('Unavailable', text, 'manager', 'too-fast');
+  };
+  if (!(await attempt(first))) await inTurn(swarm, id, retry);
+  return { ID: id };
 }
 
-const isOutdated = (error: unknown): boolean =>
-  error instanceof Fault && error.message.includes('update out of sequence');
+/** The retries that wait on a manager, by service ID. */
+const retries = new WeakMap<LocalSwarm, Map<string, { readonly queue: Queue; open: number }>>();
+
+/** Only one of several simultaneous attempts can succeed, so each manager retries one change of a service at a time. */
+async function inTurn(swarm: LocalSwarm, id: string, retry: () => Promise<void>): Promise<void> {
+  const byService = entryIn(retries, swarm, () => new Map());
+  const turns = entryIn(byService, id, () => ({ queue: new Queue(), open: 0 }));
+  turns.open += 1;
+  try {
+    await turns.queue.run(retry);
+  } finally {
+    turns.open -= 1;
+    if (turns.open === 0) byService.delete(id);
+  }
+}

@@ -109,13 +109,18 @@ async function watch(swarm: Swarm, name: string): Promise<string> {
   let shown = '';
   let isUpdated = false;
   for await (const view of swarm.service(name).follow()) {
-    const { running, desired, update = '', reasons } = view;
-    const more = [update && `update: ${update}`, ...reasons].filter(Boolean);
+    const { running, desired, update = '', reasons, reason } = view;
+    const more = [
+      update && `update: ${update}`,
+      reason === 'restart-loop' && 'restart loop',
+      ...reasons,
+    ].filter(Boolean);
     const line = [`${name}: ${running}/${desired} tasks running`, ...more].join(', ');
     isUpdated ||= update === 'updating';
     if (isSettled(view) && !(isUpdated && update === 'rollback_completed')) return line;
     if (isSettled(view)) throw new Error(`${line}: the update failed and was rolled back`);
-    if (isStopped(view)) throw new Error(`${line}; run "docker service ps ${name}" for details`);
+    if (isStopped(view) || reason === 'failed' || reason === 'stopped')
+      throw new Error(`${line}; run "docker service ps ${name}" for details`);
     if (line !== shown) process.stdout.write(`${line}\n`);
     shown = line;
   }

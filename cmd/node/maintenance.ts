@@ -1,10 +1,11 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { isUpdateActive } from '../../domain/model/convergence.ts';
+import { groupBy } from '../../domain/maps.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
+import { isJob, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { counted, listed } from '../../domain/troubles/trouble.ts';
 import { type Ask, asker, progress, waitFor } from '../migrate/ask.ts';
 import { type Member, nameOfMember } from './members.ts';
@@ -60,16 +61,22 @@ export class Maintenance {
     });
   }
 
-  /** The services that lack tasks, or are being updated. */
+  /** The services that lack tasks, are in a restart loop, or are being updated. */
   async unsettled(): Promise<readonly string[]> {
     const services = await this.ask<readonly ApiService[]>('GET', '/services?status=true');
+    const all = await this.ask<readonly ApiTask[]>('GET', '/tasks');
+    const tasks = groupBy(all, ({ ServiceID }) => ServiceID);
+    const now = Date.now();
     return services
-      .filter(({ Spec }) => Spec.Mode.Replicated ?? Spec.Mode.Global)
-      .filter(
-        ({ ServiceStatus: tasks, UpdateStatus: update }) =>
-          (tasks !== undefined && tasks.RunningTasks < tasks.DesiredTasks) ||
-          isUpdateActive(update?.State),
-      )
+      .filter(({ Spec }) => !isJob(Spec))
+      .filter((service) => {
+        const status = serviceStatusOf(service, tasks.get(service.ID) ?? [], { now });
+        // a global service wants no task on a node where one has ended for good
+        const isFinal =
+          ['exited', 'failed'].includes(status.TaskReason) && status.Running >= status.Desired;
+        const runs = status.TaskReason === 'running' || isFinal;
+        return !runs || status.Reason === 'updating' || status.Reason === 'rolling-back';
+      })
       .map(({ Spec }) => Spec.Name);
   }
 

@@ -1,6 +1,6 @@
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
-import { mayFinish } from '../../domain/spec/compose-labels.ts';
-import { failuresMin, listed } from '../../domain/troubles/trouble.ts';
+import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
+import { listed } from '../../domain/troubles/trouble.ts';
 import type { VolumeClient } from '../volume/client.ts';
 
 export interface ServiceState {
@@ -9,29 +9,33 @@ export interface ServiceState {
   readonly problem?: string;
   /** Nothing will change unless something else does. */
   readonly isStuck?: boolean;
+  /** The tasks of its restart loop run at present, so the loop may be ending. */
+  readonly isRecovering?: boolean;
 }
 
-/** How long services that are all stuck, and services that are still starting, are awaited, ms. */
-const patienceMs = { stuck: 10_000, starting: 900_000 } as const;
+/** How long services are awaited if all are stuck, if one of those is recovering, and if one is still starting, ms. */
+const patienceMs = { stuck: 10_000, recovering: 60_000, starting: 900_000 } as const;
 
-function stateOf({ Spec, Reasons = [] }: ApiService, tasks: readonly ApiTask[]): ServiceState {
-  const name = Spec.Name;
-  const mayEnd =
-    mayFinish(Spec.Labels ?? {}) || (Spec.TaskTemplate.RestartPolicy?.Condition ?? 'any') !== 'any';
-  const isDone = ({ Status }: ApiTask): boolean => mayEnd && Status.State === 'complete';
-  const wanted = tasks.filter(
-    (task) => task.DesiredState === 'running' || task.DesiredState === 'ready' || isDone(task),
-  );
-  const open = wanted.filter((task) => task.Status.State !== 'running' && !isDone(task));
-  if (open.length === 0 && wanted.length >= (Spec.Mode.Replicated?.Replicas ?? 1)) return { name };
-  const failures = tasks.filter(({ Status }) => ['failed', 'rejected'].includes(Status.State));
-  const waits = ({ Status }: ApiTask): boolean =>
-    Status.State === 'pending' && Status.Err !== undefined;
-  const cause = failures.toSorted((a, b) => (a.CreatedAt < b.CreatedAt ? 1 : -1))[0] ?? open[0];
+function stateOf(service: ApiService, tasks: readonly ApiTask[]): ServiceState {
+  const { Name: name, Mode } = service.Spec;
+  const { TaskReason, Running, Desired } = serviceStatusOf(service, tasks, { now: Date.now() });
+  const hasNoNode = Mode.Global !== undefined && TaskReason === 'running' && Desired === 0;
+  if (areTasksDone(TaskReason) && !hasNoNode) return { name };
+  const cause =
+    tasks.filter(hasFailed).sort((a, b) => (a.CreatedAt < b.CreatedAt ? 1 : -1))[0] ??
+    tasks.find(
+      ({ DesiredState = '', Status }) =>
+        ['running', 'ready'].includes(DesiredState) && Status.State !== 'running',
+    );
+  const isLoop = TaskReason === 'restart-loop';
   return {
     name,
-    problem: cause?.Status.Err ?? cause?.Status.State ?? Reasons[0] ?? 'it has no task',
-    isStuck: open.every(waits) || failures.length >= failuresMin,
+    problem:
+      cause?.Status.Err ??
+      cause?.Status.State ??
+      (isLoop ? 'it is in a restart loop' : 'it has no task'),
+    isStuck: TaskReason !== 'starting',
+    isRecovering: isLoop && Running > 0 && Running >= Desired,
   };
 }
 
@@ -41,7 +45,7 @@ export function untilRunning(client: VolumeClient): Promise<readonly ServiceStat
   let movedAt = beganAt;
   const read = () =>
     Promise.all([
-      client.get<readonly ApiService[]>('/services'),
+      client.get<readonly ApiService[]>('/services?status=true'),
       client.get<readonly ApiTask[]>('/tasks'),
     ]);
   return client.poll(read, ([services, tasks]) => {
@@ -56,8 +60,9 @@ export function untilRunning(client: VolumeClient): Promise<readonly ServiceStat
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     const open = states.filter(({ problem }) => problem !== undefined);
     if (open.some(({ isStuck }) => !isStuck)) movedAt = Date.now();
-    const isOver =
-      Date.now() - movedAt > patienceMs.stuck || Date.now() - beganAt > patienceMs.starting;
+    const stuckMs =
+      patienceMs[open.some(({ isRecovering }) => isRecovering) ? 'recovering' : 'stuck'];
+    const isOver = Date.now() - movedAt > stuckMs || Date.now() - beganAt > patienceMs.starting;
     if (open.length === 0 || isOver) return states;
     client.progress(`waiting for ${listed(open.map(({ name }) => name))} to run`);
     return undefined;

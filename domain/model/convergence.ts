@@ -1,6 +1,42 @@
-// When a service has converged: one rule for the leader, `natswarm deploy` and the SDK.
+// The terms for a service's status. `domain/stacks/service-status.ts` has the rule.
 
 import type { ApiService } from './docker-api.ts';
+
+/** What a service's tasks show. */
+export const taskReasons = [
+  'running',
+  /** The tasks that do not run have exited with code 0, and their restart policy leaves them. */
+  'exited',
+  /** A job has completed. */
+  'completed',
+  /** A job runs. */
+  'in-progress',
+  /** A job with a schedule. */
+  'scheduled',
+  'starting',
+  /** The missing tasks have no suitable node, or do not exist yet. */
+  'pending',
+  /** Also while a task of the loop happens to run. */
+  'restart-loop',
+  /** A task has failed, and will not be restarted. */
+  'failed',
+  /** A task was stopped, for example by a drain, and will not be restarted. */
+  'stopped',
+] as const;
+export type TaskReason = (typeof taskReasons)[number];
+
+/** An unfinished update takes precedence over the tasks. */
+export const serviceReasonCodes = [
+  ...taskReasons,
+  'updating',
+  'paused',
+  'rolling-back',
+  /** The previous version runs. */
+  'rolled-back',
+  /** Surplus tasks still run. */
+  'stopping',
+] as const;
+export type ServiceReason = (typeof serviceReasonCodes)[number];
 
 export type Convergence =
   | 'converging'

@@ -64,7 +64,12 @@ export interface Spec {
       readonly Secrets?: readonly Reference[] | null | undefined;
       readonly Configs?: readonly Reference[] | null | undefined;
     };
-    readonly RestartPolicy?: { readonly Condition?: string };
+    readonly RestartPolicy?: {
+      readonly Condition?: string;
+      /** ns. */
+      readonly Delay?: number;
+      readonly MaxAttempts?: number;
+    };
     readonly Placement?: { readonly Constraints?: readonly string[] | null };
     readonly Networks?: readonly Attachment[] | null;
   };
@@ -93,11 +98,15 @@ export interface ApiTask {
   readonly CreatedAt: string;
   readonly DesiredState?: string;
   readonly JobIteration?: { readonly Index?: number };
+  readonly Spec?: object;
+  /** How often its slot was restarted with this spec. Only managers know it; the API omits it. */
+  readonly Restarts?: number;
   readonly Status: {
+    readonly Timestamp?: string;
     readonly State: string;
     readonly Message?: string;
     readonly Err?: string;
-    readonly ContainerStatus?: { readonly ContainerID?: string };
+    readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
   readonly NodeID?: string;
 }

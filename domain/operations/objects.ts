@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { serviceReasonCodes, taskReasons } from '../model/convergence.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import {
   changed,
@@ -86,6 +87,28 @@ export const since = takes(time, 'a time, such as 2026-12-24T18:00:00Z; older it
 export const objectOperations = {
   'service.list': { ...list('services', dockerObject), ...forReaders },
   'service.get': { ...get('service'), ...forService },
+  'service.status': {
+    summary:
+      'whether a service runs: its `Reason` is a code such as `running`, `updating` or `restart-loop`',
+    permission: 'service',
+    effect: 'read',
+    http: { route: 'GET /natswarm/services/{id}/status' },
+    request: { id },
+    response: v.object({
+      ID: v.string(),
+      Name: v.string(),
+      Reason: v.picklist(serviceReasonCodes),
+      TaskReason: v.picklist(taskReasons),
+      Running: v.number(),
+      Desired: v.number(),
+      Exited: v.number(),
+      Error: v.exactOptional(v.string()),
+      /** The state of its last update. */
+      Update: v.exactOptional(v.string()),
+      /** Explanations for people, as in `service.get`. */
+      Reasons: v.array(v.string()),
+    }),
+  },
   'service.create': { ...create('service'), ...forService, isRoot: true },
   'service.update': { ...update('service'), ...forService, isRoot: true },
   'service.remove': { ...remove('service'), ...forService },

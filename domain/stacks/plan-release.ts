@@ -71,7 +71,7 @@ function timed(release: Release, isRunning: boolean, isFailing: boolean, now: nu
 
 function watch(view: View, release: Release, now: number): readonly Change[] {
   const { stack, deadline = 0, runningSince = now, meta } = release;
-  const open = where(serviceStandings(view, release), 'waiting', 'failed');
+  const open = where(serviceStandings(view, release, now), 'waiting', 'failed');
   const ranMs = open.length === 0 ? now - runningSince : 0;
   const sites = (ranMs < timeMs.stable ? [] : siteStandings(view, stack, now)).filter(
     ({ isPending }) => !isPending || ranMs < timeMs.sites,
@@ -133,7 +133,7 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
 
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
-  const open = where(serviceStandings(view, release), 'waiting', 'failed');
+  const open = where(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
   const awaited = open.filter(({ name }) => !work?.broken?.includes(name));
   const isStuck = awaited.length > 0 && where(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);

@@ -1,67 +1,61 @@
-import { compareText } from '../ids.ts';
-import { groupBy } from '../maps.ts';
-import { convergenceOf, isUpdatePaused, taskCounts } from '../model/convergence.ts';
+import { taskCounts } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { isDeadRoute } from '../proxy/ports.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
+import {
+  areTasksDone,
+  canEnd,
+  isJob,
+  type StatusContext,
+  serviceStatusOf,
+  slotsOf,
+} from './service-status.ts';
 
 export interface ServiceProgress {
   readonly state: 'done' | 'waiting' | 'failed';
   readonly text: string;
 }
 
-const failures = ['failed', 'rejected'];
-
-/** How far a service is with what its spec wants. `tasks` are its own. */
+/** What a service's status means for a deploy. `tasks` are its own. */
 export function progressOf(
   service: ApiService,
   tasks: readonly ApiTask[],
-  isRollback = false,
+  { isRollback = false, ...context }: StatusContext & { readonly isRollback?: boolean },
 ): ServiceProgress {
   const { Spec: spec, UpdateStatus: update } = service;
-  const { running, desired } = taskCounts(service);
-  if (spec.Labels?.['natswarm.schedule'] !== undefined) return { state: 'done', text: 'scheduled' };
-  const slots = slotsOf(tasks.filter((task) => runOf(task) === runOf(service.JobStatus)));
-  const latest = slots.flatMap((slot) => slot.slice(0, 1));
-  const isOnce = spec.TaskTemplate.RestartPolicy?.Condition === 'none';
-  const failed = latest.find(({ Status: { State } }) => failures.includes(State));
-  const reason = reasonOf(slots);
-  if (isOnce && failed !== undefined) return { state: 'failed', text: `failed${reason}` };
-  if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) {
-    const text = `${running}/${desired} complete`;
-    return running >= desired ? { state: 'done', text } : { state: 'waiting', text: text + reason };
+  const status = serviceStatusOf(service, tasks, context);
+  const { Reason, TaskReason, Running, Desired, Exited } = status;
+  if (Reason === 'scheduled') return { state: 'done', text: 'scheduled' };
+  const cause = status.Error === undefined ? '' : ` (${status.Error})`;
+  if (TaskReason === 'failed' && spec.TaskTemplate.RestartPolicy?.Condition === 'none')
+    return { state: 'failed', text: `failed${cause}` };
+  if (isJob(spec)) {
+    const text = `${Running}/${Desired} complete`;
+    return Reason === 'completed'
+      ? { state: 'done', text }
+      : { state: 'waiting', text: text + cause };
   }
-  if (isUpdatePaused(update?.State) || (update?.State === 'rollback_completed' && !isRollback))
+  if (Reason === 'paused' || (update?.State === 'rollback_completed' && !isRollback))
     return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
-  const dead = latest.find(
-    ({ Status }) => Status.State === 'starting' && isDeadRoute(Status.Err ?? ''),
-  );
-  if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Status.Err ?? '' };
-  const ended = latest.filter(({ Status: { State } }) => State === 'complete').length;
-  const text = `${running}/${desired} running${ended > 0 ? `, ${ended} complete` : ''}`;
-  const phase = convergenceOf(update?.State, running + (canEnd(spec) ? ended : 0) >= desired);
-  const warning = latest.find(({ Status: { State, Err } }) => State === 'running' && Err)?.Status
-    .Err;
+  const latest = slotsOf(service, tasks).flatMap(([task]) => task?.Status ?? []);
+  const dead = latest.find(({ State, Err = '' }) => State === 'starting' && isDeadRoute(Err));
+  if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Err ?? '' };
+  const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
+  const warning = latest.find(({ State, Err }) => State === 'running' && Err)?.Err;
   const remark = warning === undefined ? '' : ` (${warning})`;
-  if (phase === 'converged' || phase === 'rolled back')
-    return { state: 'done', text: text + remark };
+  if (Reason === 'updating' || Reason === 'rolling-back')
+    return { state: 'waiting', text: `${text}, updating${cause || remark}` };
+  if (areTasksDone(TaskReason)) return { state: 'done', text: text + remark };
+  const seemsToRun = Reason === 'restart-loop' && Running >= Desired;
   return {
     state: 'waiting',
-    text: text + (phase === 'converging' ? '' : ', updating') + (reason || remark),
+    text: text + (seemsToRun ? ', restart loop' : '') + (cause || remark),
   };
 }
 
-/** Of a job, only the tasks of its last run count. */
-const runOf = (one: ApiService['JobStatus']): number => one?.JobIteration?.Index ?? 0;
-
-/** Whether a task that ended well is left as it is. */
-export const canEnd = ({ TaskTemplate: task, Labels: labels }: ApiService['Spec']): boolean =>
-  mayFinish(labels ?? {}) || /^(?:none|on-failure)$/.test(task.RestartPolicy?.Condition ?? '');
-
 export const mayHaveExited = (service: ApiService): boolean => {
-  const { Mode: mode } = service.Spec;
   const { running, desired } = taskCounts(service);
-  return !(mode.ReplicatedJob ?? mode.GlobalJob) && canEnd(service.Spec) && running < desired;
+  return !isJob(service.Spec) && canEnd(service.Spec) && running < desired;
 };
 
 export interface ExitedService {
@@ -80,7 +74,8 @@ export const exitedServices = (
     const { ID, Spec: spec } = service;
     const isNever = spec.TaskTemplate.RestartPolicy?.Condition === 'none';
     const final = isNever ? ['complete', 'failed'] : ['complete'];
-    const exited = slotsOf(tasks.filter(({ ServiceID }) => ServiceID === ID)).filter(([latest]) =>
+    const own = tasks.filter(({ ServiceID }) => ServiceID === ID);
+    const exited = slotsOf(service, own).filter(([latest]) =>
       final.includes(latest?.Status.State ?? ''),
     );
     if (exited.length === 0) return [];
@@ -92,18 +87,3 @@ export const exitedServices = (
         : 'To keep it running, set "restart: always", or the restart condition "any".',
     };
   });
-
-/** The tasks of each slot, the newest first. */
-function slotsOf(tasks: readonly ApiTask[]): readonly (readonly ApiTask[])[] {
-  const sorted = tasks.toSorted((a, b) => compareText(b.CreatedAt, a.CreatedAt));
-  return [...groupBy(sorted, (task) => task.Slot || task.NodeID).values()];
-}
-
-/** Why a task does not run: what it waits for, or how the one before it has failed. */
-function reasonOf(slots: readonly (readonly ApiTask[])[]): string {
-  const late = slots
-    .filter(([latest]) => latest?.Status.State !== 'running')
-    .flatMap((slot) => slot.slice(0, 2))
-    .find(({ Status: { Err = '' } }) => Err !== '');
-  return late === undefined ? '' : ` (${late.Status.Err})`;
-}

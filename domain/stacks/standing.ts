@@ -1,10 +1,8 @@
 import { stackOf } from '../clients/rights.ts';
-import type { ApiService, ApiTask } from '../model/docker-api.ts';
-import { isJob, jobRunOf } from '../model/mode.ts';
+import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Release } from '../model/release.ts';
-import { taskTally } from '../model/task-tally.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
@@ -12,6 +10,7 @@ import type { View } from '../store/view.ts';
 import { isFailure, isWanted } from '../task-state.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
+import { apiService, apiTask } from './stored-status.ts';
 
 /** How far a release is. */
 
@@ -19,41 +18,21 @@ export interface Standing extends ServiceProgress {
   readonly name: string;
 }
 
-const apiTask = ({ serviceId, slot, nodeId, meta, run = 0, status }: Task): ApiTask => ({
-  ServiceID: serviceId,
-  Slot: slot,
-  NodeID: nodeId,
-  CreatedAt: new Date(meta.createdAt).toISOString(),
-  JobIteration: { Index: run },
-  Status: { State: status.state, ...(status.err && { Err: status.err }) },
-});
-
-function standingOf(view: View, service: Service, isRollback: boolean): Standing {
-  const { id, spec, updateStatus: update } = service;
-  const tasks = [...view.tasksOfService(id)];
-  const shown: ApiService = {
-    ID: id,
-    Version: { Index: 0 },
-    Spec: spec,
-    ServiceStatus: taskTally(spec.Mode, service, tasks),
-    ...(isJob(service) && { JobStatus: { JobIteration: { Index: jobRunOf(service) } } }),
-    ...(update && { UpdateStatus: { State: update.state, Message: update.message } }),
-  };
-  const { state, text } = progressOf(shown, tasks.map(apiTask), isRollback);
+function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
+  const tasks = [...view.tasksOfService(service.id)];
   const check = new DirtyCheck(service);
   const isOutdated = (task: Task): boolean =>
     task.status.state === 'running' &&
     isWanted(task.desired) &&
     check.isDirty(task, view.node(task.nodeId));
-  // its update has yet to begin
-  const isEarly = !isJob(service) && update === undefined && tasks.some(isOutdated);
-  return isEarly && state === 'done'
-    ? { name: spec.Name, state: 'waiting', text: `${text}, updating` }
-    : { name: spec.Name, state, text };
+  const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
+  const context = { isRollback, isBehind, now };
+  const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
+  return { name: service.spec.Name, ...progress };
 }
 
 /** A rollback runs no jobs, and so waits for none. */
-export function serviceStandings(view: View, release: Release): readonly Standing[] {
+export function serviceStandings(view: View, release: Release, now: number): readonly Standing[] {
   const { stack, restores, undone, work, meta } = release;
   const isRollback = restores !== undefined || undone !== undefined;
   const own = servicesOf(view, stack)
@@ -61,7 +40,7 @@ export function serviceStandings(view: View, release: Release): readonly Standin
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
       const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
-      return standingOf(view, service, isRollback || isEarlier);
+      return standingOf(view, service, isRollback || isEarlier, now);
     });
   return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
 }
@@ -75,7 +54,7 @@ export function brokenServices(view: View, release: Release, now: number): reado
       ({ status, specVersion }) =>
         isFailure(status.state) && specVersion === service.specVersion && now - status.at < 60_000,
     );
-  return serviceStandings(view, release).filter(
+  return serviceStandings(view, release, now).filter(
     ({ name, state }) => state !== 'done' || hasJustFailed(view.serviceByName(name)),
   );
 }

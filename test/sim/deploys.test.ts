@@ -115,12 +115,13 @@ describe('a compose project', () => {
   }
 
   /** What `natswarm deploy` would report of each service. */
-  function progress({ audit: { store } }: Cluster): readonly string[] {
+  function progress(cluster: Cluster): readonly string[] {
+    const { store } = cluster.audit;
     return [...store.list('service')].map((service) => {
       const tasks = [...store.tasksOfService(service.id)];
       const shown = { ...serviceView(service), ServiceStatus: serviceStatus(service, tasks) };
       const ofApi = tasks.map((task) => taskView(task) as ApiTask);
-      return progressOf(shown as ApiService, ofApi).state;
+      return progressOf(shown as ApiService, ofApi, { now: cluster.wallNow() }).state;
     });
   }
 

@@ -64,7 +64,7 @@ test.each<[string, ApiService, readonly ApiTask[], object]>([
     { state: 'failed', text: 'update paused' },
   ],
 ])('%s', (_, shown, tasks, expected) => {
-  expect(progressOf(shown, tasks)).toEqual(expected);
+  expect(progressOf(shown, tasks, { now: 0 })).toEqual(expected);
 });
 
 test('a job has not failed because its last run but one failed on another node', () => {
@@ -77,9 +77,15 @@ test('a job has not failed because its last run but one failed on another node',
   });
   const failed = { ...task(0, 'failed', '1', 'exit 1'), NodeID: 'a', JobIteration: {} };
   const complete = { ...task(0, 'complete', '2'), NodeID: 'b', JobIteration: { Index: 1 } };
-  expect(progressOf(job(0, 0), [failed])).toEqual({ state: 'failed', text: 'failed (exit 1)' });
-  expect(progressOf(job(1, 0), [failed])).toEqual({ state: 'waiting', text: '0/1 complete' });
-  expect(progressOf(job(1, 1), [failed, complete])).toMatchObject({ state: 'done' });
+  expect(progressOf(job(0, 0), [failed], { now: 0 })).toEqual({
+    state: 'failed',
+    text: 'failed (exit 1)',
+  });
+  expect(progressOf(job(1, 0), [failed], { now: 0 })).toEqual({
+    state: 'waiting',
+    text: '0/1 complete',
+  });
+  expect(progressOf(job(1, 1), [failed, complete], { now: 0 })).toMatchObject({ state: 'done' });
 });
 
 test.each<[string, readonly ApiTask[], boolean]>([

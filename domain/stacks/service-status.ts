@@ -1,0 +1,173 @@
+// The one rule for "does it run?". It reads Docker's API objects, so clients can apply it to managers that lack `service.status`.
+
+import { compareText } from '../ids.ts';
+import { groupBy } from '../maps.ts';
+import {
+  isUpdatePaused,
+  type ServiceReason,
+  type TaskReason,
+  taskCounts,
+} from '../model/convergence.ts';
+import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { sameData } from '../same-data.ts';
+import { mayFinish } from '../spec/compose-labels.ts';
+import { failuresMin, failureWindowMs } from '../troubles/trouble.ts';
+
+export interface ServiceStatus {
+  readonly Reason: ServiceReason;
+  /** The reason without regard to updates: the tasks of a paused update may all run, or all fail. */
+  readonly TaskReason: TaskReason;
+  /** For a job, its completed tasks. */
+  readonly Running: number;
+  readonly Desired: number;
+  /** Slots whose last task has exited with code 0. */
+  readonly Exited: number;
+  /** What a task waits for, or why its predecessor failed. */
+  readonly Error?: string;
+}
+
+export interface StatusContext {
+  /** Wall clock, ms. */
+  readonly now: number;
+  /** The leader has yet to act on the spec. Docker's objects do not show that. */
+  readonly isBehind?: boolean;
+}
+
+/** A slot's tasks, the newest first. */
+type Slot = readonly ApiTask[];
+type Spec = ApiService['Spec'];
+
+/** A shorter run does not end a restart loop, ms. */
+const shortRunMs = 10_000;
+/** Clean exits with at least this restart delay are a schedule, not a loop, ms. */
+const scheduleDelayMs = 60_000;
+
+/** @param tasks the service's own; `service` needs its `ServiceStatus` */
+export function serviceStatusOf(
+  service: ApiService,
+  tasks: readonly ApiTask[],
+  { now, isBehind = false }: StatusContext,
+): ServiceStatus {
+  const { running, desired } = taskCounts(service);
+  const slots = slotsOf(service, tasks);
+  const loops = slots.filter((slot) => isLooping(service.Spec, slot, now));
+  const exited = slots.filter(([latest]) => latest?.Status.State === 'complete').length;
+  const TaskReason = taskReasonOf(service, slots, exited, loops.length > 0);
+  const isSurplus = TaskReason === 'running' && running > desired;
+  const ofTasks = isSurplus ? 'stopping' : TaskReason;
+  const error = [...slots.filter(([latest]) => !isRunning(latest)), ...loops]
+    .flatMap((slot) => slot.slice(0, 2))
+    .find(({ Status }) => Status.Err)?.Status.Err;
+  return {
+    Reason: updateReasonOf(service, ofTasks, isBehind) ?? ofTasks,
+    TaskReason,
+    Running: running,
+    Desired: desired,
+    Exited: exited,
+    ...(error !== undefined && { Error: error }),
+  };
+}
+
+/** Whether the tasks run, or have exited as their restart policy allows. */
+export const areTasksDone = (reason: ServiceReason): boolean =>
+  reason === 'running' || reason === 'exited';
+
+function updateReasonOf(
+  { Spec: spec, UpdateStatus: update }: ApiService,
+  ofTasks: ServiceReason,
+  isBehind: boolean,
+): ServiceReason | undefined {
+  if (isJob(spec)) return isBehind && ofTasks === 'completed' ? 'starting' : undefined;
+  if (isUpdatePaused(update?.State)) return 'paused';
+  if (update?.State === 'rollback_started') return 'rolling-back';
+  if (update?.State === 'updating' || isBehind) return 'updating';
+  const isRolledBack = update?.State === 'rollback_completed' && areTasksDone(ofTasks);
+  return isRolledBack ? 'rolled-back' : undefined;
+}
+
+function taskReasonOf(
+  service: ApiService,
+  slots: readonly Slot[],
+  exited: number,
+  hasLoop: boolean,
+): TaskReason {
+  const { Spec: spec } = service;
+  if (spec.Labels?.['natswarm.schedule'] !== undefined) return 'scheduled';
+  const { running, desired } = taskCounts(service);
+  const { Condition, MaxAttempts = 0 } = spec.TaskTemplate.RestartPolicy ?? {};
+  const down = slots.flatMap((slot) => (slot.some(isServing) ? [] : slot.slice(0, 1)));
+  const failed = down.filter(hasFailed);
+  if (Condition === 'none' && failed.length > 0) return 'failed';
+  if (isJob(spec) && running >= desired) return 'completed';
+  if (hasLoop) return 'restart-loop';
+  // Docker's count includes tasks that are being stopped, and for a day those of a lost node
+  const leaving = slots.flat().filter((task) => isRunning(task) && !isWanted(task)).length;
+  const serving = isJob(spec) ? running : Math.max(0, running - leaving);
+  const finished = canEnd(spec) && !isJob(spec) ? exited : 0;
+  // Docker's count of desired tasks omits a global service's tasks during their restart delay
+  const isDelayed = spec.Mode.Global && down.some(({ DesiredState }) => DesiredState === 'ready');
+  if (serving + finished >= desired && !isDelayed)
+    return finished > 0 && (serving < desired || serving === 0) ? 'exited' : 'running';
+  // a replacement is written before its predecessor is shut down
+  if (MaxAttempts > 0 && !failed.every(isWanted)) return 'failed';
+  if (Condition === 'none' && down.some(wasStopped)) return 'stopped';
+  if (isJob(spec) && slots.some(([latest]) => isRunning(latest))) return 'in-progress';
+  return down.filter(isWanted).every(isUnscheduled) ? 'pending' : 'starting';
+}
+
+/**
+ * A slot is in a restart loop after repeated recent exits of its present spec, so a fix is not charged with earlier failures. The loop
+ * ends when a task has run twice as long as its predecessor.
+ */
+function isLooping(spec: Spec, slot: Slot, now: number): boolean {
+  const [latest] = slot;
+  if (latest === undefined || !isWanted(latest)) return false;
+  const delayMs = (spec.TaskTemplate.RestartPolicy?.Delay ?? 5e9) / 1e6;
+  // a replacement is created at the start of its restart delay
+  const runMs = (task: ApiTask): number => changedAt(task) - Date.parse(task.CreatedAt) - delayMs;
+  const mustStay = !(canEnd(spec) || isJob(spec)) && delayMs < scheduleDelayMs;
+  const hasQuit = (task: ApiTask): boolean =>
+    mustStay && task.Status.State === 'complete' && runMs(task) < shortRunMs;
+  const exits = slot.filter(
+    (task) =>
+      (hasFailed(task) || hasQuit(task)) &&
+      now - changedAt(task) < failureWindowMs &&
+      sameData(task.Spec, latest.Spec),
+  );
+  const [last] = exits;
+  if (last === undefined) return false;
+  // the task history may be too short to show a loop; the counter has no window, so it counts only after a short run
+  const restarts = runMs(last) < shortRunMs ? (latest.Restarts ?? 0) : 0;
+  if (Math.max(exits.length, restarts) < failuresMin) return false;
+  if (!isRunning(latest)) return true;
+  // whatever prevented the start, such as a missing image, has been fixed
+  if (last.Status.State === 'rejected') return false;
+  return now - changedAt(latest) < Math.max(shortRunMs, 2 * runMs(last));
+}
+
+const changedAt = ({ Status }: ApiTask): number => Date.parse(Status.Timestamp ?? '');
+const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
+const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
+const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
+const isUnscheduled = ({ Status }: ApiTask): boolean =>
+  Status.State === 'pending' && Status.Err !== undefined;
+const wasStopped = (task: ApiTask): boolean => !isWanted(task) && task.Status.State !== 'complete';
+export const hasFailed = ({ Status }: ApiTask): boolean =>
+  Status.State === 'failed' || Status.State === 'rejected';
+
+export const isJob = ({ Mode }: Spec): boolean => Boolean(Mode.ReplicatedJob ?? Mode.GlobalJob);
+
+/** Whether a task that ended well is left as it is. */
+export const canEnd = ({ TaskTemplate: task, Labels: labels }: Spec): boolean =>
+  mayFinish(labels ?? {}) || /^(?:none|on-failure)$/.test(task.RestartPolicy?.Condition ?? '');
+
+const runOf = (one: ApiService['JobStatus']): number => one?.JobIteration?.Index ?? 0;
+
+/** The slots in use. Of a job, only the tasks of its last run count. */
+export function slotsOf(service: ApiService, tasks: readonly ApiTask[]): readonly Slot[] {
+  const { Global, GlobalJob } = service.Spec.Mode;
+  const sorted = tasks
+    .filter((task) => task.DesiredState !== 'remove' && runOf(task) === runOf(service.JobStatus))
+    .sort((a, b) => compareText(b.CreatedAt, a.CreatedAt));
+  return [...groupBy(sorted, (task) => ((Global ?? GlobalJob) ? task.NodeID : task.Slot)).values()];
+}

@@ -1,0 +1,70 @@
+// Applies the rule of `service-status.ts` to the store's objects.
+
+import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { isJob, jobRunOf } from '../model/mode.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { reasonText } from '../model/reason.ts';
+import { taskTally } from '../model/task-tally.ts';
+import type { ResponseOf } from '../operations/mod.ts';
+import { serviceReasons } from '../orchestrate/reasons.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { serviceStatusOf } from './service-status.ts';
+
+/** Nodes report some of the times; an invalid one must not throw. */
+const timeText = (ms: number): string => new Date(ms).toJSON() ?? '';
+
+export const apiTask = (task: Task): ApiTask => ({
+  ServiceID: task.serviceId,
+  Slot: task.slot,
+  NodeID: task.nodeId,
+  CreatedAt: timeText(task.meta.createdAt),
+  DesiredState: task.desired,
+  JobIteration: { Index: task.run ?? 0 },
+  Spec: task.spec,
+  Restarts: task.restarts ?? 0,
+  Status: {
+    State: task.status.state,
+    Timestamp: timeText(task.status.at),
+    ...(task.status.err && { Err: task.status.err }),
+  },
+});
+
+export function apiService(service: Service, tasks: readonly Task[]): ApiService {
+  const { id, spec, updateStatus: update } = service;
+  return {
+    ID: id,
+    Version: { Index: 0 },
+    Spec: spec,
+    ServiceStatus: taskTally(spec.Mode, service, tasks),
+    ...(isJob(service) && { JobStatus: { JobIteration: { Index: jobRunOf(service) } } }),
+    ...(update && { UpdateStatus: { State: update.state, Message: update.message } }),
+  };
+}
+
+/** Costs a plan of the service. */
+export function storedStatusOf(
+  view: View,
+  service: Service,
+  now: number,
+): ResponseOf<'service.status'> {
+  const { id, spec, updateStatus: update } = service;
+  // nobody can stop these, so they would be a surplus for a day
+  const isLost = ({ desired, status, nodeId }: Task): boolean =>
+    status.state === 'running' && !isWanted(desired) && view.node(nodeId)?.status.state === 'down';
+  const tasks = [...view.tasksOfService(id)].filter((task) => !isLost(task));
+  const reasons = serviceReasons(view, id, now);
+  const shown = apiService(service, tasks);
+  // a global service's task count is unknown until its tasks exist
+  const isUncounted = spec.Mode.Global !== undefined || spec.Mode.GlobalJob !== undefined;
+  const isBehind = reasons.some(({ kind }) =>
+    kind === 'tasks-not-created' ? isUncounted : update === undefined && kind.startsWith('update-'),
+  );
+  return {
+    ID: id,
+    Name: spec.Name,
+    ...serviceStatusOf(shown, tasks.map(apiTask), { now, isBehind }),
+    ...(update && { Update: update.state }),
+    Reasons: reasons.map(reasonText),
+  };
+}
