@@ -1,8 +1,10 @@
-import { convergenceOf, isUpdatePaused, taskCounts } from '../domain/model/convergence.ts';
-import type { ApiService } from '../domain/model/docker-api.ts';
-import { SwarmError } from './errors.ts';
-import { type ChangeEvent, type EventOptions, gap } from './events.ts';
-import type { BusAnswer } from './link.ts';
+import { convergenceOf, isUpdatePaused, type ServiceReason } from '../domain/model/convergence.ts';
+import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
+import type { ResponseOf } from '../domain/operations/mod.ts';
+import { serviceStatusOf } from '../domain/stacks/service-status.ts';
+import { followObject, hasCode, ifFound, type Reading, type SwarmReader } from './follow-object.ts';
+
+export type { SwarmReader };
 
 /** A service's status. */
 export interface ServiceView {
@@ -13,63 +15,89 @@ export interface ServiceView {
   readonly update?: string;
   /** Why the service has not converged, including changes that the leader has not started yet. */
   readonly reasons: readonly string[];
+  /** The status as a code, such as `running`, `updating` or `restart-loop`. Every view from the SDK has it. */
+  readonly reason?: ServiceReason;
+  /** What a task waits for, or why its predecessor failed. */
+  readonly error?: string;
 }
 
-/** Changes within this time are read together, ms. */
-export const settleMs = 100;
-
-/** What it takes to follow an object. */
-export interface SwarmReader {
-  askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer>;
-  events(options: EventOptions): AsyncGenerator<ChangeEvent, void>;
-}
-
-interface Look {
-  readonly view: ServiceView;
-  readonly name: string;
-  /** The state was at least as new as this record. */
-  readonly index: number;
-}
+type Status = ResponseOf<'service.status'>;
 
 /**
  * Undefined if the service does not exist.
  * @param id its name or ID
  */
-export async function lookAt(
+export async function readService(
   swarm: SwarmReader,
   id: string,
   signal?: AbortSignal,
-): Promise<Look | undefined> {
-  try {
-    const { result, index } = await swarm.askUntil('service.get', { id }, signal);
-    const shown = result as ApiService;
-    return { view: viewOf(shown), name: shown.Spec.Name, index };
-  } catch (error) {
-    if (error instanceof SwarmError && error.code === 'NotFound') return undefined;
-    throw error;
-  }
-}
-
-/** A gap may concern every service. */
-export function isAbout(name: string, { data }: ChangeEvent): boolean {
-  const { name: own, service: owner } = data as {
-    readonly name?: string;
-    readonly service?: { readonly name: string };
-  };
-  return (owner?.name ?? own ?? name) === name;
-}
-
-const viewOf = (service: ApiService): ServiceView => ({
-  ...taskCounts(service),
-  ...(service.UpdateStatus && { update: service.UpdateStatus.State }),
-  reasons: service.Reasons ?? [],
-});
-
-/** Whether the service has converged: it matches its spec and no changes are pending. */
-export const isSettled = ({ running, desired, update, reasons }: ServiceView): boolean =>
-  ['converged', 'rolled back'].includes(
-    convergenceOf(update, running === desired && reasons.length === 0),
+): Promise<Reading<ServiceView> | undefined> {
+  const answer = await ifFound(
+    swarm.askUntil('service.status', { id }, signal).catch((error: unknown) => {
+      // older managers lack the operation, and a client may have only the permission `service.get`
+      if (hasCode(error, 'Unimplemented', 'PermissionDenied'))
+        return derivedStatus(swarm, id, signal);
+      throw error;
+    }),
   );
+  if (answer === undefined) return undefined;
+  const { Name, Running, Desired, Update, Reasons, Reason, Error: error } = answer.result as Status;
+  return {
+    view: {
+      running: Running,
+      desired: Desired,
+      ...(Update !== undefined && { update: Update }),
+      reasons: Reasons,
+      reason: Reason,
+      ...(error !== undefined && { error }),
+    },
+    index: answer.index,
+    isAbout: ({ name, service }) => (service?.name ?? name) === Name,
+    // a restart loop ends with time, and the scheduler's errors have no events
+    needsPolling: ['restart-loop', 'starting', 'pending'].includes(Reason),
+  };
+}
+
+async function derivedStatus(
+  swarm: SwarmReader,
+  id: string,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly result: Status; readonly index: number }> {
+  const { result, index } = await swarm.askUntil('service.get', { id }, signal);
+  const service = result as ApiService;
+  const { ID, Spec, UpdateStatus: update, Reasons = [] } = service;
+  // the failures of an earlier spec say nothing about this one
+  const filters = { service: [ID], '_up-to-date': ['true'] };
+  const tasks = await swarm.askUntil('task.list', { filters }, signal).then(
+    (answer) => answer.result as readonly ApiTask[],
+    (error: unknown) => {
+      // without the tasks, the service's counts decide
+      if (hasCode(error, 'PermissionDenied', 'ResourceExhausted')) return [];
+      throw error;
+    },
+  );
+  const now = Date.now();
+  const { Running, Desired } = serviceStatusOf(service, [], { now });
+  // here, only the presence of reasons reveals an update that has yet to begin
+  const isBehind = Reasons.length > 0 && Running === Desired;
+  const status = serviceStatusOf(service, tasks, { now, isBehind });
+  const known = {
+    ID,
+    Name: Spec.Name,
+    Reasons: [...Reasons],
+    ...(update && { Update: update.State }),
+  };
+  return { result: { ...known, ...status }, index };
+}
+
+/** Whether the service has converged: it matches its spec and no changes are pending. That is also true after a rollback. */
+export function isSettled({ running, desired, update, reasons, reason }: ServiceView): boolean {
+  // a scheduled job has converged when its last run has completed
+  if (reason !== undefined && reason !== 'scheduled')
+    return ['running', 'exited', 'completed', 'rolled-back'].includes(reason);
+  const phase = convergenceOf(update, running === desired && reasons.length === 0);
+  return phase === 'converged' || phase === 'rolled back';
+}
 /** Whether the update is paused. */
 export const isStopped = ({ update }: ServiceView): boolean => isUpdatePaused(update);
 
@@ -79,15 +107,6 @@ export async function* followService(
   id: string,
   signal?: AbortSignal,
 ): AsyncGenerator<ServiceView, void> {
-  let look = await lookAt(swarm, id, signal);
-  if (look === undefined) return;
-  yield look.view;
-  for await (const event of swarm.events({ after: look.index, ...(signal && { signal }) })) {
-    const isNews = event.type === gap || event.index >= look.index;
-    if (!isNews || !isAbout(look.name, event)) continue;
-    await new Promise((resolve) => setTimeout(resolve, settleMs));
-    look = await lookAt(swarm, id, signal);
-    if (look === undefined) return;
-    yield look.view;
-  }
+  for await (const { view } of followObject(swarm, () => readService(swarm, id, signal), signal))
+    yield view;
 }

@@ -1,0 +1,87 @@
+import type { ApiNode, ApiTask } from '../domain/model/docker-api.ts';
+import { isTerminal, type TaskState } from '../domain/task-state.ts';
+import { ifFound, type Reading } from './follow-object.ts';
+import { type Outcome, objectActor } from './object-actor.ts';
+import type { AnySwarm } from './swarm.ts';
+
+export interface NodeView {
+  readonly id: string;
+  readonly hostname: string;
+  readonly role: 'manager' | 'worker';
+  /** `ready`, `down`, `disconnected` or `unknown`. */
+  readonly state: string;
+  /** `active`, `pause` or `drain`. */
+  readonly availability: string;
+  /** While its availability is `drain`: the tasks that have not stopped yet. */
+  readonly remaining?: number;
+}
+
+export interface NodeEvent {
+  readonly type: 'activate' | 'pause' | 'drain' | 'remove';
+}
+
+interface Input {
+  readonly swarm: AnySwarm;
+  /** The node's hostname or ID. */
+  readonly name: string;
+}
+const states = ['ready', 'paused', 'draining', 'drained', 'down'] as const;
+type State = (typeof states)[number];
+
+const availabilities = { activate: 'active', pause: 'pause', drain: 'drain' } as const;
+
+async function read({ swarm, name }: Input, signal: AbortSignal): Promise<Reading<NodeView>> {
+  const { result, index } = await swarm.askUntil('node.get', { id: name }, signal);
+  const { ID: id, Spec, Description, Status } = result as ApiNode;
+  const isDrained = Spec.Availability === 'drain';
+  const request = { filters: { node: [id] }, fields: ['Status'] };
+  const tasks = isDrained ? (await swarm.askUntil('task.list', request, signal)).result : [];
+  const left = (tasks as readonly ApiTask[]).filter(
+    (task) => !isTerminal(task.Status.State as TaskState),
+  );
+  return {
+    view: {
+      id,
+      hostname: Description.Hostname ?? '',
+      role: Spec.Role,
+      state: Status.State,
+      availability: Spec.Availability,
+      ...(isDrained && { remaining: left.length }),
+    },
+    index,
+    isAbout: (data) => data.id === id,
+    needsPolling: left.length > 0,
+  };
+}
+
+async function send({ swarm, name }: Input, { type }: NodeEvent): Promise<unknown> {
+  if (type === 'remove') return swarm.request('node.remove', { id: name });
+  const { ID, Version, Spec } = (await swarm.request('node.get', { id: name })) as ApiNode;
+  const spec = { ...Spec, Availability: availabilities[type] };
+  return swarm.request('node.update', { id: ID, version: Version.Index, spec });
+}
+
+function stateOf({ state, availability, remaining }: NodeView): State {
+  if (state !== 'ready') return 'down';
+  if (availability === 'drain') return remaining === 0 ? 'drained' : 'draining';
+  return availability === 'pause' ? 'paused' : 'ready';
+}
+
+function outcomeOf(view: NodeView, command: NodeEvent | undefined): Outcome {
+  const isReplaced =
+    command && command.type !== 'remove' && availabilities[command.type] !== view.availability;
+  if (isReplaced) return 'failed';
+  const isUnavailable = view.availability === 'active' && view.state !== 'ready';
+  return isUnavailable || view.remaining ? 'pending' : 'succeeded';
+}
+
+/** Tracks a node. `drain` has succeeded when the node's tasks have stopped, and `activate` when the node is ready. */
+export const nodeActor = objectActor<Input, NodeView, State, NodeEvent>({
+  id: 'node',
+  states,
+  commands: { activate: undefined, pause: undefined, drain: undefined, remove: undefined },
+  read: (input, signal) => ifFound(read(input, signal)),
+  send,
+  stateOf,
+  outcomeOf,
+});

@@ -1,0 +1,284 @@
+// The mechanism that the actors for services, nodes, tasks and releases share.
+
+import {
+  type ActorRef,
+  assign,
+  type EventObject,
+  forwardTo,
+  fromCallback,
+  type MetaObject,
+  type NonReducibleUnknown,
+  type Snapshot,
+  type StateMachine,
+  setup,
+  waitFor,
+} from 'xstate';
+import { Queue } from '../lib/async.ts';
+import { SwarmError } from './errors.ts';
+import { followObject, hasCode, type Reading } from './follow-object.ts';
+import type { AnySwarm } from './swarm.ts';
+
+/**
+ * The result of an actor's commands or, before the first one, of the object's last change. Commands that are sent while it is `pending`
+ * share one outcome. Any other value stays until the next command, or the object's removal.
+ */
+export type Outcome =
+  | 'pending'
+  | 'succeeded'
+  /** A command was rejected; see `error`. */
+  | 'refused'
+  | 'rolled-back'
+  | 'paused'
+  | 'restart-loop'
+  | 'failed'
+  /** The object does not exist, and no command of this actor removed it. */
+  | 'removed'
+  /** No manager responded, or the object can no longer be read; see `error`. The change may have been applied. */
+  | 'unknown';
+
+export interface ObjectContext<View> {
+  /** The latest status. */
+  readonly view: View | undefined;
+  /** The error from the last rejected command or read. */
+  readonly error: SwarmError | undefined;
+  readonly outcome: Outcome;
+}
+
+interface WithSwarm {
+  readonly swarm: AnySwarm;
+}
+
+export interface ObjectKind<Input, View, State extends string, Command extends EventObject> {
+  readonly id: string;
+  /** Besides `unknown` and `gone`. */
+  readonly states: readonly State[];
+  /** The types of its commands, each with the state that it enters at once, if any. */
+  readonly commands: Readonly<Record<Command['type'], State | undefined>>;
+  /** Undefined if the object does not exist. */
+  read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
+  send?(input: Input, command: Command): Promise<unknown>;
+  stateOf(view: View): State;
+  /** @param command the last one that was applied before the view was read */
+  outcomeOf(view: View, command: Command | undefined): Outcome;
+}
+
+export type ObjectActor<
+  Input,
+  View,
+  State extends string,
+  Command extends EventObject,
+> = StateMachine<
+  Input & ObjectContext<View>,
+  Command | Report,
+  Record<string, undefined>,
+  never,
+  never,
+  never,
+  never,
+  State | 'unknown' | 'gone',
+  string,
+  Input,
+  NonReducibleUnknown,
+  EventObject,
+  MetaObject,
+  { readonly states: Record<State | 'unknown' | 'gone', object> }
+>;
+
+type Report =
+  | {
+      readonly type: 'seen';
+      readonly state: string;
+      readonly view: unknown;
+      readonly outcome: Outcome;
+    }
+  | { readonly type: 'gone'; readonly outcome: Outcome }
+  | { readonly type: 'refused'; readonly error: SwarmError; readonly outcome: Outcome }
+  | { readonly type: 'disconnected'; readonly error: SwarmError };
+
+/** Reads an object after each of its changes, and sends commands in order. */
+class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
+  readonly #kind: ObjectKind<Input, View, string, Command>;
+  readonly #input: Input;
+  readonly #sendBack: (report: Report) => void;
+  readonly #end = new AbortController();
+  /** Reads take turns with commands, so no view predates a command that was applied. */
+  readonly #turns = new Queue();
+  /** Commands without a response. */
+  #open = 0;
+  #applied: Command | undefined;
+  /** It is reported only when no command is open. */
+  #outcome: Outcome = 'pending';
+
+  constructor(
+    kind: ObjectKind<Input, View, string, Command>,
+    input: Input,
+    sendBack: (report: Report) => void,
+  ) {
+    this.#kind = kind;
+    this.#input = input;
+    this.#sendBack = sendBack;
+  }
+
+  async follow(): Promise<void> {
+    const read = () => this.#turns.run(() => this.#read());
+    for await (const _ of followObject(this.#input.swarm, read, this.#end.signal));
+    if (this.#outcome === 'pending')
+      throw new SwarmError('Unavailable', 'the connection was closed');
+  }
+
+  command(command: Command): Promise<void> {
+    const isFirst =
+      this.#open === 0 && (this.#applied === undefined || this.#outcome !== 'pending');
+    // the previous command may have failed since the last read, and this one would erase the evidence
+    const mustCheck = this.#open === 0 && !isFirst;
+    this.#open += 1;
+    return this.#turns.run(async () => {
+      if (isFirst) this.#outcome = 'pending';
+      try {
+        if (mustCheck) await this.#read();
+        await this.#kind.send?.(this.#input, command);
+        this.#applied = command;
+      } catch (error) {
+        this.fail(error, hasCode(error, 'Unavailable') ? 'unknown' : 'refused');
+      } finally {
+        this.#open -= 1;
+      }
+      await this.#read();
+    });
+  }
+
+  fail(cause: unknown, outcome: Outcome): void {
+    const error = cause instanceof SwarmError ? cause : new SwarmError('Unknown', String(cause));
+    if (error.code !== 'Unauthenticated')
+      return this.#report({ type: 'refused', error, outcome: this.#conclude(outcome) });
+    this.#report({ type: 'disconnected', error });
+    // xstate does not stop the children of an actor that has failed
+    this.stop();
+  }
+
+  stop(): void {
+    this.#end.abort();
+  }
+
+  async #read(): Promise<Reading<View> | undefined> {
+    const reading = await this.#kind.read(this.#input, this.#end.signal);
+    const isRemoving = this.#applied?.type === 'remove';
+    if (reading === undefined) {
+      const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
+      // neither an earlier success nor an open command outlasts the object
+      const isLost = outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
+      this.#report({ type: 'gone', outcome: isLost ? 'removed' : outcome });
+      return undefined;
+    }
+    const { view } = reading;
+    const found = isRemoving ? 'pending' : this.#kind.outcomeOf(view, this.#applied);
+    // a later command may repair anything but a change that was undone
+    const outcome = this.#conclude(this.#open === 0 || found === 'rolled-back' ? found : 'pending');
+    if (this.#open === 0)
+      this.#report({ type: 'seen', state: this.#kind.stateOf(view), view, outcome });
+    return reading;
+  }
+
+  /** The first result stays. Returns the outcome to report. */
+  #conclude(outcome: Outcome): Outcome {
+    if (this.#outcome === 'pending') this.#outcome = outcome;
+    return this.#open === 0 ? this.#outcome : 'pending';
+  }
+
+  #report(report: Report): void {
+    if (!this.#end.signal.aborted) this.#sendBack(report);
+  }
+}
+
+/** An actor that starts in `unknown` and ends in `gone`. It fails with a `SwarmError` if the managers reject the client. */
+export function objectActor<
+  Input extends WithSwarm,
+  View,
+  State extends string,
+  Command extends EventObject,
+>(kind: ObjectKind<Input, View, State, Command>): ObjectActor<Input, View, State, Command> {
+  const driver = fromCallback<EventObject, WithSwarm>(({ input, sendBack, receive }) => {
+    const own = new ObjectDriver<Input, View, Command>(kind, input as Input, sendBack);
+    const fail = (error: unknown): void => own.fail(error, 'unknown');
+    own.follow().catch(fail);
+    receive((command) => {
+      own.command(command as Command).catch(fail);
+    });
+    return () => own.stop();
+  });
+  const commands = Object.entries<State | undefined>(kind.commands).map(([type, state]) => [
+    type,
+    { ...(state && { target: `.${state}` }), actions: ['begin', forwardTo(kind.id)] },
+  ]);
+  const machine = setup({
+    types: {
+      context: {} as WithSwarm & ObjectContext<unknown>,
+      events: {} as Report,
+      input: {} as WithSwarm,
+    },
+    actors: { driver },
+    actions: {
+      begin: assign({ error: undefined, outcome: 'pending' }),
+      note: assign(({ event }) => ({
+        ...('outcome' in event && { outcome: event.outcome }),
+        ...('view' in event && { view: event.view }),
+        ...('error' in event && { error: event.error }),
+      })),
+    },
+  }).createMachine({
+    id: kind.id,
+    context: ({ input }) => ({ ...input, view: undefined, error: undefined, outcome: 'pending' }),
+    invoke: { id: kind.id, src: 'driver', input: ({ context }) => context },
+    initial: 'unknown',
+    on: {
+      ...(Object.fromEntries(commands) as object),
+      seen: kind.states.map((state) => ({
+        guard: ({ event }: { event: { readonly state: string } }) => event.state === state,
+        target: `.${state}`,
+        actions: 'note' as const,
+      })),
+      refused: { actions: 'note' },
+      gone: { target: '.gone', actions: 'note' },
+      disconnected: {
+        actions: ({ event }) => {
+          throw event.error;
+        },
+      },
+    },
+    states: {
+      unknown: {},
+      ...Object.fromEntries(kind.states.map((state) => [state, {}])),
+      gone: { type: 'final' },
+    },
+  });
+  // xstate cannot infer states and events from a table
+  return machine as unknown as ObjectActor<Input, View, State, Command>;
+}
+
+/**
+ * Waits for an actor's outcome, and resolves with its view. Rejects unless the outcome is `succeeded`: with the error of a rejected command,
+ * or else with a `SwarmError` whose code is `Aborted` and whose `reason` is the outcome.
+ */
+export async function succeeded<View>(
+  actor: Pick<
+    ActorRef<Snapshot<unknown> & { readonly context: ObjectContext<View> }, never>,
+    'getSnapshot' | 'subscribe'
+  >,
+  options: { readonly signal?: AbortSignal } = {},
+): Promise<View | undefined> {
+  // an actor that has ended ignores commands, and `waitFor` would accept its last outcome
+  const { status, error: failure } = actor.getSnapshot();
+  if (status === 'error') throw failure;
+  if (status === 'stopped') throw new SwarmError('Aborted', 'the actor was stopped', 'unknown');
+  const { context } = await waitFor(
+    actor as ActorRef<Snapshot<unknown> & { readonly context: ObjectContext<View> }, EventObject>,
+    (snapshot) => snapshot.context.outcome !== 'pending',
+    options,
+  );
+  const { outcome, view, error } = context;
+  if (outcome === 'succeeded') return view;
+  if (error !== undefined && (outcome === 'refused' || outcome === 'unknown')) throw error;
+  const cause = (view as { readonly error?: string } | undefined)?.error;
+  const text = `the change did not succeed: ${outcome}${cause === undefined ? '' : ` (${cause})`}`;
+  throw new SwarmError('Aborted', text, outcome);
+}

@@ -1,0 +1,226 @@
+// The SDK's actors, `service.status` and concurrent changes, against a real manager.
+
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { type AnyActorRef, createActor, waitFor } from 'xstate';
+import { operationsOf, socketHost } from '../../client/ask-daemon.ts';
+import { Maintenance } from '../../cmd/node/maintenance.ts';
+import { untilRunning } from '../../cmd/recovery/services.ts';
+import { VolumeClient } from '../../cmd/volume/client.ts';
+import { type Swarm, serviceActor } from '../../sdk/mod.ts';
+import { nodeActor, releaseActor, succeeded, taskActor } from '../../sdk/object-actors.ts';
+import { readService, type SwarmReader } from '../../sdk/service-view.ts';
+import { Programs } from '../support/bus-clients.ts';
+import { loadImages, SLEEP, until } from '../support/engine.ts';
+import { type OneManager, startManager, withManager } from '../support/one-manager.ts';
+import { releasedProgram } from '../support/released-program.ts';
+import { latestRelease } from '../support/releases.ts';
+
+let manager: OneManager;
+let programs: Programs;
+let swarm: Swarm;
+const actors: AnyActorRef[] = [];
+
+beforeAll(async () => {
+  manager = await startManager('object-actors');
+  await loadImages(manager.engine);
+  programs = new Programs(manager);
+  swarm = await programs.letIn('admin', 'admin');
+});
+afterEach(() => {
+  for (const actor of actors.splice(0)) actor.stop();
+});
+afterAll(async () => {
+  await programs?.close();
+  await manager?.stop();
+});
+
+const limit = { timeout: 60_000 };
+const command = (...Command: string[]) => ({ TaskTemplate: { ContainerSpec: { Command } } });
+const broken = command('/missing');
+const spec = (Name: string, FailureAction = 'pause', Replicas = 1) => ({
+  Name,
+  TaskTemplate: {
+    ContainerSpec: { Image: SLEEP, StopGracePeriod: 1e8 },
+    RestartPolicy: { Delay: 1e8 },
+  },
+  Mode: { Replicated: { Replicas } },
+  UpdateConfig: { Monitor: 5e8, FailureAction },
+  RollbackConfig: { Monitor: 5e8 },
+});
+
+function started<Actor extends AnyActorRef>(actor: Actor): Actor {
+  actors.push(actor);
+  actor.start();
+  return actor;
+}
+
+async function runningService(name: string, failureAction?: string, client = swarm) {
+  await swarm.request('service.create', { spec: spec(name, failureAction) });
+  const actor = started(createActor(serviceActor, { input: { swarm: client, name } }));
+  await succeeded(actor);
+  return actor;
+}
+
+test('a refused command rejects, also among others, and the service still converges', async () => {
+  const web = await runningService('refused');
+  web.send({ type: 'scale', replicas: -1 });
+  web.send({ type: 'scale', replicas: 2 });
+  await expect(succeeded(web)).rejects.toMatchObject({ code: 'InvalidArgument' });
+  const { context } = await waitFor(web, (state) => state.matches('converged'), limit);
+  expect(context).toMatchObject({ outcome: 'refused', view: { running: 2 } });
+  for (const replicas of [3, 0, 1]) web.send({ type: 'scale', replicas });
+  expect(await succeeded(web)).toMatchObject({ running: 1, desired: 1, reason: 'running' });
+  web.send({ type: 'remove' });
+  await succeeded(web);
+  expect(web.getSnapshot().value).toBe('gone');
+});
+
+test('an update that is rolled back rejects, for a client with only that service', async () => {
+  const web = await runningService(
+    'undone',
+    'rollback',
+    await programs.letIn('own', 'service:undone'),
+  );
+  web.send({ type: 'patch', patch: broken });
+  await expect(succeeded(web)).rejects.toMatchObject({ code: 'Aborted', reason: 'rolled-back' });
+  const { context } = await waitFor(web, (state) => state.matches('converged'), limit);
+  expect(context).toMatchObject({ outcome: 'rolled-back', view: { reason: 'rolled-back' } });
+  web.send({ type: 'patch', patch: { TaskTemplate: { ForceUpdate: 1 } } });
+  expect(await succeeded(web)).toMatchObject({ update: 'completed' });
+});
+
+test('a paused update rejects, and a requested rollback succeeds', async () => {
+  const web = await runningService('paused');
+  web.send({ type: 'patch', patch: broken });
+  await expect(succeeded(web)).rejects.toMatchObject({ reason: 'paused' });
+  expect(web.getSnapshot().value).toBe('stopped');
+  web.send({ type: 'rollback' });
+  expect(await succeeded(web)).toMatchObject({ reason: 'rolled-back', running: 1 });
+});
+
+test('a task within a restart loop does not count, and a fix counts at once', async () => {
+  const id = 'loop';
+  await swarm.request('service.create', { spec: spec(id, 'continue', 0) });
+  await swarm
+    .service(id)
+    .patch({ ...command('sh', '-c', 'sleep 1; exit 1'), Mode: { Replicated: { Replicas: 1 } } });
+  for await (const { reason, running } of swarm.service(id).follow())
+    if (reason === 'restart-loop' && running === 1) break;
+  const host = socketHost(manager.daemon.socket);
+  expect(await operationsOf(host)('service.status', { id })).toMatchObject({
+    Reason: 'restart-loop',
+  });
+  expect(await new Maintenance(host, limit).unsettled()).toContain(id);
+  expect(await untilRunning(new VolumeClient(host))).toContainEqual(
+    expect.objectContaining({ name: id, problem: expect.stringContaining('non-zero exit') }),
+  );
+  // this client may not call `service.status`
+  const reader: SwarmReader = await programs.letIn('old', 'service.get', 'task.list');
+  expect((await readService(reader, id))?.view.reason).toBe('restart-loop');
+  const web = started(createActor(serviceActor, { input: { swarm, name: id } }));
+  await expect(succeeded(web)).rejects.toMatchObject({ reason: 'restart-loop' });
+  web.send({ type: 'patch', patch: command('sleep', '1000') });
+  expect(await succeeded(web)).toMatchObject({ reason: 'running', update: 'completed' });
+  expect((await readService(reader, id))?.view.reason).toBe('running');
+  expect(await new Maintenance(host, limit).unsettled()).not.toContain(id);
+}, 180_000);
+
+test('`service.status` needs a permission for that service', async () => {
+  await swarm.request('service.create', { spec: spec('private', 'pause', 0) });
+  const other = await programs.letIn('other', 'service:another');
+  const request = { id: 'private' };
+  await expect(other.call('service.status', request)).rejects.toMatchObject({
+    code: 'PermissionDenied',
+  });
+  expect(await swarm.call('service.status', request)).toMatchObject({
+    Name: 'private',
+    Reason: 'running',
+  });
+});
+
+test('32 concurrent patches and 32 concurrent scalings all apply', async () => {
+  await swarm.request('service.create', { spec: spec('busy', 'pause', 0) });
+  const other = await programs.letIn('scaler', 'service:busy');
+  const labels = Array.from({ length: 32 }, (_, n) => [`label${n}`, 'set'] as const);
+  await Promise.all([
+    ...labels.map(([key, value]) => swarm.service('busy').patch({ Labels: { [key]: value } })),
+    ...labels.map(() => other.service('busy').scale(0)),
+  ]);
+  expect(await swarm.service('busy').get()).toMatchObject({
+    Spec: { Labels: Object.fromEntries(labels) },
+  });
+});
+
+test.each([
+  ['true', 'complete', 'succeeded'],
+  ['false', 'failed', 'failed'],
+])('a task that runs `%s` ends as %s', async (program, value, outcome) => {
+  const TaskTemplate = {
+    ContainerSpec: { Image: SLEEP, Command: [program] },
+    RestartPolicy: { Condition: 'none' },
+  };
+  await swarm.request('service.create', { spec: { Name: program, TaskTemplate } });
+  const tasks = async () => (await swarm.list('task', { service: [program] })).items;
+  await until(async () => (await tasks()).length > 0, 10_000, 'a task');
+  const task = started(
+    createActor(taskActor, { input: { swarm, id: (await tasks())[0]?.ID ?? '' } }),
+  );
+  expect(await waitFor(task, ({ context }) => context.outcome !== 'pending', limit)).toMatchObject({
+    value,
+    context: { outcome, view: { exitCode: program === 'true' ? 0 : 1 } },
+  });
+});
+
+test('a release succeeds, and the next one is rolled back', async () => {
+  const deploy = async (more: object) => {
+    const ContainerSpec = { Image: SLEEP, StopGracePeriod: 1e8, ...more };
+    const Labels = { 'com.docker.stack.namespace': 'shop' };
+    const services = [{ spec: { ...spec('shop_web'), Labels, TaskTemplate: { ContainerSpec } } }];
+    const { ID: id } = await swarm
+      .stack('shop')
+      .deploy({ services, detach: true, rollbackOnFailure: true });
+    return started(createActor(releaseActor, { input: { swarm, id } }));
+  };
+  expect(await succeeded(await deploy({}))).toMatchObject({ Number: 1, Outcome: 'succeeded' });
+  const failing = await deploy({ Command: ['/missing'] });
+  await expect(succeeded(failing)).rejects.toMatchObject({ reason: 'rolled-back' });
+  expect(failing.getSnapshot().value).toBe('rolled-back');
+}, 120_000);
+
+test('a node is drained when its tasks have stopped', async () => {
+  await runningService('drained');
+  const name = (await swarm.list('node')).items[0]?.ID ?? '';
+  const node = started(createActor(nodeActor, { input: { swarm, name } }));
+  node.send({ type: 'drain' });
+  expect(await succeeded(node)).toMatchObject({ availability: 'drain', remaining: 0 });
+  expect(await swarm.call('service.status', { id: 'drained' })).toMatchObject({ Running: 0 });
+  node.send({ type: 'remove' });
+  await expect(succeeded(node)).rejects.toMatchObject({ code: 'FailedPrecondition' });
+  node.send({ type: 'activate' });
+  await succeeded(node);
+  expect(node.getSnapshot().value).toBe('ready');
+});
+
+test('outcomes are the same with a released manager, which lacks `service.status`', () =>
+  withManager(
+    'released-actors',
+    async (released) => {
+      await loadImages(released.engine);
+      const client = await new Programs(released).letIn('admin', 'admin');
+      try {
+        await client.request('service.create', { spec: spec('web', 'rollback') });
+        await expect(client.call('service.status', { id: 'web' })).rejects.toMatchObject({
+          code: 'Unimplemented',
+        });
+        const web = started(createActor(serviceActor, { input: { swarm: client, name: 'web' } }));
+        await succeeded(web);
+        web.send({ type: 'patch', patch: broken });
+        await expect(succeeded(web)).rejects.toMatchObject({ reason: 'rolled-back' });
+        web.send({ type: 'patch', patch: command('sleep', '1000') });
+        expect(await succeeded(web)).toMatchObject({ reason: 'running', update: 'completed' });
+      } finally {
+        await client.close();
+      }
+    },
+    { netns: '', entry: releasedProgram(latestRelease, manager.dir) },
+  ));
