@@ -1,15 +1,18 @@
+import { isGivenUp } from '../../domain/assign/node-state.ts';
 import { stackOf } from '../../domain/clients/rights.ts';
+import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
+import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import type { Applied } from '../../domain/store/changes.ts';
+import type { View } from '../../domain/store/view.ts';
 import { isTerminal } from '../../domain/task-state.ts';
 import { copyOn } from '../../domain/volumes/copies.ts';
 
 export interface BusEvent {
-  readonly kind: Applied['kind'];
-  /** The new state of a task, or `removed`; `created`, `updated` or `removed` for other objects. */
-  readonly action: string;
+  readonly kind: EventKind;
+  readonly action: ActionOf<EventKind>;
   /** The stack of its service; absent for none. */
   readonly stack?: string;
   /** The name of the service, or the object's ID: clients choose events by it. */
@@ -60,35 +63,59 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
   }
 }
 
-const lifecycle = ({ before, after }: Pick<Applied, 'before' | 'after'>): string =>
+const lifecycle = ({ before, after }: Pick<Applied, 'before' | 'after'>): ActionOf<'service'> =>
   after === undefined ? 'removed' : before === undefined ? 'created' : 'updated';
 
-function taskEvent({ id, before, after }: AppliedTo<'task'>): BusEvent | undefined {
+function taskEvent({ before, after }: AppliedTo<'task'>): BusEvent | undefined {
   const task = after ?? before;
   if (task === undefined) return undefined;
   const isSame = before?.status.state === after?.status.state;
   // the desired state of a task that has ended is irrelevant
   if (isSame && (before?.desired === after?.desired || isTerminal(task.status.state)))
     return undefined;
-  return {
-    kind: 'task',
-    action: after === undefined ? 'removed' : after.status.state,
-    ...stackIn(task.serviceLabels),
-    name: task.serviceName,
-    data: { id, ...taskData(task), ...(before && { previousState: before.status.state }) },
-  };
+  return eventOfTask(task, after === undefined ? 'removed' : after.status.state, before);
 }
 
-const taskData = ({ serviceId, serviceName, slot, nodeId, desired, status, spec }: Task) => ({
-  service: { id: serviceId, name: serviceName },
-  slot,
-  ...(nodeId !== '' && { node: nodeId }),
-  image: spec.ContainerSpec.Image,
-  state: status.state,
-  desiredState: desired,
-  ...(status.container !== undefined && { exitCode: status.container.exitCode }),
-  ...(status.err !== undefined && { error: status.err.slice(0, limits.clientEventTextMax) }),
-});
+/**
+ * An event for each unfinished task of the nodes that a record gives up. Such tasks keep their last reported state, so no change of
+ * their own tells of the loss. Sorted by ID, because the order of the store's indexes differs between managers.
+ * @param view the state after the record
+ */
+export function lostTaskEvents(
+  changes: readonly Applied[],
+  view: Pick<View, 'tasksOfNode'>,
+): readonly BusEvent[] {
+  const lostNodes = new Set<string>();
+  for (const { kind, id, before, after } of changes) {
+    if (kind !== 'node' || before === undefined || after === undefined) continue;
+    if (!isGivenUp(after)) lostNodes.delete(id);
+    else if (!isGivenUp(before)) lostNodes.add(id);
+  }
+  return [...lostNodes]
+    .flatMap((id) => [...view.tasksOfNode(id)])
+    .filter(({ status }) => !isTerminal(status.state))
+    .sort((a, b) => compareText(a.id, b.id))
+    .map((task) => eventOfTask(task, 'lost', task));
+}
+
+function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefined): BusEvent {
+  const { id, serviceId, serviceName, serviceLabels, slot, nodeId, desired, status, spec } = task;
+  const data: DataOf<'task'> = {
+    id,
+    service: { id: serviceId, name: serviceName },
+    stack: stackOf(serviceLabels) ?? '',
+    slot,
+    ...(nodeId !== '' && { node: nodeId }),
+    image: spec.ContainerSpec.Image,
+    state: status.state,
+    desiredState: desired,
+    isNewState: status.state !== before?.status.state,
+    ...(status.container !== undefined && { exitCode: status.container.exitCode }),
+    ...(status.err !== undefined && { error: status.err.slice(0, limits.clientEventTextMax) }),
+    ...(before && { previousState: before.status.state }),
+  };
+  return { kind: 'task', action, ...stackIn(serviceLabels), name: serviceName, data };
+}
 
 function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEvent | undefined {
   const { id, before, after } = change;
@@ -104,12 +131,13 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
     data: {
       id,
       name: Name,
+      stack: stackOf(Labels) ?? '',
       version: service.meta.versionOfSpec ?? service.meta.version,
       image: TaskTemplate.ContainerSpec.Image,
       mode: Mode,
       ...(service.updateStatus !== undefined && { update: service.updateStatus }),
       ...(before !== undefined && after !== undefined && previousOf(before, after)),
-    },
+    } satisfies DataOf<'service'>,
   };
 }
 
@@ -136,7 +164,7 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
   const node = after ?? before;
   if (node === undefined) return undefined;
   if (!isCommanded && before && after && isSameNode(before, after)) return undefined;
-  const data = {
+  const data: DataOf<'node'> = {
     id,
     hostname: node.description?.hostname ?? '',
     role: node.role,
@@ -150,10 +178,10 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
 }
 
 /** For objects whose name is their ID. */
-const namedEvent = (
-  kind: BusEvent['kind'],
+const namedEvent = <Kind extends EventKind>(
+  kind: Kind,
   id: string,
-  action: string,
+  action: ActionOf<Kind>,
   data: object = {},
 ): BusEvent => ({
   kind,
@@ -180,7 +208,7 @@ function volumeEvent(
   { id, before, after }: AppliedTo<'home'>,
   isCommanded: boolean,
 ): BusEvent | undefined {
-  const event = (action: string, data: object = {}): BusEvent =>
+  const event = (action: ActionOf<'volume'>, data: object = {}): BusEvent =>
     namedEvent('volume', id, action, data);
   const left = after?.copies.find(
     ({ nodeId, leftBy }) => leftBy && copyOn(before, nodeId)?.leftBy !== leftBy,

@@ -1,6 +1,7 @@
 import { toJsonSchema } from '@valibot/to-json-schema';
 import * as v from 'valibot';
 import { subjects } from '../../bus/subjects.ts';
+import { eventKinds } from '../../domain/events/schemas.ts';
 import { type Definition, needs, takes, whole } from '../../domain/operations/definition.ts';
 import { busOperations } from '../../domain/operations/mod.ts';
 import { fieldsOn } from '../../domain/operations/request.ts';
@@ -8,7 +9,6 @@ import { configType, secretType } from '../../domain/spec/dependency.ts';
 import type { JsonSchema } from '../../domain/spec/json-schema.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { serviceType } from '../../domain/spec/service.ts';
-import { eventSchemas } from './event-data.ts';
 
 const text = v.string();
 const headers = v.strictObject({
@@ -89,7 +89,7 @@ const requests = () =>
   }));
 
 const events = () =>
-  Object.entries(eventSchemas).map(([kind, payload]) => {
+  Object.entries(eventKinds).map(([kind, { actions, data }]) => {
     const name = `event.${kind}`;
     return {
       name,
@@ -98,9 +98,9 @@ const events = () =>
         parameters: parameters({
           stack: '`-` for none',
           name: 'the service’s name; of what belongs to no service the object’s ID',
-          action: 'what has happened; of a task its new state',
+          action: `what has happened: ${actions.join(', ')}`,
         }),
-        messages: { event: { headers: jsonSchemaOf(headers), payload: jsonSchemaOf(payload) } },
+        messages: { event: { headers: jsonSchemaOf(headers), payload: jsonSchemaOf(data) } },
       },
       operation: {
         action: 'send',

@@ -3,7 +3,8 @@ import { limits } from '../../domain/limits.ts';
 import type { PlacedChange, RecordPlace } from '../../domain/record-place.ts';
 import { isBehind, isKnownFrom, recordPlaceOf } from '../../domain/record-place.ts';
 import type { Applied } from '../../domain/store/changes.ts';
-import { type BusEvent, changeEvent } from './change-event.ts';
+import type { View } from '../../domain/store/view.ts';
+import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';
 import { changedFields } from './changed-fields.ts';
 
 export interface PlacedEvent extends BusEvent, PlacedChange {
@@ -68,12 +69,16 @@ export class EventFeed {
     this.#upTo = index;
   }
 
-  /** Returns the events of one record, committed at `at`. */
+  /**
+   * Returns the events of one record, committed at `at`.
+   * @param view the state after the record, for the tasks of lost nodes
+   */
   take(
     changes: readonly Applied[],
     index: number,
     at: number,
     causes: readonly Cause[] = [],
+    view?: Pick<View, 'tasksOfNode'>,
   ): readonly PlacedEvent[] {
     const generation = this.#generation;
     const causeOf = inTurn(causes);
@@ -84,6 +89,9 @@ export class EventFeed {
       const data = cause ? { ...event.data, ...causeData(change, cause) } : event.data;
       return [{ ...event, data, generation, index, part, at }];
     });
+    // numbered after the changes, whose events have the same IDs on managers of earlier versions
+    for (const [i, event] of (view ? lostTaskEvents(changes, view) : []).entries())
+      events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;
     for (const event of events) this.#kept.push(event);
     if (this.#kept.length <= 2 * limits.clientEventsKept) return events;

@@ -1,4 +1,4 @@
-import type { EventData } from '../../api/clients/event-data.ts';
+import type { EventData } from '../../domain/events/schemas.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
 
 /** Returns `task` for `natswarm.task.running`. */
@@ -26,12 +26,13 @@ export function printedEvent(
 }
 
 function taskText(
-  { service, slot, exitCode, error }: EventData,
+  { service, slot, exitCode, error, state, desiredState, isNewState }: EventData,
   host: string | undefined,
   action = '',
 ): string {
   const name = `${service?.name}.${slot || host || ''}`;
   const place = host === undefined ? '' : ` on node ${host}`;
   const exit = exitCode === undefined || exitCode === 0 ? '' : `, exit code ${exitCode}`;
-  return `${name} ${action}${place}${exit}${error === undefined ? '' : `: ${error}`}`;
+  const wanted = isNewState === false && action === state ? `, desired state ${desiredState}` : '';
+  return `${name} ${action}${place}${wanted}${exit}${error === undefined ? '' : `: ${error}`}`;
 }

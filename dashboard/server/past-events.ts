@@ -1,4 +1,4 @@
-import type { EventData } from '../../api/clients/event-data.ts';
+import type { EventData } from '../../domain/events/schemas.ts';
 import type { PastPage } from '../../api/watch/past.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';

@@ -6,6 +6,15 @@ const hostnames = new Map([['n1', 'h1']]);
 const line = (type: string, data: object): string =>
   printedEvent({ id: '1.2.0', index: 2, type, time, data: { id: 'x1', ...data } }, hostnames);
 
+test('a shutdown request and a lost task do not read as a start', () => {
+  const service = { id: 's1', name: 'web' };
+  const task = { service, slot: 3, node: 'n1', state: 'running', isNewState: false };
+  expect(line('natswarm.task.running', { ...task, desiredState: 'shutdown' })).toBe(
+    `${time}  task web.3 running on node h1, desired state shutdown`,
+  );
+  expect(line('natswarm.task.lost', task)).toBe(`${time}  task web.3 lost on node h1`);
+});
+
 test('events as people read them', () => {
   const task = { service: { id: 's1', name: 'web' }, slot: 3, state: 'failed' };
   expect(line('natswarm.task.failed', { ...task, node: 'n1', exitCode: 1, error: 'bang' })).toBe(
