@@ -1,0 +1,42 @@
+// Generates the tables of event types and fields in docs/bus.md. Run with UPDATE_DOCS=1 to rewrite them.
+
+import { expect, test } from '@jest/globals';
+import { toJsonSchema } from '@valibot/to-json-schema';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as v from 'valibot';
+import { causeFields, eventKinds } from '../../domain/events/schemas.ts';
+import type { FieldSchemas } from '../../domain/read-fields.ts';
+import { projectRoot, readProjectFile } from '../support/project-files.ts';
+
+function fieldRows(kind: string, fields: FieldSchemas): readonly string[] {
+  const { properties = {}, required } = toJsonSchema(v.object(fields), { errorMode: 'ignore' });
+  return Object.entries(properties).map(([name, schema]) => {
+    const { type, description } = schema as Readonly<Record<'type' | 'description', string>>;
+    expect([type, description]).toEqual([expect.any(String), expect.any(String)]);
+    return `| ${kind} | \`${name}\`${required?.includes(name) ? '' : '?'} | ${type} | ${description} |`;
+  });
+}
+
+const ownFields = (fields: FieldSchemas): FieldSchemas =>
+  Object.fromEntries(Object.entries(fields).filter(([name]) => !(name in causeFields)));
+
+const start =
+  '<!-- Generated from domain/events/ by: UPDATE_DOCS=1 npx jest test/unit/docs-events -->';
+const end = '<!-- End of the generated part -->';
+
+test('docs/bus.md lists every event type and field', () => {
+  const kinds = Object.entries(eventKinds);
+  const block = [
+    '| Kind | Actions |\n|---|---|',
+    ...kinds.map(([kind, { actions }]) => `| \`${kind}\` | \`${actions.join('`, `')}\` |`),
+    '\n| Kind | Field (`?` means optional) | Type | Description |\n|---|---|---|---|',
+    ...fieldRows('All kinds', causeFields),
+    ...kinds.flatMap(([kind, { data }]) => fieldRows(`\`${kind}\``, ownFields(data.entries))),
+  ].join('\n');
+  const page = readProjectFile('docs/bus.md');
+  const [before, rest = ''] = page.split(start);
+  const wanted = `${before}${start}\n\n${block}\n\n${rest.slice(rest.indexOf(end))}`;
+  if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, 'docs/bus.md'), wanted);
+  expect(readProjectFile('docs/bus.md')).toBe(wanted);
+});
