@@ -44,8 +44,8 @@ import { passThrough } from '../proxy/passthrough.ts';
 import { pruneNetworks } from '../networks/prune-networks.ts';
 import { unknownObject } from '../resolve.ts';
 import { isBefore } from '../http/version.ts';
-import { networkView, predefinedNetworkView, standInView } from '../view/network.ts';
-import { inspectedNetwork } from '../view/network-use.ts';
+import { networkView, predefinedNetworkView } from '../view/network.ts';
+import { inspectedNetwork, standInView } from '../view/network-use.ts';
 
 type Answer = (deps: Deps, call: RouteCall) => Promise<RouteReply | undefined>;
 

@@ -1,10 +1,18 @@
 import type { Network } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import type { NodeRow, ServiceRow, TableRow, TaskRow } from '../../domain/network/rows.ts';
+import { localLabel, networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
 import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled } from './meta.ts';
 import { networkView } from './network.ts';
 import { readNetworkSpec } from './readable.ts';
+
+/** A network of the cluster on a node without the state: what its engine knows. */
+export function standInView(network: NetworkResource): NetworkResource {
+  const { [standInLabel]: id = network.Id, [localLabel]: local, ...Labels } = network.Labels ?? {};
+  const Driver = local === undefined ? 'overlay' : network.Driver;
+  return { ...network, Id: networkOfStandIn(id), Scope: 'swarm', Driver, Options: {}, Labels };
+}
 
 /** With its containers on this node, its nodes and, on request, the services that use it. */
 export function inspectedNetwork(

@@ -4,10 +4,8 @@ import type { Network } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
-import { localLabel, networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
-import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled, goTime, metaOf, sorted } from './meta.ts';
 import {
   fieldsOrNone,
@@ -114,13 +112,6 @@ function rangeViews(overlay: unknown, rangeKey: 'IPRange' | 'Range') {
 
 const driverOptions = (options: Labels, overlay: unknown): Labels =>
   sorted({ ...options, [vniOption]: String(readSubnets(overlay).map(({ vni }) => vni)) });
-
-/** A network of the cluster on a node without the state: what its engine knows. */
-export function standInView(network: NetworkResource): NetworkResource {
-  const { [standInLabel]: id = network.Id, [localLabel]: local, ...Labels } = network.Labels ?? {};
-  const Driver = local === undefined ? 'overlay' : network.Driver;
-  return { ...network, Id: networkOfStandIn(id), Scope: 'swarm', Driver, Options: {}, Labels };
-}
 
 /** The network as a part of its tasks, where Docker has another form. */
 function attachedNetworkView(network: Network) {
