@@ -1,46 +1,38 @@
 import type { Msg } from '@nats-io/nats-core';
+import { type EventFilter, filterError, matchesFilter } from '../domain/events/filter.ts';
+import { gap, gapId, generationOf, isLater, placeAfter } from '../domain/events/id.ts';
+import type { RecordPlace } from '../domain/record-place.ts';
+import { SwarmError } from './errors.ts';
 import type { ClientLink } from './link.ts';
+import type { CallOptions, ChangeEvent, TypeSelector } from './types.ts';
 
-/** A cluster state change. */
-export interface ChangeEvent {
-  /** `generation.index.part`. IDs increase monotonically and are identical on all managers. */
-  readonly id: string;
-  /** The state log index. Pass it to `events` as `after` to resume. */
-  readonly index: number;
-  /** For example `natswarm.task.running` or `natswarm.service.updated`. `natswarm.gap` means that events were lost: list the objects again. */
-  readonly type: string;
-  readonly time: string;
-  readonly data: Readonly<Record<string, unknown>>;
-}
+export { type ChangeEvent, gap };
 
-export interface EventOptions {
+export interface EventOptions<Selector extends TypeSelector = TypeSelector>
+  extends EventFilter,
+    CallOptions {
   /**
-   * Start after this log index, taken from a list or from the last event received. By default the stream has only new events or, if
-   * `isFollowing` is false, the whole retained history.
+   * Start after the event with this `id`, or after the `index` of a list. Do not resume from an event's `index`: that skips the other
+   * events of its log record. By default the stream has only new events or, if `isFollowing` is false, the whole retained history.
    */
-  readonly after?: number;
+  readonly after?: number | string | undefined;
   /** Start at this time. An alternative to `after`. */
   readonly since?: Date;
   /** Keep streaming new events. Default: true. */
   readonly isFollowing?: boolean;
-  readonly signal?: AbortSignal;
+  /** Types, such as `natswarm.task.failed`, or all of a kind: `natswarm.task.*`. Unless it lists `natswarm.gap`, a gap is a warning. */
+  readonly types?: readonly Selector[] | undefined;
 }
 
-/** A record, or one of its changes. */
-interface Place {
-  readonly after: number;
-  readonly part?: number;
-}
+/** An event as managers send it. */
+type SentEvent = Omit<ChangeEvent, 'index'>;
 
 interface Missed {
   readonly isWhole: boolean;
   readonly isMore: boolean;
-  readonly next: Place;
-  readonly events: readonly Omit<ChangeEvent, 'index'>[];
+  readonly next: RecordPlace;
+  readonly events: readonly SentEvent[];
 }
-
-/** The event type that signals lost events. */
-export const gap = 'natswarm.gap';
 
 /** Sent by a new leader: the previous one may have sent nothing of its last changes. */
 const leaderSubject = 'natswarm.v1.leader';
@@ -49,28 +41,46 @@ const waitingMax = 10_000;
 
 /**
  * Streams cluster events in order and without duplicates, across reconnects and leader changes. Missed events are replayed; if no manager
- * retains them, the stream yields `natswarm.gap`.
+ * retains them, the stream reports a gap. The filter is applied here, so that it works with managers of every version.
  */
 export async function* followEvents(
   link: ClientLink,
   options: EventOptions,
 ): AsyncGenerator<ChangeEvent, void> {
+  const { after, signal } = options;
+  const invalid = filterError(options);
+  if (invalid !== undefined) throw new SwarmError('InvalidArgument', invalid);
+  const from = after === undefined ? undefined : placeOf(after);
   try {
-    yield* follow(link, options);
+    for await (const event of follow(link, from, options)) {
+      if (signal?.aborted) return;
+      if (matchesFilter(options, event)) yield event;
+      else if (event.type === gap)
+        link.warn('an event stream has lost events: they expired before it could read them');
+    }
   } catch (error) {
-    if (options.signal?.aborted !== true) throw error;
+    if (signal?.aborted !== true) throw error;
   }
+}
+
+function placeOf(after: number | string): RecordPlace {
+  const place = typeof after === 'string' ? placeAfter(after) : { after };
+  if (place !== undefined) return place;
+  const text = `"after" must be an event's ID or a list's index, not ${JSON.stringify(after)}`;
+  throw new SwarmError('InvalidArgument', text);
 }
 
 async function* follow(
   link: ClientLink,
+  from: RecordPlace | undefined,
   { after, since, isFollowing = true, signal }: EventOptions,
 ): AsyncGenerator<ChangeEvent, void> {
   const { result, index } = await link.askAgain('client.self', {}, signal);
-  const place = { after: after ?? (isFollowing ? index : 0) };
+  const place = from ?? { after: isFollowing ? index : 0 };
   const begin = since === undefined ? place : { since: since.toISOString() };
+  const generation = generationOf(String(after));
   if (!isFollowing) {
-    yield* missed(link, begin, signal);
+    yield* missed(link, begin, generation, signal);
     return;
   }
 
@@ -83,18 +93,18 @@ async function* follow(
     ...heard.map((subject) => link.hear(subject, (message) => queue.add(eventIn(message)))),
     link.hear(leaderSubject, look),
     link.onReturn(look),
+    link.onRefused((error) => queue.end(error)),
     link.onClose(end),
   ];
   look();
-  let last: Place | undefined;
+  let last: Cursor | undefined;
   try {
     for await (const next of queue)
-      if (next !== 'look') {
-        if (last !== undefined && !isBehind(next, last)) continue;
-        last = placeOf(next);
+      if (next === 'look') {
+        last = yield* missed(link, last?.place ?? begin, last?.generation ?? generation, signal);
+      } else if (last === undefined || isLater(placeOf(next.id), last.place)) {
+        last = { place: placeOf(next.id), generation: generationOf(next.id) };
         yield next;
-      } else {
-        last = yield* missed(link, last ?? begin, signal);
       }
   } finally {
     signal?.removeEventListener('abort', end);
@@ -102,44 +112,46 @@ async function* follow(
   }
 }
 
+interface Cursor {
+  readonly place: RecordPlace;
+  /** That of the latest event, for the ID of a gap; 0 before the first one. */
+  readonly generation: number;
+}
+
 /** The events behind a place or since a time. Returns where they end. */
 async function* missed(
   link: ClientLink,
-  from: Place | { readonly since: string },
+  from: RecordPlace | { readonly since: string },
+  knownGeneration: number,
   signal: AbortSignal | undefined,
-): AsyncGenerator<ChangeEvent, Place> {
+): AsyncGenerator<ChangeEvent, Cursor> {
+  let generation = knownGeneration;
   for (let asked: object = from; ; ) {
     const { result } = await link.askAgain('event.missed', asked, signal);
     const { isWhole, isMore, next, events } = result as Missed;
-    const before = events[0] === undefined ? next.after : numbersIn(events[0].id).index - 1;
-    if (!isWhole) yield { id: '', index: before, type: gap, time: '', data: {} };
-    for (const event of events) yield { ...event, index: numbersIn(event.id).index };
-    if (!isMore) return next;
+    const [first] = events;
+    if (first !== undefined) generation = generationOf(first.id);
+    if (!isWhole) {
+      const index = first === undefined ? next.after : placeOf(first.id).after - 1;
+      yield { id: gapId(generation, index), index, type: gap, time: '', data: {} };
+    }
+    yield* events.map(changeEventOf);
+    if (!isMore) return { place: next, generation };
     asked = next;
   }
 }
 
-/** `id` is `generation.index.part`. */
-function numbersIn(id: string): { readonly index: number; readonly part: number } {
-  const [, index = 0, part = 0] = id.split('.').map(Number);
-  return { index, part };
-}
-
-const placeOf = ({ id }: ChangeEvent): Place => {
-  const { index, part } = numbersIn(id);
-  return { after: index, part };
-};
-
-function isBehind({ id }: ChangeEvent, { after, part: known = Number.POSITIVE_INFINITY }: Place) {
-  const { index, part } = numbersIn(id);
-  return index > after || (index === after && part > known);
+/** Adds the index, and what managers of earlier versions leave out. Throws if the ID is malformed. */
+export function changeEventOf({ id, type, time, data }: SentEvent): ChangeEvent {
+  const isNewState = data['state'] !== data['previousState'];
+  const whole = type.startsWith('natswarm.task.') ? { isNewState, ...data } : data;
+  return { id, index: placeOf(id).after, type, time, data: whole };
 }
 
 function eventIn(message: Msg): ChangeEvent {
   const header = (name: string): string => message.headers?.get(`ce-${name}`) ?? '';
-  const id = header('id');
-  const { index } = numbersIn(id);
-  return { id, index, type: header('type'), time: header('time'), data: message.json() };
+  const [id, type, time] = [header('id'), header('type'), header('time')];
+  return changeEventOf({ id, type, time, data: message.json() });
 }
 
 /** Buffers events for the reader. Beyond the limit, `overflow` replaces them. */
@@ -149,6 +161,7 @@ class Queue<T> implements AsyncIterable<T> {
   #waiting: T[] = [];
   #wake: () => void = () => undefined;
   #isEnded = false;
+  #error: Error | undefined;
 
   constructor(max: number, overflow: T) {
     this.#max = max;
@@ -160,7 +173,9 @@ class Queue<T> implements AsyncIterable<T> {
     this.#waiting.push(item);
     this.#wake();
   }
-  end(): void {
+  /** With an error, the reader throws it. */
+  end(error?: Error): void {
+    this.#error ??= error;
     this.#isEnded = true;
     this.#wake();
   }
@@ -170,5 +185,6 @@ class Queue<T> implements AsyncIterable<T> {
       if (next !== undefined) yield next;
       else await new Promise<void>((resolve) => (this.#wake = resolve));
     }
+    if (this.#error !== undefined) throw this.#error;
   }
 }

@@ -1,10 +1,12 @@
 import type { Call, ResponseOf } from '../domain/operations/mod.ts';
-import { pause, systemClock } from '../lib/clock.ts';
+import { systemClock } from '../lib/clock.ts';
+import { sleep } from './requester.ts';
+import type { CallOptions } from './types.ts';
 
 /** How far one node is with an image. */
 export type NodePush = ResponseOf<'image.push'>[number];
 
-export interface PushOptions {
+export interface PushOptions extends CallOptions {
   /** IDs or hostnames. Default: all nodes that are ready. */
   readonly nodes?: readonly string[] | undefined;
   /** Called every second for each node that has not finished. */
@@ -22,14 +24,13 @@ const outageMs = 60_000;
 export async function followPush(
   call: Call<'image.push'>,
   image: string,
-  { nodes, onProgress }: PushOptions,
+  { nodes, onProgress, signal }: PushOptions,
   isOutage: (error: unknown) => boolean,
 ): Promise<readonly NodePush[]> {
-  const { signal } = new AbortController();
   const ended = new Map<string, NodePush>();
   const pins = new Map<string, NonNullable<NodePush['Pin']>>();
   let left = nodes;
-  for (let healthyAt = systemClock.now(); ; await pause(systemClock, askEveryMs, signal)) {
+  for (let healthyAt = systemClock.now(); ; await sleep(askEveryMs, signal)) {
     const mayRetry = systemClock.now() - healthyAt < outageMs;
     const states = await call('image.push', { image, nodes: left, pins: [...pins.values()] }).catch(
       (error: unknown) => {

@@ -1,4 +1,5 @@
 import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import { sleep } from './requester.ts';
 
 export type ReleaseView = ResponseOf<'release.get'>;
 export type StackHistory = ResponseOf<'release.list'>[number];
@@ -6,7 +7,6 @@ export type ReleaseCall =
   Call<`release.${'list' | 'get' | 'diff' | 'submit' | 'wait' | 'rollback'}`>;
 
 const everyMs = 200;
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 export const hasEnded = ({ Outcome }: ReleaseView): boolean =>
   Outcome !== 'running' && Outcome !== 'rolling-back';
@@ -21,15 +21,17 @@ export async function submitInTurn(
   call: ReleaseCall,
   request: RequestOf<'release.submit'>,
   onWait: (place: ResponseOf<'release.wait'>) => void,
+  signal?: AbortSignal,
 ): Promise<ResponseOf<'release.submit'>> {
   const { id, key = crypto.randomUUID() } = request;
   for (;;) {
     try {
       return await call('release.submit', { ...request, key });
     } catch (error) {
+      signal?.throwIfAborted();
       if (!(error as Error).message.startsWith(`stack ${id} is busy: `)) throw error;
     }
-    for (; ; await pause(5 * everyMs)) {
+    for (; ; await sleep(5 * everyMs, signal)) {
       const place = await call('release.wait', { id, key });
       if (place.Ahead === 0 && place.Release === undefined) break;
       onWait(place);
@@ -41,8 +43,9 @@ export async function submitInTurn(
 export async function* followRelease(
   call: ReleaseCall,
   id: string,
+  signal?: AbortSignal,
 ): AsyncGenerator<ReleaseView, void> {
-  for (; ; await pause(everyMs)) {
+  for (; ; await sleep(everyMs, signal)) {
     const release = await call('release.get', { id });
     yield release;
     if (hasEnded(release)) return;

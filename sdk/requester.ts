@@ -1,16 +1,29 @@
-import type { BusOperation, Call, RequestOf } from '../domain/operations/mod.ts';
+import type { BusOperation, Call } from '../domain/operations/mod.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+import type { CallOptions, RequestOf } from './types.ts';
 
 export interface Requester {
-  request(operation: string, body: object): Promise<unknown>;
+  request(operation: string, body: object, options?: CallOptions): Promise<unknown>;
 }
 
+/** Sends operations until the signal aborts. A `signal` among the fields of a request is an option of the caller, and is not sent. */
 export const callOf =
-  (swarm: Requester): Call<BusOperation> =>
-  (name, request) =>
-    swarm.request(name, request) as Promise<never>;
+  (swarm: Requester, { signal }: CallOptions): Call<BusOperation> =>
+  async (name, request) => {
+    signal?.throwIfAborted();
+    const { signal: _, ...body }: CallOptions = request;
+    return (await swarm.request(name, body, { signal })) as never;
+  };
 
 /** The fields of an operation, without those that a method takes as parameters. */
 export type OptionsOf<Name extends BusOperation, Given extends string = 'id'> = Omit<
   RequestOf<Name>,
   Given
->;
+> &
+  CallOptions;
+
+/** Resolves after `ms`, or as soon as the signal aborts. */
+export const sleep = (
+  ms: number,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<void> => pause(systemClock, ms, signal);

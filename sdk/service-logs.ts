@@ -1,4 +1,5 @@
 import type { ResponseOf } from '../domain/operations/mod.ts';
+import { sleep } from './requester.ts';
 import type { SwarmReader } from './service-view.ts';
 
 /** One line of a task's log. */
@@ -32,10 +33,13 @@ export async function* readServiceLogs(
     });
     if (answer === undefined) return;
     const page = answer.result as Page;
-    yield* page.lines;
+    for (const line of page.lines) {
+      if (signal?.aborted) return;
+      yield line;
+    }
     ({ places } = page);
     if (page.isMore) continue;
     if (!isFollowing) return;
-    await new Promise((resolve) => setTimeout(resolve, lookEveryMs));
+    await sleep(lookEveryMs, signal);
   }
 }

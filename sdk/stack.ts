@@ -3,52 +3,56 @@ import { SwarmError } from './errors.ts';
 import {
   followRelease,
   historyIn,
-  type ReleaseCall,
   type ReleaseView,
   type StackHistory,
   submitInTurn,
 } from './release.ts';
 import { callOf, type OptionsOf, type Requester } from './requester.ts';
+import type { CallOptions } from './types.ts';
 
 export type DeployOptions = OptionsOf<'release.submit'>;
 export type RollbackOptions = OptionsOf<'release.rollback', 'id' | 'to' | 'dryRun'>;
 
-/** A handle to the releases of a stack (see docs/releases.md). */
+/** A handle to the releases of a stack (see docs/releases.md). An aborted call stops waiting; a release that has begun continues. */
 export class Stack {
   readonly name: string;
-  readonly #call: ReleaseCall;
+  readonly #swarm: Requester;
 
   constructor(swarm: Requester, name: string) {
     this.name = name;
-    this.#call = callOf(swarm);
+    this.#swarm = swarm;
   }
 
   /** Undefined if the stack has no releases. */
-  history(): Promise<StackHistory | undefined> {
-    return historyIn(this.#call, this.name);
+  history(options: CallOptions = {}): Promise<StackHistory | undefined> {
+    return historyIn(callOf(this.#swarm, options), this.name);
   }
 
   /** By default, between the current release and the stack as it is now. */
-  diff(from?: number, to?: number): Promise<ResponseOf<'release.diff'>> {
-    return this.#call('release.diff', { id: this.name, from, to });
+  diff(from?: number, to?: number, options: CallOptions = {}): Promise<ResponseOf<'release.diff'>> {
+    return callOf(this.#swarm, options)('release.diff', { id: this.name, from, to });
   }
 
   /** Waits for its turn, and then for the outcome, unless `detach` is set. Rejects with `Aborted` if the release does not succeed. */
   async deploy(options: DeployOptions): Promise<ReleaseView> {
-    const { ID } = await submitInTurn(this.#call, { ...options, id: this.name }, () => undefined);
-    return this.#outcome(ID, options.detach);
+    const call = callOf(this.#swarm, options);
+    const request = { ...options, id: this.name };
+    const { ID } = await submitInTurn(call, request, () => undefined, options.signal);
+    return this.#outcome(ID, options);
   }
 
   /** Like `deploy`, but begins at once. */
   async rollback(to?: number, options: RollbackOptions = {}): Promise<ReleaseView> {
-    const { ID = '' } = await this.#call('release.rollback', { ...options, id: this.name, to });
-    return this.#outcome(ID, options.detach);
+    const call = callOf(this.#swarm, options);
+    const { ID = '' } = await call('release.rollback', { ...options, id: this.name, to });
+    return this.#outcome(ID, options);
   }
 
-  async #outcome(id: string, isDetached = false): Promise<ReleaseView> {
-    let last = await this.#call('release.get', { id });
-    if (isDetached) return last;
-    for await (const release of followRelease(this.#call, id)) last = release;
+  async #outcome(id: string, options: RollbackOptions): Promise<ReleaseView> {
+    const call = callOf(this.#swarm, options);
+    let last = await call('release.get', { id });
+    if (options.detach) return last;
+    for await (const release of followRelease(call, id, options.signal)) last = release;
     if (last.Outcome === 'succeeded') return last;
     const causes = last.Failure?.Services.map(({ Name, Text }) => `; ${Name}: ${Text}`) ?? [];
     const text = `release ${last.Number} of ${this.name} has ended as ${last.Outcome}`;

@@ -1,5 +1,5 @@
 import type { AnyActorLogic } from 'xstate';
-import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import type { BusOperation } from '../domain/operations/mod.ts';
 import { pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
@@ -7,7 +7,7 @@ import { OwnActors, type RunOptions } from './actors.ts';
 import type { Connection } from './connection.ts';
 import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
 import { SwarmError } from './errors.ts';
-import { type ChangeEvent, type EventOptions, followEvents } from './events.ts';
+import { type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
 import { HttpsProxy } from './proxy.ts';
@@ -17,22 +17,28 @@ import { type ClientCertificate, keepRenewed } from './renewal.ts';
 import { type LogLine, type LogOptions, readServiceLogs } from './service-logs.ts';
 import { followService, type ServiceView } from './service-view.ts';
 import { Stack } from './stack.ts';
+import type {
+  CallOptions,
+  ObjectOf,
+  RequestOf,
+  ResponseOf,
+  ServiceObject,
+  ServiceSpec,
+  Shown,
+  SwarmEvent,
+  TypeSelector,
+} from './types.ts';
 import { Volume } from './volume.ts';
 
-/** An object in Docker Engine API format. */
-export type Shown = Readonly<Record<string, unknown>> & { readonly ID: string };
+export type { CallOptions, Shown };
 
 /** A list result. Call `events({ after: index })` to receive every later change. */
-export interface Listed {
-  readonly items: readonly Shown[];
+export interface Listed<Item = Shown> {
+  readonly items: readonly Item[];
   readonly index: number;
 }
 
-export interface CallOptions {
-  /** Stops the wait. A change that was already sent may still be applied. */
-  readonly signal?: AbortSignal | undefined;
-}
-
+type Filters = Readonly<Record<string, readonly string[]>>;
 type KindOf<Name> = Name extends `${infer Kind}.list` ? Kind : never;
 type ListedKind = KindOf<BusOperation>;
 
@@ -89,10 +95,23 @@ export class AnySwarm {
    * @param filters Docker API filters, such as `{ name: ['web'] }`
    * @param fields the fields to return in addition to the ID, such as `['Status']`
    */
+  list<Kind extends ListedKind>(
+    kind: Kind,
+    filters?: Filters,
+    fields?: undefined,
+    options?: CallOptions,
+  ): Promise<Listed<ObjectOf<Kind>>>;
+  list<Kind extends ListedKind>(
+    kind: Kind,
+    filters?: Filters,
+    fields?: readonly string[],
+    options?: CallOptions,
+  ): Promise<Listed<Shown & Partial<ObjectOf<Kind>>>>;
   async list(
     kind: ListedKind,
-    filters: Readonly<Record<string, readonly string[]>> = {},
+    filters: Filters = {},
     fields?: readonly string[],
+    options?: CallOptions,
   ): Promise<Listed> {
     const items: Shown[] = [];
     let index: number | undefined;
@@ -100,7 +119,7 @@ export class AnySwarm {
     for (let limit = pageSize; ; )
       try {
         const asked = { filters, limit, ...(fields && { fields }), ...(next && { next }) };
-        const page = await this.ask(`${kind}.list`, asked);
+        const page = await this.ask(`${kind}.list`, asked, options);
         items.push(...(page.result as readonly Shown[]));
         index ??= page.index;
         ({ next } = page);
@@ -131,28 +150,35 @@ export class AnySwarm {
   }
 
   /** Verifies a registry credential and stores it for all nodes. No task restarts. */
-  async login(registry: string, username: string, password: string): Promise<void> {
-    await this.call('registry.login', { id: registry, username, password });
+  async login(
+    registry: string,
+    username: string,
+    password: string,
+    options?: CallOptions,
+  ): Promise<void> {
+    await this.call('registry.login', { id: registry, username, password }, options);
   }
 
-  async logout(registry: string): Promise<void> {
-    await this.call('registry.logout', { id: registry });
+  async logout(registry: string, options?: CallOptions): Promise<void> {
+    await this.call('registry.logout', { id: registry }, options);
   }
 
   /** Distributes a locally built or loaded image. Rejects if a node did not receive it. */
   async pushImage(image: string, options: PushOptions = {}): Promise<readonly NodePush[]> {
     const isOutage = (error: unknown): boolean =>
       error instanceof SwarmError && error.code === 'Unavailable';
-    const ended = await followPush(callOf(this), image, options, isOutage);
+    const ended = await followPush(callOf(this, options), image, options, isOutage);
     const failed = ended.filter(({ State }) => State === 'failed');
     if (failed.length === 0) return ended;
     const reasons = failed.map(({ Hostname, Error }) => `${Hostname}: ${Error}`);
     throw new SwarmError('Aborted', `${image} did not reach ${reasons.join('; ')}`);
   }
 
-  /** Streams cluster events in order and without duplicates, until the signal aborts. */
-  events(options: EventOptions = {}): AsyncGenerator<ChangeEvent, void> {
-    return followEvents(this.#link, options);
+  /** Streams cluster events in order and without duplicates, until the signal aborts. Throws if the managers refuse the client. */
+  events<Selector extends TypeSelector = TypeSelector>(
+    options: EventOptions<Selector> = {},
+  ): AsyncGenerator<SwarmEvent<Selector>, void> {
+    return followEvents(this.#link, options) as AsyncGenerator<SwarmEvent<Selector>, void>;
   }
 
   /**
@@ -162,9 +188,13 @@ export class AnySwarm {
    *
    * Resolves when the signal aborts or the swarm is closed. Rejects if the managers refuse the consumer or the client.
    */
-  async consume(name: string, options: ConsumeOptions, handler: EventHandler): Promise<void> {
+  async consume<Selector extends TypeSelector = TypeSelector>(
+    name: string,
+    options: ConsumeOptions & Pick<EventOptions<Selector>, 'types'>,
+    handler: EventHandler<SwarmEvent<Selector>>,
+  ): Promise<void> {
     const scopes = [this.#closing.signal, ...(options.signal ? [options.signal] : [])];
-    const consumer = new Consumer(this.#link, name, options, handler);
+    const consumer = new Consumer(this.#link, name, options, handler as EventHandler);
     const running = inScope(scopes, (scope) => consumer.run(scope));
     this.#consumers.add(running);
     await running.finally(() => this.#consumers.delete(running));
@@ -241,27 +271,27 @@ export class Service {
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
     return readServiceLogs(this.#swarm, this.name, options);
   }
-  get(): Promise<Shown> {
-    return this.#swarm.call('service.get', { id: this.name });
+  get(options?: CallOptions): Promise<ServiceObject> {
+    return this.#swarm.call('service.get', { id: this.name }, options);
   }
-  async scale(replicas: number): Promise<void> {
-    await this.#swarm.call('service.scale', { id: this.name, replicas });
+  async scale(replicas: number, options?: CallOptions): Promise<void> {
+    await this.#swarm.call('service.scale', { id: this.name, replicas }, options);
   }
   /** Pushes a custom autoscaling metric, such as a queue length. The value expires after one minute. */
-  async sendLoad(load: number): Promise<void> {
-    await this.#swarm.call('service.load', { id: this.name, load });
+  async sendLoad(load: number, options?: CallOptions): Promise<void> {
+    await this.#swarm.call('service.load', { id: this.name, load }, options);
   }
   /**
    * Updates the service.
    * @param patch a JSON merge patch for the Docker service spec, such as `{ Labels: { a: 'b' } }`
    */
-  async patch(patch: object): Promise<void> {
-    await this.#swarm.call('service.patch', { id: this.name, patch });
+  async patch(patch: ServiceSpec, options?: CallOptions): Promise<void> {
+    await this.#swarm.call('service.patch', { id: this.name, patch }, options);
   }
-  async rollback(): Promise<void> {
-    await this.#swarm.call('service.rollback', { id: this.name });
+  async rollback(options?: CallOptions): Promise<void> {
+    await this.#swarm.call('service.rollback', { id: this.name }, options);
   }
-  async remove(): Promise<void> {
-    await this.#swarm.call('service.remove', { id: this.name });
+  async remove(options?: CallOptions): Promise<void> {
+    await this.#swarm.call('service.remove', { id: this.name }, options);
   }
 }

@@ -4,27 +4,30 @@ import {
   passedVerification,
   type VolumeSnapshot,
 } from '../domain/model/api-volume.ts';
-import { pause, systemClock } from '../lib/clock.ts';
-import type { BusOperation, Call } from '../domain/operations/mod.ts';
-import { callOf, type OptionsOf, type Requester } from './requester.ts';
+import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import { callOf, type OptionsOf, type Requester, sleep } from './requester.ts';
+import type { CallOptions } from './types.ts';
 
 export type RestoreOptions = OptionsOf<'volume.restore'>;
 export type BackupOptions = OptionsOf<'volume.backup'>;
 
 const pollMs = 500;
 
-/** A handle to a local volume, identified by name (see docs/volumes.md). Specify nodes by ID or hostname. */
+/**
+ * A handle to a local volume, identified by name (see docs/volumes.md). Specify nodes by ID or hostname. An aborted call stops waiting;
+ * use `cancel` to stop the transfer.
+ */
 export class Volume {
   readonly name: string;
-  readonly #call: Call<BusOperation>;
+  readonly #swarm: Requester;
 
   constructor(swarm: Requester, name: string) {
-    this.#call = callOf(swarm);
+    this.#swarm = swarm;
     this.name = name;
   }
 
-  get(): Promise<LocalVolume> {
-    return this.#call('volume.get', { id: this.name });
+  get(options: CallOptions = {}): Promise<LocalVolume> {
+    return this.#call('volume.get', { signal: options.signal, id: this.name });
   }
 
   /** Moves the volume to a node and waits for completion. Rejects if the move fails. */
@@ -32,12 +35,14 @@ export class Volume {
     node: string,
     options: OptionsOf<'volume.move', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
-    await this.#follow((await this.#call('volume.move', { ...options, id: this.name, node })).ID);
+    const { ID } = await this.#call('volume.move', { ...options, id: this.name, node });
+    await this.#follow(ID, options);
   }
 
   /** Restores a backup and waits until the data is in place. */
   async restore(options: RestoreOptions = {}): Promise<void> {
-    await this.#follow((await this.#call('volume.restore', { ...options, id: this.name })).ID);
+    const { ID } = await this.#call('volume.restore', { ...options, id: this.name });
+    await this.#follow(ID, options);
   }
 
   /** Creates or updates the backup job and returns its ID. Without `schedule`, a backup also runs immediately. */
@@ -50,8 +55,8 @@ export class Volume {
     options: OptionsOf<'volume.verify'> = {},
   ): Promise<NonNullable<LocalVolume['LastVerification']>> {
     const { ID } = await this.#call('volume.verify', { ...options, id: this.name });
-    for (const { signal } = new AbortController(); ; await pause(systemClock, pollMs, signal)) {
-      const result = passedVerification(await this.get(), ID);
+    for (; ; await sleep(pollMs, options.signal)) {
+      const result = passedVerification(await this.get(options), ID);
       if (result !== undefined) return result;
     }
   }
@@ -62,8 +67,8 @@ export class Volume {
   }
 
   /** Cancels the volume's transfer or verification, or the present run of its backup. */
-  async cancel(): Promise<void> {
-    await this.#call('volume.cancel', { id: this.name });
+  async cancel(options: CallOptions = {}): Promise<void> {
+    await this.#call('volume.cancel', { signal: options.signal, id: this.name });
   }
 
   /** Makes a copy the home. `copy` is its `Volume`, if the node has several. */
@@ -72,7 +77,7 @@ export class Volume {
     options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
     const { ID } = await this.#call('volume.adopt', { ...options, id: this.name, node });
-    if (ID !== this.name) await this.#follow(ID);
+    if (ID !== this.name) await this.#follow(ID, options);
   }
 
   async release(options: OptionsOf<'volume.release'> = {}): Promise<void> {
@@ -83,9 +88,15 @@ export class Volume {
     await this.#call('volume.prune', { ...options, id: this.name });
   }
 
-  async #follow(transferId: string): Promise<void> {
-    const { signal } = new AbortController();
-    while (!hasTransferEnded(await this.get(), transferId))
-      await pause(systemClock, pollMs, signal);
+  #call<Name extends BusOperation>(
+    name: Name,
+    request: RequestOf<Name> & CallOptions,
+  ): Promise<ResponseOf<Name>> {
+    return callOf(this.#swarm, request)(name, request);
+  }
+
+  async #follow(transferId: string, options: CallOptions): Promise<void> {
+    while (!hasTransferEnded(await this.get(options), transferId))
+      await sleep(pollMs, options.signal);
   }
 }

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { isEventId } from '../../domain/events/id.ts';
 import { kinds as objectKinds } from '../../domain/kinds/table.ts';
 import { meant } from '../../domain/nearest.ts';
 import type { ChangeEvent, Swarm } from '../../sdk/mod.ts';
@@ -9,7 +10,7 @@ import { withSwarm } from './send-watch.ts';
 
 interface Flags {
   readonly since?: Date;
-  readonly after?: number;
+  readonly after?: number | string;
   readonly kind?: readonly string[];
   readonly follow: boolean;
   readonly json?: boolean;
@@ -25,7 +26,11 @@ export function addEventsCommand(program: Command): void {
       'show events since a relative time (2h, 3d) or timestamp (2026-12-24T18:00)',
       timeFlag,
     )
-    .option('--after <INDEX>', 'start after this log index', wholeNumber)
+    .option(
+      '--after <ID>',
+      'resume after the event with this ID (see --json), or after a log index',
+      position,
+    )
     .option(
       '--kind <KIND,…>',
       'filter by event kind, comma-separated: task, service, node, …',
@@ -50,9 +55,12 @@ function kinds(text: string): readonly string[] {
   });
 }
 
-function wholeNumber(text: string): number {
+function position(text: string): number | string {
+  if (isEventId(text)) return text;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError(`expected a whole number, got "${text}".`);
+  throw new InvalidArgumentError(
+    `expected an event ID, such as 1.42.0, or a log index, got "${text}".`,
+  );
 }
 
 async function showEvents(
@@ -79,12 +87,7 @@ async function showEvents(
 /** Empty for a client without the right to read nodes: it sees their IDs. */
 async function hostnamesIn(swarm: Swarm): Promise<Map<string, string>> {
   const nodes = await swarm.list('node').catch(() => ({ items: [] }));
-  return new Map(
-    nodes.items.map((node) => {
-      const { Description } = node as unknown as { readonly Description?: { Hostname?: string } };
-      return [node.ID, Description?.Hostname ?? ''];
-    }),
-  );
+  return new Map(nodes.items.map(({ ID, Description }) => [ID, Description.Hostname ?? '']));
 }
 
 function keepHostname(hostnames: Map<string, string>, { data }: ChangeEvent): void {

@@ -1,9 +1,23 @@
+import { didYouMean } from '../nearest.ts';
+import { gap } from './id.ts';
+import { type EventKind, eventKinds, type EventType, eventTypes } from './schemas.ts';
+
+/** What `types` may list. */
+export type TypeSelector = EventType | `natswarm.${EventKind}.*` | typeof gap;
+
+const selectors: readonly string[] = [
+  ...eventTypes,
+  ...Object.keys(eventKinds).map((kind) => `natswarm.${kind}.*`),
+  gap,
+];
+
 /** Selects events. An event must match each list that is given. */
 export interface EventFilter {
   /** Types, such as `natswarm.task.failed`, or all of a kind: `natswarm.task.*`. */
   readonly types?: readonly string[] | undefined;
   /** Names of services, for their own events and those of their tasks. */
   readonly services?: readonly string[] | undefined;
+  /** Names of stacks, for the events of their services, tasks and releases. */
   readonly stacks?: readonly string[] | undefined;
 }
 
@@ -12,21 +26,44 @@ interface Filtered {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-function serviceOf({ type, data }: Filtered): unknown {
-  if (type.startsWith('natswarm.service.')) return data['name'];
+function serviceOf({ type, data }: Filtered): string | undefined {
+  if (type.startsWith('natswarm.service.')) return data['name'] as string;
   return (data['service'] as { readonly name?: string } | undefined)?.name;
+}
+
+function isOfStack(event: Filtered, stack: string): boolean {
+  const { type, data } = event;
+  if (type.startsWith('natswarm.release.')) return data['name'] === stack;
+  if (data['stack'] !== undefined) return data['stack'] === stack;
+  // Earlier versions do not report the stack. A deploy puts its name before those of its services.
+  return serviceOf(event)?.startsWith(`${stack}_`) ?? false;
 }
 
 const isOfType = (type: string, wanted: string): boolean =>
   wanted.endsWith('.*') ? type.startsWith(wanted.slice(0, -1)) : type === wanted;
 
-export const matchesFilter = ({ types, services, stacks }: EventFilter, event: Filtered): boolean =>
-  (types?.some((wanted) => isOfType(event.type, wanted)) ?? true) &&
-  (services?.some((name) => name === serviceOf(event)) ?? true) &&
-  (stacks?.some((name) => name === event.data['stack']) ?? true);
+export function matchesFilter({ types, services, stacks }: EventFilter, event: Filtered): boolean {
+  if (types?.some((wanted) => isOfType(event.type, wanted)) === false) return false;
+  // the lost events may have been those of any service
+  if (event.type === gap) return true;
+  return (
+    (services?.some((name) => name === serviceOf(event)) ?? true) &&
+    (stacks?.some((name) => isOfStack(event, name)) ?? true)
+  );
+}
 
 /** Why the filter could never match as its author means it; undefined if it is valid. */
 export function filterError(filter: EventFilter): string | undefined {
-  const empty = (['types', 'services', 'stacks'] as const).find((key) => filter[key]?.length === 0);
-  return empty && `"${empty}" is empty, so no event would match; leave it out to match all`;
+  for (const key of ['types', 'services', 'stacks'] as const) {
+    const list: unknown = filter[key];
+    if (list === undefined) continue;
+    if (!Array.isArray(list) || !list.every((item) => typeof item === 'string'))
+      return `"${key}" must be an array of strings`;
+    if (list.length === 0)
+      return `"${key}" is empty, so no event would match; leave it out to match all`;
+  }
+  const unknown = filter.types?.find((type) => !selectors.includes(type))?.slice(0, 100);
+  if (unknown === undefined) return undefined;
+  const hint = didYouMean(unknown.replace(/^(?:natswarm\.)?/, 'natswarm.'), selectors);
+  return `unknown event type ${JSON.stringify(unknown)}${hint || '; docs/bus.md lists the types'}`;
 }

@@ -15,6 +15,9 @@ export function placeAfter(id: string): RecordPlace | undefined {
 /** The type of the event that reports lost events. */
 export const gap = 'natswarm.gap';
 
+/** 0 if `id` is not an event's ID. */
+export const generationOf = (id: string): number => (isEventId(id) ? Number.parseInt(id, 10) : 0);
+
 /** @param index the last record whose events may be lost */
 export const gapId = (generation: number, index: number): string => `${generation}.${index}.gap`;
 

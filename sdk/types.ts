@@ -1,0 +1,125 @@
+/** The SDK's types for Docker's objects and for events. They follow from the managers' decoders, views and schemas. */
+/* oxlint-disable no-restricted-imports -- only the types of the views are used */
+import type { dependencyView } from '../api/view/dependency.ts';
+import type { explainedNode } from '../api/view/node.ts';
+import type { explainedService, localImagesView, serviceStatus } from '../api/view/service.ts';
+import type { taskView } from '../api/view/task.ts';
+import type { TypeSelector } from '../domain/events/filter.ts';
+import type { DataOf, EventKind, EventType } from '../domain/events/schemas.ts';
+import type * as operation from '../domain/operations/mod.ts';
+import type { TypeOf } from '../domain/spec/decode.ts';
+import type { secretType } from '../domain/spec/dependency.ts';
+import type { nodeType } from '../domain/spec/node.ts';
+import type { serviceType } from '../domain/spec/service.ts';
+
+export type { EventType, TypeSelector };
+
+export interface CallOptions {
+  /** Stops waiting: the call rejects with the signal's reason. A change that was already sent may still be applied. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** What a decoder accepts, as Go's JSON does: every field may be absent or null. In a patch, null deletes the field. */
+type Input<T> = T extends readonly (infer Item)[]
+  ? readonly InputItem<Item>[]
+  : T extends object
+    ? { readonly [Key in keyof T]?: InputField<T, Key> | null | undefined }
+    : T;
+
+/** Docker documents a plugin's fields capitalized, and returns them in lower case. Both are accepted. */
+type InputField<T, Key extends keyof T> = Key extends 'PluginSpec' ? object : Input<T[Key]>;
+/** With `object`, an item needs none of the known fields: dockerode's type for `GenericResources` has others. */
+type InputItem<T> = T extends object ? object & Input<T> : T;
+
+export type ServiceSpec = Input<TypeOf<typeof serviceType>>;
+export type NodeSpec = Input<TypeOf<typeof nodeType>>;
+export type SecretSpec = Input<TypeOf<typeof secretType>>;
+export type ConfigSpec = SecretSpec;
+
+/** A response belongs to the program, which may change it and send it back. */
+type Mutable<T> = T extends object ? { -readonly [Key in keyof T]: Mutable<T[Key]> } : T;
+
+/** An object in Docker Engine API format. */
+export type Shown = Readonly<Record<string, unknown>> & { readonly ID: string };
+
+export type ServiceObject = Shown &
+  Mutable<
+    ReturnType<typeof explainedService> &
+      ReturnType<typeof localImagesView> & { ServiceStatus?: ReturnType<typeof serviceStatus> }
+  >;
+export type TaskObject = Shown & Mutable<ReturnType<typeof taskView>>;
+export type NodeObject = Shown & Mutable<ReturnType<typeof explainedNode>>;
+export type SecretObject = Shown & Mutable<ReturnType<typeof dependencyView>>;
+export type ConfigObject = SecretObject;
+
+interface Objects {
+  readonly service: ServiceObject;
+  readonly task: TaskObject;
+  readonly node: NodeObject;
+  readonly secret: SecretObject;
+  readonly config: ConfigObject;
+}
+export type ObjectOf<Kind> = Kind extends keyof Objects ? Objects[Kind] : Shown;
+
+/** The operations define these fields as any object, because a decoder checks them later. */
+interface Specs {
+  readonly 'service.create': { readonly spec: ServiceSpec };
+  readonly 'service.update': { readonly spec: ServiceSpec };
+  readonly 'service.patch': { readonly patch: ServiceSpec };
+  readonly 'node.update': { readonly spec: NodeSpec };
+  readonly 'secret.create': { readonly spec: SecretSpec };
+  readonly 'secret.update': { readonly spec: SecretSpec };
+  readonly 'secret.rotate': { readonly spec: SecretSpec };
+  readonly 'config.create': { readonly spec: ConfigSpec };
+  readonly 'config.update': { readonly spec: ConfigSpec };
+  readonly 'config.rotate': { readonly spec: ConfigSpec };
+  readonly 'release.submit': {
+    readonly services: readonly { readonly spec: ServiceSpec }[];
+    readonly secrets?: readonly SecretSpec[] | undefined;
+    readonly configs?: readonly ConfigSpec[] | undefined;
+  };
+}
+
+export type RequestOf<Name extends operation.OperationName> = operation.RequestOf<Name> &
+  (Name extends keyof Specs ? Specs[Name] : unknown);
+
+export type ResponseOf<Name extends operation.OperationName> =
+  Name extends `${infer Kind extends keyof Objects}.get`
+    ? Objects[Kind]
+    : Name extends `${infer Kind extends keyof Objects}.list`
+      ? readonly Objects[Kind][]
+      : operation.ResponseOf<Name>;
+
+/** Any event, without the types of its data. */
+export interface ChangeEvent {
+  /** `generation.index.part`. IDs increase monotonically and are identical on all managers. Pass it to `events` as `after` to resume. */
+  readonly id: string;
+  /** The index of the state log record. Several events can share it, so resume from `id` instead. */
+  readonly index: number;
+  /** For example `natswarm.task.running` or `natswarm.service.updated`. */
+  readonly type: string;
+  readonly time: string;
+  readonly data: Readonly<Record<string, unknown>>;
+}
+
+interface TypedEvent<Type extends string, Data> extends ChangeEvent {
+  readonly type: Type;
+  /** Later versions may add fields. */
+  readonly data: Data & ChangeEvent['data'];
+}
+
+type EventOf<Type extends EventType> =
+  Type extends `natswarm.${infer Kind extends EventKind}.${string}`
+    ? TypedEvent<Type, DataOf<Kind>>
+    : never;
+
+/** Events were lost, because no manager retains them: list the objects again. Its ID is `generation.index.gap`, and its data is empty. */
+export type GapEvent = TypedEvent<'natswarm.gap', unknown>;
+
+type TypesOf<Selector> = Selector extends `${infer Prefix}*` ? `${Prefix}${string}` : Selector;
+
+/** All events, or those that a filter's `types` select. Comparing `type` narrows `data`. */
+export type SwarmEvent<Selector extends TypeSelector = TypeSelector> = Extract<
+  EventOf<EventType> | GapEvent,
+  { readonly type: TypesOf<Selector> }
+>;
