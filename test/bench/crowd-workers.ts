@@ -13,8 +13,8 @@ import { idFromBytes } from '../../domain/ids.ts';
 import { createRequest, generateKeys, privateKeyToPem } from '../../pki/mod.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { Registry } from '../../supervisors/registry.ts';
-import { SimulatedEngine } from '../sim/world/container-engine.ts';
-import { simulatedExecutor } from '../sim/world/executor.ts';
+import { SimulatedEngine } from '../../simulation/container-engine.ts';
+import { simulatedExecutor } from '../../simulation/executor.ts';
 
 export interface WorkersOrder {
   /** `host:port` of the manager's join listener. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import process from 'node:process';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { Owners, Rounds } from '../soak/owner.ts';
 import { until } from '../support/engine.ts';
 import { type Hosts, startHosts } from '../support/hosts.ts';

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Swarm } from '../../sdk/mod.ts';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { Intruder } from '../soak/intruder.ts';
 import { type Other, settle } from '../soak/others.ts';
 import { BusProgram, letProgramsIn } from '../soak/program.ts';

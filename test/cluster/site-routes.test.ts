@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, createSecureContext, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { appService, resultsAtRate, visit } from '../support/https.ts';

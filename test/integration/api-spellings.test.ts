@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { FakeSwarm, type Front, raw, startFront } from '../support/api.ts';
 import { FakeEngine } from '../support/http-engine.ts';
 

@@ -1,10 +1,10 @@
 import { busContract } from '../contract/bus.ts';
 import { type MemoryBus, MemoryHub } from '../support/memory-bus.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../support/virtual-time.ts';
-import { SimNetwork } from './world/network.ts';
-import { SimProcess } from './world/process.ts';
-import { Random } from './world/random.ts';
+import { SimNetwork } from '../../simulation/network.ts';
+import { SimProcess } from '../../simulation/process.ts';
+import { Random } from '../../simulation/random.ts';
 
 busContract('simulated network', async () => {
   const clock = new VirtualClock();

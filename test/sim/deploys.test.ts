@@ -18,7 +18,7 @@ import { fullTest } from '../support/full-test.ts';
 import { sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
-import { Random } from './world/random.ts';
+import { Random } from '../../simulation/random.ts';
 
 const faults = ['leaderKill', 'leaderStop', 'anyDaemonCrash', 'busCut', 'partition'];
 

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals';
 import type { Task } from '../../domain/model/objects.ts';
 import { type Behaviour, type ExecutorHarness, executorContract } from '../contract/executor.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
-import { type Program, SimulatedEngine } from './world/container-engine.ts';
-import { simulatedExecutor } from './world/executor.ts';
-import { Random } from './world/random.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
+import { type Program, SimulatedEngine } from '../../simulation/container-engine.ts';
+import { simulatedExecutor } from '../../simulation/executor.ts';
+import { Random } from '../../simulation/random.ts';
 
 /** The behaviour travels in the command. */
 const programOf = (task: Task): Program => {

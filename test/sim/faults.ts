@@ -1,9 +1,9 @@
 import type { Cluster } from './world/cluster.ts';
 import type { FaultKind } from './options.ts';
-import { noFaults } from './world/log.ts';
+import { noFaults } from '../../simulation/log.ts';
 import type { SimHost } from './world/daemon.ts';
-import type { SimBus } from './world/network.ts';
-import { Random } from './world/random.ts';
+import type { SimBus } from '../../simulation/network.ts';
+import { Random } from '../../simulation/random.ts';
 
 /** Breaks things at random times, several at once, and mends each after a while; `heal` mends everything for good. */
 export class Nemesis {

@@ -1,9 +1,9 @@
 import { journalContract } from '../contract/journal.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
 import { settleOn } from '../support/virtual-time.ts';
-import { JournalDisk } from './world/journal.ts';
-import { SimProcess } from './world/process.ts';
-import { Random } from './world/random.ts';
+import { JournalDisk } from '../../simulation/journal.ts';
+import { SimProcess } from '../../simulation/process.ts';
+import { Random } from '../../simulation/random.ts';
 
 journalContract('simulated disk', async () => {
   const clock = new VirtualClock();

@@ -1,9 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { commit, logContract } from '../contract/log.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../support/virtual-time.ts';
-import { type LogFaults, noFaults, SimLog } from './world/log.ts';
-import { Random } from './world/random.ts';
+import { type LogFaults, noFaults, SimLog } from '../../simulation/log.ts';
+import { Random } from '../../simulation/random.ts';
 
 const randomOf = (seed: number): (() => number) => {
   const random = new Random(seed);

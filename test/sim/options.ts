@@ -1,5 +1,5 @@
 import { limits } from '../../domain/limits.ts';
-import { Random } from './world/random.ts';
+import { Random } from '../../simulation/random.ts';
 
 export const faultKinds = [
   'daemonCrash',

@@ -9,7 +9,7 @@ import { sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';
 import { Cluster } from './world/cluster.ts';
 import type { SimHost } from './world/daemon.ts';
-import { Random } from './world/random.ts';
+import { Random } from '../../simulation/random.ts';
 
 const steady = { ContainerSpec: { Image: 'steady:1' } };
 const services = [

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { VirtualClock } from '../support/virtual-clock.ts';
-import { SimProcess } from './world/process.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
+import { SimProcess } from '../../simulation/process.ts';
 
 test('what comes from outside keeps its order over a freeze', () => {
   const clock = new VirtualClock();

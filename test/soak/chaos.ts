@@ -1,7 +1,7 @@
 // Everything that happens to a cluster, at random, under a stream of commands.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, type Part, startHosts } from '../support/hosts.ts';
 import { join, managersSeenBy, swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';

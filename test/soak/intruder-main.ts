@@ -3,7 +3,7 @@
 
 import process from 'node:process';
 import { text } from 'node:stream/consumers';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { joinRaw } from '../support/intruder.ts';
 import { Intruder } from './intruder.ts';
 import type { Other } from './others.ts';

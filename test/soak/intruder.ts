@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { type AgentVerb, subjects } from '../../bus/subjects.ts';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import { connectRaw, type joinRaw } from '../support/intruder.ts';
 import { Nonsense } from './nonsense.ts';
 import type { Other } from './others.ts';

@@ -1,6 +1,6 @@
 import { subjects } from '../../bus/subjects.ts';
 import { newestLevel } from '../../domain/format/levels.ts';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import { fabric, type Other, stolen, watched, watchedAlias } from './others.ts';
 
 const textLengthMax = 5_000;

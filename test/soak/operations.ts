@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import type { Host } from '../support/hosts.ts';
 
 const gapMs = { min: 500, max: 6_000 } as const;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import type { ApiAnswer } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { busOperations } from '../../domain/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import { connectPlain, letIn } from '../support/bus-clients.ts';
 import { Nonsense } from './nonsense.ts';
 import type { Other } from './others.ts';

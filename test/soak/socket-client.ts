@@ -2,7 +2,7 @@
 
 import { type ClientRequest, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import { watched } from './others.ts';
 import { type Deeds, type Turns, takeTurns } from './turns.ts';
 

@@ -3,7 +3,7 @@
 import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 import { type Deeds, takeTurns, type Turns } from './turns.ts';
 
 const weights = { silence: 2, noise: 2, handshakes: 2, bodies: 1, scrapes: 1 } as const;

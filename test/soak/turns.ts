@@ -1,4 +1,4 @@
-import type { Random } from '../sim/world/random.ts';
+import type { Random } from '../../simulation/random.ts';
 
 /** What somebody does until a time, on the scale of `performance.now()`. Never rejects. */
 export type Turns<K extends string> = Readonly<Record<K, (end: number) => Promise<void>>>;

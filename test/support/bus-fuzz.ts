@@ -1,7 +1,7 @@
 import { busOperations } from '../../domain/operations/mod.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { Swarm } from '../../sdk/mod.ts';
-import { Random } from '../sim/world/random.ts';
+import { Random } from '../../simulation/random.ts';
 import { Nonsense } from '../soak/nonsense.ts';
 import { connectPlain, letIn } from './bus-clients.ts';
 import type { OneManager } from './one-manager.ts';

@@ -5,8 +5,8 @@ import { Command } from 'commander';
 import { addDaemonOptions, readConfig } from '../../daemon/config.ts';
 import { runDaemon } from '../../daemon/daemon.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { SimulatedEngine } from '../sim/world/container-engine.ts';
-import { simulatedExecutor } from '../sim/world/executor.ts';
+import { SimulatedEngine } from '../../simulation/container-engine.ts';
+import { simulatedExecutor } from '../../simulation/executor.ts';
 
 const engine = new SimulatedEngine({
   clock: systemClock,

@@ -1,4 +1,4 @@
-import type { VirtualClock } from './virtual-clock.ts';
+import type { VirtualClock } from '../../simulation/virtual-clock.ts';
 
 /** Lets virtual time pass until the promise is settled. */
 export async function settleOn<T>(clock: VirtualClock, promise: Promise<T>): Promise<T> {

@@ -14,8 +14,8 @@ import {
 import { askExternalCa } from '../../pki/external-ca.ts';
 import { ActorChild } from '../../supervisors/child.ts';
 import { Registry } from '../../supervisors/registry.ts';
-import { runUntil } from '../sim/world/drive.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
+import { runUntil } from '../../simulation/drive.ts';
+import { VirtualClock } from '../../simulation/virtual-clock.ts';
 
 const fail = (): never => {
   throw new Error('it fails');

@@ -11,6 +11,7 @@ const entries: Readonly<Record<string, string>> = {
   'cmd/cli.ts': 'the program',
   'dashboard/ui/main.tsx': 'the live page',
   'sdk/browser.ts': 'the SDK for pages',
+  'sdk/testing.ts': 'the swarm for tests of programs',
 };
 
 const sources = projectFiles.filter((file) => /\.tsx?$/.test(file));

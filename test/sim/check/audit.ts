@@ -1,7 +1,7 @@
 import { decodeEntry, hashOf, type LogEntry } from '../../../bus/log-entry.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Store } from '../../../domain/store/store.ts';
-import type { SimLog } from '../world/log.ts';
+import type { SimLog } from '../../../simulation/log.ts';
 import { Violation } from './violation.ts';
 
 /** One record of the log and what it did. */

@@ -12,7 +12,7 @@ import { backupPlanOf } from '../../../domain/spec/backup-labels.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { volumeNamesOf } from '../../../domain/volumes/claims.ts';
 import { isNodeUp } from '../../../domain/volumes/copies.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import type { Fate, World } from '../../unit/domain/orchestrate/world.ts';
 import { SimRepositories } from '../world/repositories.ts';
 import { SimVolumes } from '../world/volumes.ts';

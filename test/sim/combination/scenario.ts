@@ -12,7 +12,7 @@ import {
   specOf,
 } from '../../unit/domain/orchestrate/world.ts';
 import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
-import { Random } from '../world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';
 import { siteHosts, Visitor } from './visitor.ts';
 

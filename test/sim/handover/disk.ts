@@ -10,10 +10,10 @@ import type { Checkpoint } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
 import type { ManagerAddress } from '../../../domain/ca/membership.ts';
 import type { RoutePeer } from '../../../domain/members/form.ts';
-import { JournalDisk } from '../world/journal.ts';
+import { JournalDisk } from '../../../simulation/journal.ts';
 import type { Certificate } from '../world/pki.ts';
-import type { SimProcess } from '../world/process.ts';
-import type { Random } from '../world/random.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** The store of a server. */
 interface SimStore {

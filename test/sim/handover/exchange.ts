@@ -1,4 +1,4 @@
-import type { Direction } from '../world/mishaps.ts';
+import type { Direction } from '../../../simulation/mishaps.ts';
 import type { HandoverWorld } from './world.ts';
 
 /**

@@ -13,7 +13,7 @@ import type { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';
 import { guardLog } from '../world/guards.ts';
 import { certificateTools, pinOf, simulatedCa } from '../world/pki.ts';
-import { SimProcess } from '../world/process.ts';
+import { SimProcess } from '../../../simulation/process.ts';
 import { logGroup } from './group.ts';
 import type { Machine } from './machine.ts';
 

@@ -2,7 +2,7 @@ import { isMajority } from '../../../actors/manager/leadership/quorum.ts';
 import { isRoleSettled } from '../../../api/promotion.ts';
 import { isGoing, isVoter, placedManagers } from '../../../domain/members/form.ts';
 import { Violation } from '../check/violation.ts';
-import { Random } from '../world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import type { HandoverHost } from './host.ts';
 import { found, hasPlace, newestView, setRole, unsettled } from './run.ts';
 import { HandoverWorld } from './world.ts';

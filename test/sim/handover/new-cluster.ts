@@ -3,7 +3,7 @@ import type { Node } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import { clusterSpecForInit } from '../../../domain/spec/cluster.ts';
 import type { Change } from '../../../domain/store/changes.ts';
-import { simulatedCluster } from '../world/cluster.ts';
+import { simulatedCluster } from '../../../simulation/first-objects.ts';
 import { type Certificate, keyText, pinOf } from '../world/pki.ts';
 import type { HandoverHost } from './host.ts';
 

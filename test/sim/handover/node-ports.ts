@@ -6,7 +6,7 @@ import type { NodeDisk, NodePorts, SwarmEntrances } from '../../../actors/node/p
 import { newestLevel } from '../../../domain/format/levels.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';
-import { simulatedExecutor } from '../world/executor.ts';
+import { simulatedExecutor } from '../../../simulation/executor.ts';
 import { guardExecutor } from '../world/guards.ts';
 import { certificateFrom, requestText, tlsOf } from '../world/pki.ts';
 import type { Machine } from './machine.ts';

@@ -1,4 +1,4 @@
-import { Random } from '../world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import type { HandoverHost } from './host.ts';
 import { found, hasPlace, joinAll, unsettled, write } from './run.ts';
 import { HandoverWorld } from './world.ts';

@@ -1,7 +1,7 @@
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { digest } from '../check/digest.ts';
-import { Random } from '../world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import type { HandoverHost } from './host.ts';
 import { type HandoverOptions, HandoverWorld } from './world.ts';
 

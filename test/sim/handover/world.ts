@@ -1,13 +1,13 @@
 import type { StateLog } from '../../../bus/ports.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { Violation } from '../check/violation.ts';
 import { epochMs } from '../world/cluster.ts';
-import { runUntil } from '../world/drive.ts';
-import { noFaults, SimLog, type SimLogClient } from '../world/log.ts';
-import { Mishaps } from '../world/mishaps.ts';
-import { SimNetwork } from '../world/network.ts';
-import { Random } from '../world/random.ts';
-import { Servers } from '../world/servers.ts';
+import { runUntil } from '../../../simulation/drive.ts';
+import { noFaults, SimLog, type SimLogClient } from '../../../simulation/log.ts';
+import { Mishaps } from '../../../simulation/mishaps.ts';
+import { SimNetwork } from '../../../simulation/network.ts';
+import { Random } from '../../../simulation/random.ts';
+import { Servers } from '../../../simulation/servers.ts';
 import { HandoverHost } from './host.ts';
 
 export interface HandoverOptions {

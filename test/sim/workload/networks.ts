@@ -2,7 +2,7 @@ import type { Network } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { opLabel } from '../check/acknowledged.ts';
 import type { SimOptions } from '../options.ts';
-import type { Random } from '../world/random.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 const isOwn = ({ spec }: Network): boolean => !spec.Ingress;
 

@@ -5,9 +5,9 @@ import { type AcknowledgedCheck, opLabel } from '../check/acknowledged.ts';
 import type { OperationKind } from '../options.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimHost } from '../world/daemon.ts';
-import type { SimBus } from '../world/network.ts';
-import { SimProcess } from '../world/process.ts';
-import { Random } from '../world/random.ts';
+import type { SimBus } from '../../../simulation/network.ts';
+import { SimProcess } from '../../../simulation/process.ts';
+import { Random } from '../../../simulation/random.ts';
 import type { Counter } from './client.ts';
 import { overBus } from './outcome.ts';
 

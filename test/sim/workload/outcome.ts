@@ -5,7 +5,7 @@ import { subjects } from '../../../bus/subjects.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { Outcome } from '../check/acknowledged.ts';
-import type { SimProcess } from '../world/process.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
 
 /** A command as a client of this daemon's API sees it: a daemon that dies breaks the connection. */
 export function command(

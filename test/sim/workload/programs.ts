@@ -1,6 +1,6 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import type { Program } from '../world/container-engine.ts';
-import type { Random } from '../world/random.ts';
+import type { Program } from '../../../simulation/container-engine.ts';
+import type { Random } from '../../../simulation/random.ts';
 import { behaviourOf } from './specs.ts';
 
 /** What the container of a task does, by its image's name. */

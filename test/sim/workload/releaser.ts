@@ -3,7 +3,7 @@ import type { View } from '../../../domain/store/view.ts';
 import type { AcknowledgedCheck } from '../check/acknowledged.ts';
 import type { Cluster } from '../world/cluster.ts';
 import { builtImage } from '../world/images.ts';
-import { Random } from '../world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import type { Counter } from './client.ts';
 import { type Wire, withOp } from './specs.ts';
 

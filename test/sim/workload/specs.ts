@@ -2,7 +2,7 @@ import { isJob } from '../../../domain/model/mode.ts';
 import type { ServiceMode } from '../../../domain/model/spec.ts';
 import type { SimOptions } from '../options.ts';
 import { opLabel } from '../check/acknowledged.ts';
-import type { Random } from '../world/random.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** How the containers of an image behave, read off its name (`programs.ts`). */
 export type Behaviour =

@@ -9,8 +9,8 @@ import { inScope } from '../../../lib/scopes.ts';
 import type { Cluster } from './cluster.ts';
 import type { SimHost } from './daemon.ts';
 import { keyText, pinOf, type Certificate as WorldCertificate } from './pki.ts';
-import type { SimProcess } from './process.ts';
-import type { Random } from './random.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** Of a host, which knows its own ID. */
 export type Certificate = Omit<WorldCertificate, 'nodeId'>;

@@ -4,12 +4,12 @@ import { termMs } from '../../../actors/manager/leadership/quorum.ts';
 import type { StateLog } from '../../../bus/ports.ts';
 import { withIngress } from '../../../domain/allocate/ingress.ts';
 import { InvariantError } from '../../../domain/assert.ts';
-import { newestLevel } from '../../../domain/format/levels.ts';
-import type { Cluster as ClusterObject, Node, Task } from '../../../domain/model/objects.ts';
+import type { Task } from '../../../domain/model/objects.ts';
 import { clusterSpecForInit } from '../../../domain/spec/cluster.ts';
 import type { Applied, Change } from '../../../domain/store/changes.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { simulatedCluster, simulatedNode } from '../../../simulation/first-objects.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import type { Outcome } from '../check/acknowledged.ts';
 import { Audit, type RecordCheck, type Seen } from '../check/audit.ts';
 import { digest } from '../check/digest.ts';
@@ -17,17 +17,17 @@ import { Violation } from '../check/violation.ts';
 import type { SimOptions } from '../options.ts';
 import { isMissing, programOf } from '../workload/programs.ts';
 import { loadOf, scaledName } from '../workload/releaser.ts';
-import { SimulatedEngine } from './container-engine.ts';
+import { SimulatedEngine } from '../../../simulation/container-engine.ts';
 import { hostId, SimHost } from './daemon.ts';
-import { runUntil } from './drive.ts';
+import { runUntil } from '../../../simulation/drive.ts';
 import { isBuilt, type SimImages } from './images.ts';
-import { noFaults, SimLog } from './log.ts';
-import { Mishaps } from './mishaps.ts';
-import { SimNetwork } from './network.ts';
-import { firstRoot, keyText, pinOf } from './pki.ts';
-import type { SimProcess } from './process.ts';
-import { Random } from './random.ts';
-import { Servers } from './servers.ts';
+import { noFaults, SimLog } from '../../../simulation/log.ts';
+import { Mishaps } from '../../../simulation/mishaps.ts';
+import { SimNetwork } from '../../../simulation/network.ts';
+import { keyText, pinOf } from './pki.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
+import { Random } from '../../../simulation/random.ts';
+import { Servers } from '../../../simulation/servers.ts';
 import { Troubles } from './troubles.ts';
 
 /** Unix time at which every simulation begins, ms. */
@@ -36,23 +36,13 @@ const traceKept = 400;
 /** Comparing whole states is dear. */
 const compareEveryMs = 30_000;
 
-/** The one cluster of a simulation; nobody checks its certificates. */
-export const simulatedCluster = (spec: ClusterObject['spec']): Omit<ClusterObject, 'meta'> => ({
-  id: 'simulatedcluster',
-  spec,
-  rootCa: { ...firstRoot, tokens: { worker: '', manager: '' } },
-  busIssuerSeed: '',
-  defaultAddrPool: ['10.0.0.0/8'],
-  subnetSize: 24,
-  dataPathPort: 4789,
-  featureLevel: newestLevel,
-});
-
 export interface ClusterPorts {
   readonly checks: readonly RecordCheck[];
   readonly wrapLog?: (log: StateLog) => StateLog;
   readonly wrapExecutor?: (executor: Executor) => Executor;
   readonly sendAlert?: ManagerOptions['sendAlert'];
+  /** Managers serve bus clients. */
+  readonly servesClients?: boolean;
   readonly onTrace?: (line: string) => void;
   /** A failure that a test has brought about: the daemon has to get over it. */
   readonly tolerates?: (error: unknown) => boolean;
@@ -166,6 +156,7 @@ export class Cluster {
         hostname: nodeId,
         resources: { nanoCpus: 4e9, memoryBytes: 4 * 2 ** 30 },
       },
+      hasDistinctIds: this.servesClients,
       latencyMs: { look: latency, create: latency, start: latency, stop: latency, remove: latency },
     });
     engine.interfere = (operation, taskId) => {
@@ -179,6 +170,9 @@ export class Cluster {
   }
   readonly sendAlert: NonNullable<ManagerOptions['sendAlert']> = async (to, message) =>
     this.#ports.sendAlert?.(to, message) ?? {};
+  get servesClients(): boolean {
+    return this.#ports.servesClients === true;
+  }
   wrapLog(log: StateLog): StateLog {
     return this.#ports.wrapLog?.(log) ?? log;
   }
@@ -202,23 +196,10 @@ export class Cluster {
   }
 
   nodeObject({ id, addr, isManager, certificate }: SimHost): Change {
-    const role = isManager ? 'manager' : 'worker';
-    const node: Omit<Node, 'meta'> = {
-      id,
-      spec: { Labels: {}, Role: role, Availability: 'active' },
-      role,
-      status: { state: 'unknown', message: '', addr },
+    const node = {
+      ...simulatedNode(id, addr, isManager),
       keys: [{ key: keyText(certificate.key), seenAt: 0 }],
-      ...(isManager && {
-        pins: [pinOf(certificate.key)],
-        manager: {
-          addr: '',
-          bus: '',
-          route: '',
-          reachability: 'reachable',
-          featureLevel: newestLevel,
-        },
-      }),
+      ...(isManager && { pins: [pinOf(certificate.key)] }),
     };
     return { op: 'put', kind: 'node', object: node };
   }

@@ -4,10 +4,14 @@ import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { LeaderTermStore } from '../../../actors/agent/term-gate.ts';
 import { Manager } from '../../../actors/manager/manager.ts';
 import type { ProbeHost } from '../../../actors/manager/ports.ts';
+import type { PlacedEvent } from '../../../api/clients/event-feed.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Room } from '../../../domain/disk-room.ts';
 import type { View } from '../../../domain/store/view.ts';
+import { MemoryArchive } from '../../../simulation/archive.ts';
+import { serveSimulatedClients } from '../../../simulation/clients.ts';
+import { firstRoot } from '../../../simulation/first-objects.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import { Supervisor } from '../../../supervisors/supervisor.ts';
@@ -17,18 +21,18 @@ import { Violation } from '../check/violation.ts';
 import { command, read } from '../workload/outcome.ts';
 import { type Certificate, SimRenewal } from './certificate.ts';
 import type { Cluster } from './cluster.ts';
-import type { SimulatedEngine } from './container-engine.ts';
-import { simulatedExecutor } from './executor.ts';
+import type { SimulatedEngine } from '../../../simulation/container-engine.ts';
+import { simulatedExecutor } from '../../../simulation/executor.ts';
 import { guardExecutor, guardLog } from './guards.ts';
 import { SimImages } from './images.ts';
-import { JournalDisk } from './journal.ts';
-import type { SimLogClient } from './log.ts';
+import { JournalDisk } from '../../../simulation/journal.ts';
+import type { SimLogClient } from '../../../simulation/log.ts';
 import { SimNetplane } from './netplane.ts';
-import type { SimBus } from './network.ts';
+import type { SimBus } from '../../../simulation/network.ts';
 import { guardImages, serveManagers } from './node-services.ts';
-import { firstRoot, simulatedCa, tlsOf } from './pki.ts';
-import { type Rate, SimProcess } from './process.ts';
-import { Random } from './random.ts';
+import { simulatedCa, tlsOf } from './pki.ts';
+import { type Rate, SimProcess } from '../../../simulation/process.ts';
+import { Random } from '../../../simulation/random.ts';
 
 const stopLimitMs = 10_000;
 
@@ -53,6 +57,7 @@ export class SimHost {
   readonly #cluster: Cluster;
   readonly #random: Random;
   readonly disk: JournalDisk;
+  readonly #archive = new MemoryArchive<PlacedEvent>();
   /** On the disk, as is the key of a renewal that has begun and has not ended. */
   certificate: Certificate;
   pendingKey: string | undefined;
@@ -307,6 +312,18 @@ export class SimHost {
     return { ...executor, describe };
   }
 
+  #serveClients(process: SimProcess, manager: Manager): () => void {
+    return serveSimulatedClients({
+      nodeId: this.id,
+      manager,
+      bus: this.#cluster.network.connect(process, [this.id]),
+      archive: this.#archive,
+      clock: process.clock,
+      wallNow: () => this.#wallNow(),
+      report: (event, fields) => this.#cluster.report(process, `clients ${this.id}`, event, fields),
+    });
+  }
+
   async #runManager(process: SimProcess, scope: AbortSignal): Promise<void> {
     const cluster = this.#cluster;
     const bus = this.managerBus;
@@ -338,10 +355,12 @@ export class SimHost {
     });
     if (!process.alive) return;
     this.manager = manager;
+    const unserve = cluster.servesClients ? this.#serveClients(process, manager) : undefined;
     manager.start();
     try {
       await end.reached;
     } finally {
+      unserve?.();
       if (this.manager === manager) this.manager = undefined;
       await manager.stop();
     }

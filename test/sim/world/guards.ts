@@ -1,6 +1,6 @@
 import type { Controller, Executor } from '../../../actors/agent/ports/executor.ts';
 import type { StateLog } from '../../../bus/ports.ts';
-import type { SimProcess } from './process.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
 
 /** The log as one incarnation of a manager sees it: what it asked for may happen after its death, unseen. */
 export function guardLog(log: StateLog, process: SimProcess): StateLog {

@@ -8,7 +8,7 @@ import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/image
 import type { Task } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import type { Random } from './random.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** The name of an image that somebody builds on a node, and that no registry has. */
 export const builtImage = 'steady:built';

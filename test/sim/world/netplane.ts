@@ -2,10 +2,10 @@ import { abortedError } from '../../../actors/agent/ports/executor.ts';
 import type { ContainerNetwork, Netplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { rowKey, type TableChange, type TableRow } from '../../../domain/network/rows.ts';
-import type { VirtualClock } from '../../support/virtual-clock.ts';
+import type { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { Violation } from '../check/violation.ts';
-import type { SimProcess } from './process.ts';
-import type { Random } from './random.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** Longest time that it takes to do as it is told, ms. */
 const applyMsMax = 20;

@@ -7,8 +7,8 @@ import { pause } from '../../../lib/clock.ts';
 import { statusOf } from '../workload/specs.ts';
 import type { SimHost } from './daemon.ts';
 import type { SimImages } from './images.ts';
-import type { SimBus } from './network.ts';
-import type { SimProcess } from './process.ts';
+import type { SimBus } from '../../../simulation/network.ts';
+import type { SimProcess } from '../../../simulation/process.ts';
 
 const loadEveryMs = 10_000;
 

@@ -8,7 +8,7 @@ import { wantedRootPem } from '../../../domain/ca/signing.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { NodeTls } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
-import type { Random } from './random.ts';
+import type { Random } from '../../../simulation/random.ts';
 
 /** A root is its text, and so is a key: nothing is signed here, and nobody lies. */
 export interface Certificate {
@@ -17,7 +17,6 @@ export interface Certificate {
   readonly key: string;
   readonly role: NodeRole;
 }
-export const firstRoot = { certPem: 'root 0', keyPem: 'key of root 0' } as const;
 export const pinOf = (key: string): string => createHash('sha256').update(key).digest('hex');
 
 /** As a command takes a public key. */

@@ -6,7 +6,7 @@ import { ask, type Message, receive, tell } from '../../../actors/mailboxes.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import { MemoryHub } from '../../support/memory-bus.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../support/virtual-time.ts';
 
 const tree = 'agent/n1/tree';

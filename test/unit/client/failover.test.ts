@@ -13,7 +13,7 @@ import {
   otherManagers,
 } from '../../../client/known-servers.ts';
 import { afterMarker } from '../../../client/ssh.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 /** Each attempt is `ok MS` or `fail MS`. Returns the winner's index or the errors, the end, and which attempts were started. */
 async function race(...attempts: string[]) {

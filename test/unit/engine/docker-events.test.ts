@@ -3,7 +3,7 @@ import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { EngineEvents } from '../../../engine/docker-events.ts';
 import { limits } from '../../../domain/limits.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { ScriptedEngine, TestStream } from './builders.ts';
 
 const away = (): EngineError => new EngineError('away', true);

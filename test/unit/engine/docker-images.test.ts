@@ -3,7 +3,7 @@ import { EngineError } from '../../../actors/agent/ports/executor.ts';
 import { Images } from '../../../engine/docker-images.ts';
 import { limits } from '../../../domain/limits.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { reply, ScriptedEngine, TestStream } from './builders.ts';
 
 const pinned = `web@sha256:${'a'.repeat(64)}`;

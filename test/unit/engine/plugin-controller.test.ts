@@ -4,7 +4,7 @@ import { EngineReply } from '../../../engine/docker-errors.ts';
 import type { EngineCall } from '../../../engine/engine-client.ts';
 import { InstalledPlugins, PluginController } from '../../../engine/plugin-controller.ts';
 import type { PluginSpec } from '../../../domain/model/plugin.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../support/virtual-time.ts';
 import { taskDraft } from '../domain/commands/helpers.ts';
 

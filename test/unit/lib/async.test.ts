@@ -9,7 +9,7 @@ import {
   within,
 } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 /** Work that ends when the test says so. */
 function works() {

@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test } from '@jest/globals';
 import { pause, systemClock, timeoutSignal, untilTick } from '../../../lib/clock.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 test('the system clock fires, and not what was cleared', async () => {
   const before = systemClock.now();

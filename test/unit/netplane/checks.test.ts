@@ -4,7 +4,7 @@ import { routesIn } from '../../../netplane/linux.ts';
 import type { MonitorListener } from '../../../netplane/monitor.ts';
 import { Problems } from '../../../netplane/problems.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 /** A node whose checks have settled at second 10. */
 async function idleNode() {

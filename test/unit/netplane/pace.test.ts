@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { Pace } from '../../../netplane/pace.ts';
 import { Rounds } from '../../../lib/async.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 function paced(roundMs: number) {
   const clock = new VirtualClock();

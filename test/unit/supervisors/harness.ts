@@ -1,6 +1,6 @@
 import { fromCallback, setup } from 'xstate';
 import type { Closing } from '../../../supervisors/child.ts';
-import type { VirtualClock } from '../../support/virtual-clock.ts';
+import type { VirtualClock } from '../../../simulation/virtual-clock.ts';
 
 /** A child that fails, ends and takes time to close at will; `trace` shows `time:+id` and `time:-id`. */
 export class Actors {

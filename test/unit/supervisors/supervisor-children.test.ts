@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { type Restarts, Supervisor } from '../../../supervisors/supervisor.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import { settle } from '../../support/settle.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { Actors } from './harness.ts';
 
 function harness(restarts?: Partial<Pick<Restarts, 'restart'>> & { readonly intensity?: number }) {

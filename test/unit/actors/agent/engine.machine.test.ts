@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { engineLogic } from '../../../../actors/agent/engine.machine.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 /**
  * An engine that answers, refuses or hangs as the test says.

@@ -11,7 +11,7 @@ import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { buildTask } from './builders.ts';
 import { FakeEngine } from './fake-engine.ts';
 

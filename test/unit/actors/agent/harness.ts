@@ -16,7 +16,7 @@ import { ownPartOf, templateOf } from '../../../../domain/model/template.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { type MemoryBus, MemoryHub } from '../../../support/memory-bus.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { line } from './builders.ts';
 import { FakeEngine } from './fake-engine.ts';
 

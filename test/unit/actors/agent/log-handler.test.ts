@@ -7,7 +7,7 @@ import { limits } from '../../../../domain/limits.ts';
 import { chunksIn } from '../../../../domain/logs/frames.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { allLines, LogEngine } from './log-engine.ts';
 
 const options = { ...allLines, follow: true };

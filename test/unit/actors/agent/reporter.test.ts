@@ -8,7 +8,7 @@ import type { TaskStatus } from '../../../../domain/model/objects.ts';
 import type { TaskState } from '../../../../domain/task-state.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const status = (state: TaskState, err?: string): TaskStatus => ({
   state,

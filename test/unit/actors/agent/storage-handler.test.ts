@@ -10,7 +10,7 @@ import { limits } from '../../../../domain/limits.ts';
 import { newCopy } from '../../../../domain/volumes/copies.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import { SimVolumes } from '../../../sim/world/volumes.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { clusterOf } from '../../domain/orchestrate/world.ts';
 
 function build() {

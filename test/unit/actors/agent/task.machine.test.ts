@@ -10,7 +10,7 @@ import {
 } from '../../../../actors/agent/task.machine.ts';
 import type { TaskStatus } from '../../../../domain/model/objects.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { buildTask, line, type TaskOptions } from './builders.ts';
 import { FakeEngine } from './fake-engine.ts';
 

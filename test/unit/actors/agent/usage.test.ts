@@ -2,7 +2,7 @@ import { expect, jest, test } from '@jest/globals';
 import { reportUsage } from '../../../../actors/agent/usage.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../support/virtual-time.ts';
 import { buildTask } from './builders.ts';
 

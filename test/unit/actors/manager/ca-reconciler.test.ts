@@ -6,7 +6,7 @@ import { caAfter } from '../../../../domain/ca/rotation.ts';
 import type { Command, CommandContext } from '../../../../domain/commands/command.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { clusterWith, firstRoot, nodeOf, nothing, tools, wall } from '../../domain/ca/helpers.ts';
 
 /** The leader's reconciler of the CA, with one node that is ready, and what that node was told. */

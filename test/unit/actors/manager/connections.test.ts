@@ -8,7 +8,7 @@ import type { UsageReport } from '../../../../bus/usage.ts';
 import { serviceReasons } from '../../../../domain/orchestrate/reasons.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { NetworkWorld } from '../../domain/allocate/world.ts';
 import { randomOf } from '../../domain/orchestrate/world.ts';
 

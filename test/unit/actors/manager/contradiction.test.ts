@@ -8,9 +8,9 @@ import type { Journal, LogRecord, StateLog } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
-import { runUntil } from '../../../sim/world/drive.ts';
+import { runUntil } from '../../../../simulation/drive.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const managerNode = (id: string): Change => ({
   op: 'put',

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { watchLoads } from '../../../../actors/manager/loads.ts';
 import type { Bus, BusMessage, SubscribeOptions } from '../../../../bus/ports.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const load = { cpu: 0.5, memory: 0, disk: 1 };
 

@@ -3,10 +3,10 @@ import { Manager } from '../../../../actors/manager/manager.ts';
 import type { ManagerEvent } from '../../../../actors/manager/ports.ts';
 import type { Journal } from '../../../../bus/ports.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
-import { runUntil } from '../../../sim/world/drive.ts';
-import { noFaults, SimLog } from '../../../sim/world/log.ts';
+import { runUntil } from '../../../../simulation/drive.ts';
+import { noFaults, SimLog } from '../../../../simulation/log.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const reject = (): Promise<never> => Promise.reject(new Error('EIO'));
 

@@ -3,7 +3,7 @@ import { UseWatch } from '../../../../actors/manager/use-watch.ts';
 import type { LogEntry } from '../../../../bus/log-entry.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { World } from '../../domain/orchestrate/world.ts';
 
 function build() {

@@ -7,7 +7,7 @@ import { limits } from '../../../../domain/limits.ts';
 import type { VolumeSpec } from '../../../../domain/model/volume.ts';
 import { unknownUse } from '../../../../domain/schedule/real-use.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../support/virtual-time.ts';
 import { nodeDraft, taskDraft, World } from '../../domain/commands/helpers.ts';
 

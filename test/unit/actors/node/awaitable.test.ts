@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { Awaitable } from '../../../../actors/node/awaitable.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../support/virtual-time.ts';
 
 test('what runs is had at once, what comes up later as soon as it does', async () => {

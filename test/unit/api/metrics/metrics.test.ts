@@ -4,7 +4,7 @@ import { Metrics } from '../../../../api/metrics/metrics.ts';
 import { countState } from '../../../../api/metrics/state.ts';
 import { stopwatches } from '../../../../lib/stopwatch.ts';
 import { aNode, aService, aTask, FakeSwarm, spec } from '../../../support/api.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const threeReplicas = spec({
   Name: 'web',

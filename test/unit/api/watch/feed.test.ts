@@ -5,7 +5,7 @@ import { WatchFeed } from '../../../../api/watch/feed.ts';
 import type { Changes, Whole } from '../../../../api/watch/rows.ts';
 import { aNode, aTask, FakeSwarm, nodeId, wall } from '../../../support/api.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 let clock: VirtualClock;
 let swarm: FakeSwarm;

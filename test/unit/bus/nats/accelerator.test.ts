@@ -5,8 +5,8 @@ import {
   accelerateElections,
   testedServers,
 } from '../../../../bus/nats/accelerator.ts';
-import { runUntil } from '../../../sim/world/drive.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../simulation/drive.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 test('whatever fails on the way, elections are watched on until the scope ends', async () => {
   const clock = new VirtualClock();

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { ServerReloads } from '../../../../bus/nats/server-reloads.ts';
 import { createCluster, readCertificates } from '../../../../pki/mod.ts';
 import { settle } from '../../../support/settle.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 const roots = [1, 2].map((n) => createCluster({ clusterId: `c${n}`, nowMs: 0 }).rootCertPem);
 const [one = '', two = ''] = roots;

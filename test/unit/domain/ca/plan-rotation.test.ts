@@ -6,7 +6,7 @@ import { planRotation, type RotationPlan } from '../../../../domain/ca/plan-rota
 import type { Cluster, Node } from '../../../../domain/model/objects.ts';
 import type { Reason } from '../../../../domain/model/reason.ts';
 import { Store } from '../../../../domain/store/store.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../support/virtual-time.ts';
 import { changed, clusterWith, firstRoot, local, nodeOf, wall } from './helpers.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { choosePieces, type Holder, pieceBytesOf } from '../../../../domain/images/pieces.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { Random } from '../../../sim/world/random.ts';
+import { Random } from '../../../../simulation/random.ts';
 
 const holder = (pieces: string, fields: Partial<Holder> = {}): Holder => ({
   pieces,

@@ -13,14 +13,14 @@ import type { View } from '../../../../domain/store/view.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { Supervisor } from '../../../../supervisors/supervisor.ts';
 import { jointRestarts, singleRestarts } from '../../../../supervisors/trees.ts';
-import { runUntil } from '../../../sim/world/drive.ts';
-import { JournalDisk } from '../../../sim/world/journal.ts';
-import { noFaults, SimLog } from '../../../sim/world/log.ts';
+import { runUntil } from '../../../../simulation/drive.ts';
+import { JournalDisk } from '../../../../simulation/journal.ts';
+import { noFaults, SimLog } from '../../../../simulation/log.ts';
 import { SimNetplane } from '../../../sim/world/netplane.ts';
-import { SimNetwork } from '../../../sim/world/network.ts';
-import { SimProcess } from '../../../sim/world/process.ts';
-import { Random } from '../../../sim/world/random.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { SimNetwork } from '../../../../simulation/network.ts';
+import { SimProcess } from '../../../../simulation/process.ts';
+import { Random } from '../../../../simulation/random.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 
 export class FeedWorld {
   readonly clock = new VirtualClock();

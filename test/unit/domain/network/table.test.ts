@@ -11,7 +11,7 @@ import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import { Store } from '../../../../domain/store/store.ts';
-import { Random } from '../../../sim/world/random.ts';
+import { Random } from '../../../../simulation/random.ts';
 import { patchTask, put, status } from './state.ts';
 
 const ingress = put.network('ing', 9, { Ingress: true });

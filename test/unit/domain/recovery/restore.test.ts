@@ -14,7 +14,7 @@ import { nodeMatches, parseConstraints } from '../../../../domain/schedule/const
 import type { Change } from '../../../../domain/store/changes.ts';
 import { lockOn } from '../../../../domain/volumes/homes.ts';
 import { arrived } from '../../../../domain/volumes/lifecycle.ts';
-import { Random } from '../../../sim/world/random.ts';
+import { Random } from '../../../../simulation/random.ts';
 import { RecoveryWorld, restic, volume } from './world.ts';
 
 const servers = (...names: string[]): readonly NewServer[] =>

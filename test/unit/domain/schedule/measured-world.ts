@@ -4,7 +4,7 @@ import { subjects } from '../../../../bus/subjects.ts';
 import type { UsageReport } from '../../../../bus/usage.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { World } from '../orchestrate/world.ts';
 
 const everyMs = 10_000;

@@ -7,7 +7,7 @@ import {
   planOverlay,
 } from '../../../../netplane/links/overlay.ts';
 import type { NetworkDevice, Opening } from '../../../../netplane/ports.ts';
-import { Random } from '../../../sim/world/random.ts';
+import { Random } from '../../../../simulation/random.ts';
 
 const wanted: LocalOverlay = {
   id: 'net1',

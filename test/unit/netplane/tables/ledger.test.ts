@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { type Entries, Ledger } from '../../../../netplane/tables/ledger.ts';
-import { Random } from '../../../sim/world/random.ts';
+import { Random } from '../../../../simulation/random.ts';
 
 test('what changes bring about is always what all owners want together', () => {
   const random = new Random(1, 'ledger');

@@ -3,7 +3,7 @@ import { ImagesHook } from '../../../../../actors/agent/hooks/images.ts';
 import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
 import type { ImageExchange, LocatedImage } from '../../../../../actors/agent/ports/images.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../support/virtual-time.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';
 

@@ -6,7 +6,7 @@ import { Worker } from '../../../../../actors/agent/worker.ts';
 import type { Assign } from '../../../../../bus/protocol.ts';
 import { ownPartOf, templateOf } from '../../../../../domain/model/template.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { buildTask } from '../builders.ts';
 import { FakeEngine } from '../fake-engine.ts';
 

@@ -3,7 +3,7 @@ import { volumesHook } from '../../../../../actors/agent/hooks/volumes.ts';
 import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
 import type { NodeVolumes } from '../../../../../actors/agent/ports/volumes.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { taskDraft } from '../../../domain/commands/helpers.ts';
 
 const Mounts = [{ Type: 'cluster', Source: 'disk', Target: '/data' } as const];

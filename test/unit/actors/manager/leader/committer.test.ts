@@ -5,12 +5,12 @@ import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { decodeEntry, encodeEntry } from '../../../../../bus/log-entry.ts';
 import { noLeaderText } from '../../../../../domain/errors.ts';
 import { limits } from '../../../../../domain/limits.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
-import { JournalDisk } from '../../../../sim/world/journal.ts';
-import { noFaults, SimLog } from '../../../../sim/world/log.ts';
-import { SimProcess } from '../../../../sim/world/process.ts';
-import { Random } from '../../../../sim/world/random.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
+import { JournalDisk } from '../../../../../simulation/journal.ts';
+import { noFaults, SimLog } from '../../../../../simulation/log.ts';
+import { SimProcess } from '../../../../../simulation/process.ts';
+import { Random } from '../../../../../simulation/random.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 async function buildCommitter() {
   const clock = new VirtualClock();

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { logClock } from '../../../../../actors/manager/leader/log-clock.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 function buildClock(wallMs: number, at: number) {
   const clock = new VirtualClock();

@@ -8,7 +8,7 @@ import type { NodeDescription } from '../../../../../domain/model/objects.ts';
 import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/network/host-listeners.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
 import { portTroubles } from '../../../../../domain/troubles/ports.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import {
   clusterOf,
   specOf,

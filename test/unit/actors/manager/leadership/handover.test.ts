@@ -4,8 +4,8 @@ import { preVote } from '../../../../../actors/manager/leadership/leadership.ts'
 import { isSupportPending } from '../../../../../actors/manager/leadership/quorum.ts';
 import type { LogSurvey } from '../../../../../domain/members/plan.ts';
 import { Store } from '../../../../../domain/store/store.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 interface Scene {
   readonly logLeader?: string;

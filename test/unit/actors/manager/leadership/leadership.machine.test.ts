@@ -6,7 +6,7 @@ import {
 } from '../../../../../actors/manager/leadership/leadership.machine.ts';
 import { termMs } from '../../../../../actors/manager/leadership/quorum.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 /** A manager that has last heard a leader at time 0. Each step that it takes is noted; what is set to fail does. */
 async function buildManager({ alone = false } = {}) {

@@ -6,7 +6,7 @@ import {
   type LeaseMachinePorts,
 } from '../../../../../actors/manager/leadership/lease.machine.ts';
 import type { HeartbeatReply } from '../../../../../bus/bodies.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 function buildLease(managers: readonly string[], ownFrom = 0) {
   const clock = new VirtualClock();

@@ -2,9 +2,9 @@ import { expect, test } from '@jest/globals';
 import { Lease, type LeaseChange } from '../../../../../actors/manager/leadership/lease.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { nodeDraft, World } from '../../../domain/commands/helpers.ts';
 
 const manager = (id: string) => ({

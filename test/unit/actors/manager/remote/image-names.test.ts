@@ -11,7 +11,7 @@ import { limits } from '../../../../../domain/limits.ts';
 import { shortImageName } from '../../../../../domain/spec/image.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { type MemoryBus, MemoryHub } from '../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 import { nodeDraft } from '../../../domain/commands/helpers.ts';
 

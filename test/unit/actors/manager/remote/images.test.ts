@@ -9,7 +9,7 @@ import { limits } from '../../../../../domain/limits.ts';
 import type { View } from '../../../../../domain/store/view.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../support/virtual-time.ts';
 import { World } from '../../../domain/commands/helpers.ts';
 import { body } from '../../../domain/spec/helpers.ts';

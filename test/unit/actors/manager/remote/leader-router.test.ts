@@ -3,11 +3,11 @@ import { LeaderRouter } from '../../../../../actors/manager/remote/leader-router
 import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import { limits } from '../../../../../domain/limits.ts';
-import { JournalDisk } from '../../../../sim/world/journal.ts';
-import { SimProcess } from '../../../../sim/world/process.ts';
-import { Random } from '../../../../sim/world/random.ts';
+import { JournalDisk } from '../../../../../simulation/journal.ts';
+import { SimProcess } from '../../../../../simulation/process.ts';
+import { Random } from '../../../../../simulation/random.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../support/virtual-time.ts';
 
 /** A manager that follows `m2`, which answers every command with the length of its text. */

@@ -3,11 +3,11 @@ import { lostLeadership } from '../../../../../actors/manager/faults.ts';
 import { PendingForwards } from '../../../../../actors/manager/remote/pending-forwards.ts';
 import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { type DoneCommand, encodeEntry } from '../../../../../bus/log-entry.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
-import { JournalDisk } from '../../../../sim/world/journal.ts';
-import { SimProcess } from '../../../../sim/world/process.ts';
-import { Random } from '../../../../sim/world/random.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
+import { JournalDisk } from '../../../../../simulation/journal.ts';
+import { SimProcess } from '../../../../../simulation/process.ts';
+import { Random } from '../../../../../simulation/random.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 const limitMs = 10_000;
 

@@ -15,7 +15,7 @@ import { Registry } from '../../../../../supervisors/registry.ts';
 import { aNode, aTask, nodeId, taskId } from '../../../../support/api.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { allLines, LogEngine } from '../../agent/log-engine.ts';
 
 const follow = { ...allLines, follow: true };

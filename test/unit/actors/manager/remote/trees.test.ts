@@ -11,7 +11,7 @@ import { ActorChild } from '../../../../../supervisors/child.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 const still = fromCallback(() => undefined);
 

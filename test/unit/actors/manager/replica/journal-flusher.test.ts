@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { JournalFlusher } from '../../../../../actors/manager/replica/journal-flusher.ts';
 import type { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import type { Journal, StateLog } from '../../../../../bus/ports.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 test.each(['flush', 'compact'] as const)(
   'a %s that failed is done again though nothing else happens, and the journal closes in peace',

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { watchDisk } from '../../../../../actors/node/manager/duties.ts';
 import type { DiskSpace } from '../../../../../domain/disk-room.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 
 const size = 2 ** 40;

@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import type { Watcher } from '../../../../../actors/manager/replica/replica.ts';
 import { followState } from '../../../../../actors/node/manager/duties.ts';
 import { Store } from '../../../../../domain/store/store.ts';
-import { runUntil } from '../../../../sim/world/drive.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../simulation/drive.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 test('a disk that takes none of a manager’s files ends nothing; they are written when it does', async () => {
   const clock = new VirtualClock();

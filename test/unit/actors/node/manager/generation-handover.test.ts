@@ -9,7 +9,7 @@ import type { LogMembership } from '../../../../../actors/node/manager/log-membe
 import type { Journal } from '../../../../../bus/ports.ts';
 import { timeoutOn } from '../../../../../lib/clock.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 const scope = new AbortController().signal;
 

@@ -6,7 +6,7 @@ import type { LogMembership, LogOffer } from '../../../../../actors/node/manager
 import { Fault } from '../../../../../domain/errors.ts';
 import type { RoutePeer } from '../../../../../domain/members/form.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 
 const pass = (clock: VirtualClock, ms: number): Promise<void> =>

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { areJoinersLost } from '../../../../../actors/node/manager/generation-handover.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 /** Two joiners, each reached while it `answers`; answers what became of them, and when, ms. */
 async function watch(

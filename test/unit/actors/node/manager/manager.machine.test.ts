@@ -10,7 +10,7 @@ import {
 import { Incompatible } from '../../../../../domain/format/format.ts';
 import { settle } from '../../../../support/settle.ts';
 import { unreachableStates } from '../../../../support/unreachable-states.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 const newcomer: LogMembership = { nodeId: 'a', generation: 0, form: 'several', joining: true };
 const joining: LogMembership = { ...newcomer, generation: 2 };

@@ -15,7 +15,7 @@ import { Fault } from '../../../../../domain/errors.ts';
 import { limits } from '../../../../../domain/limits.ts';
 import type { InitRequest, JoinRequest } from '../../../../../domain/members/requests.ts';
 import { settle } from '../../../../support/settle.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 
 const addresses = { listenAddr: '0.0.0.0:2377', advertiseHost: '10.0.0.1', advertisePort: '2377' };
 const manager: NodeIdentity = { nodeId: 'a', clusterId: 'c', generation: 1, ...addresses };

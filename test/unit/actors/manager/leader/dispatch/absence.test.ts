@@ -4,7 +4,7 @@ import type { ProbeHost } from '../../../../../../actors/manager/ports.ts';
 import { BusError } from '../../../../../../bus/ports.ts';
 import { searchMsMax, switchMsMax } from '../../../../../../domain/assign/leader-search.ts';
 import type { View } from '../../../../../../domain/store/view.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 type HostAnswer = Awaited<ReturnType<ProbeHost>>;
 

@@ -6,7 +6,7 @@ import { Heartbeats } from '../../../../../../actors/manager/leader/dispatch/nod
 import { limits } from '../../../../../../domain/limits.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { World } from '../../../../domain/orchestrate/world.ts';
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -4,7 +4,7 @@ import type { SecretDrivers } from '../../../../../../actors/manager/ports.ts';
 import type { DrivenSecret } from '../../../../../../domain/assign/dependency.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { fullTest } from '../../../../../support/full-test.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../../support/virtual-time.ts';
 import { World } from '../../../../domain/commands/helpers.ts';
 

@@ -11,7 +11,7 @@ import { limits } from '../../../../../../domain/limits.ts';
 import type { Node } from '../../../../../../domain/model/objects.ts';
 import type { Change } from '../../../../../../domain/store/changes.ts';
 import { imageOffer as offer } from '../../../../../support/image-offer.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
 import { nodeDraft, taskDraft, World } from '../../../../domain/commands/helpers.ts';

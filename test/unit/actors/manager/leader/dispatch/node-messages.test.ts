@@ -10,7 +10,7 @@ import { type AgentVerb, subjects } from '../../../../../../bus/subjects.ts';
 import { ActorChild } from '../../../../../../supervisors/child.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
 import { World } from '../../../../domain/orchestrate/world.ts';
 

@@ -9,7 +9,7 @@ import {
 } from '../../../../../../actors/manager/leader/dispatch/node.machine.ts';
 import type { Assign, HelloReply } from '../../../../../../bus/protocol.ts';
 import { heartbeatPeriodOf } from '../../../../../../domain/assign/heartbeat.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 /** What makes an agent say hello again: it fits into no session. */
 const prompt = { session: '', seq: 0, full: false };

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { AckRounds } from '../../../../../../actors/manager/leader/network/ack-rounds.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 /** @param isHeard whether the leader may speak */
 function build(isHeard = (): boolean => true) {

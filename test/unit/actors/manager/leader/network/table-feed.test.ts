@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { TableFeed } from '../../../../../../actors/manager/leader/network/table-feed.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { NetworkWorld } from '../../../../domain/allocate/world.ts';
 
 test('nodes of a network that is removed are not late with what they were told of it before', () => {

@@ -6,7 +6,7 @@ import type { UsageReport } from '../../../../../../bus/usage.ts';
 import { serviceReasons } from '../../../../../../domain/orchestrate/reasons.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { seconds, World } from '../../../../domain/orchestrate/world.ts';
 
 const Labels = { 'natswarm.scale.max': '9', 'natswarm.scale.cpu': '50%' };

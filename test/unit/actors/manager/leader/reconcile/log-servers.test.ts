@@ -5,9 +5,9 @@ import { isRoleSettled } from '../../../../../../api/promotion.ts';
 import type { LogGroup } from '../../../../../../bus/ports.ts';
 import type { Draft } from '../../../../../../domain/store/changes.ts';
 import type { Context, View } from '../../../../../../domain/store/view.ts';
-import { runUntil } from '../../../../../sim/world/drive.ts';
+import { runUntil } from '../../../../../../simulation/drive.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
 
 const manager = (id: string): Draft<'node'> =>

@@ -5,7 +5,7 @@ import { limits } from '../../../../../../domain/limits.ts';
 import { reasonText } from '../../../../../../domain/model/reason.ts';
 import { patchNode } from '../../../../../../domain/store/changes.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { NetworkWorld } from '../../../../domain/allocate/world.ts';
 
 const driver = 'wires:latest';

@@ -6,7 +6,7 @@ import {
   wake,
 } from '../../../../../../actors/manager/leader/reconcile/reconciler.machine.ts';
 import type { Reason } from '../../../../../../domain/model/reason.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

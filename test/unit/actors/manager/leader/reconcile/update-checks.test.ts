@@ -7,7 +7,7 @@ import { subjects } from '../../../../../../bus/subjects.ts';
 import { releaseLevel } from '../../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
 import { World } from '../../../../domain/orchestrate/world.ts';
 

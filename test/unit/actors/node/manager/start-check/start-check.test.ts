@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { StartCheck } from '../../../../../../actors/node/manager/start-check/start-check.ts';
 import { SeenDisks, Starts } from '../../../../../../actors/node/manager/start-check/starts.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const told = { generation: 1, managers: 3, starts: [], fresh: false, hash: '' };
 

@@ -6,7 +6,7 @@ import {
   hearStart,
 } from '../../../../../../actors/node/manager/start-check/start-check.ts';
 import type { StartAnswer, StartTold } from '../../../../../../bus/bodies.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
 
 const start = (number: number, id = `a${number}`) => ({ number, id });

@@ -19,7 +19,7 @@ import {
   readCertificate,
 } from '../../../../../../pki/mod.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const clusterId = 'c'.repeat(25);
 const hour = 3_600_000;

@@ -10,7 +10,7 @@ import { daemonFault } from '../../../../../../domain/errors.ts';
 import { ActorChild, type ActorSpec } from '../../../../../../supervisors/child.ts';
 import { Registry } from '../../../../../../supervisors/registry.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const day = 86_400_000;
 

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { provideRenewal } from '../../../../../../actors/node/membership/certificate/renewal.machine.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const hour = 3_600_000;
 const day = 24 * hour;

@@ -5,7 +5,7 @@ import { ManagerJoinHandler } from '../../../../../../actors/node/membership/joi
 import type { Node } from '../../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../../domain/store/store.ts';
 import { aCluster, aNode } from '../../../../../support/api.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 type Own = ConstructorParameters<typeof ManagerJoinHandler>[0];
 const checkpoint = { seq: 7, hash: 'h', data: new Uint8Array() };

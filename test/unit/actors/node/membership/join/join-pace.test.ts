@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { joinPace } from '../../../../../../actors/node/membership/join/join-pace.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { settle } from '../../../../../support/settle.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const perS = limits.joinsPerS;
 const atOnce = (perS * limits.joinBurstMs) / 1_000;

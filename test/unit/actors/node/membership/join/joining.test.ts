@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { firstOf, persist } from '../../../../../../actors/node/membership/join/joining.ts';
 import { daemonFault } from '../../../../../../domain/errors.ts';
-import { runUntil } from '../../../../../sim/world/drive.ts';
-import { VirtualClock } from '../../../../../support/virtual-clock.ts';
+import { runUntil } from '../../../../../../simulation/drive.ts';
+import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 
 const unavailable = daemonFault('Unavailable', 'cannot reach manager a: nobody answers');
 

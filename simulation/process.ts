@@ -1,5 +1,5 @@
-import type { Clock } from '../../../lib/clock.ts';
-import type { VirtualClock } from '../../support/virtual-clock.ts';
+import type { Clock } from '../lib/clock.ts';
+import type { VirtualClock } from './virtual-clock.ts';
 
 /** How a host's monotonic clock differs from another's: where it began, and how fast it runs. */
 export interface Rate {
@@ -150,7 +150,10 @@ export class SimProcess {
    */
   #fire(id: number, stood: number, fn: () => void, dueAt = this.#world.now()): void {
     if (!this.#alive) return;
-    if (this.isFrozen) return void this.#held.set(id, () => this.#fire(id, stood, fn, dueAt));
+    if (this.isFrozen) {
+      this.#held.set(id, () => this.#fire(id, stood, fn, dueAt));
+      return;
+    }
     const missed = this.#stoodMs - stood;
     const leftMs = dueAt + missed - this.#world.now();
     if (leftMs <= 0) return fn();

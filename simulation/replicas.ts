@@ -1,4 +1,4 @@
-import type { Clock } from '../../../lib/clock.ts';
+import type { Clock } from '../lib/clock.ts';
 import type { Servers } from './servers.ts';
 
 /** How long the log is without a leader after it lost one, ms. */

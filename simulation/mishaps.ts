@@ -1,4 +1,4 @@
-import { subjects } from '../../../bus/subjects.ts';
+import { subjects } from '../bus/subjects.ts';
 import type { Random } from './random.ts';
 
 export type Direction = 'request' | 'answer';

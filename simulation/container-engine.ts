@@ -1,12 +1,9 @@
-import {
-  abortedError,
-  type ContainerUsage,
-  EngineError,
-} from '../../../actors/agent/ports/executor.ts';
-import type { LogChunk } from '../../../domain/logs/frames.ts';
-import type { NodeDescription, Task } from '../../../domain/model/objects.ts';
-import type { PortConfig } from '../../../domain/model/spec.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { createHash } from 'node:crypto';
+import { abortedError, type ContainerUsage, EngineError } from '../actors/agent/ports/executor.ts';
+import type { LogChunk } from '../domain/logs/frames.ts';
+import type { NodeDescription, Task } from '../domain/model/objects.ts';
+import type { PortConfig } from '../domain/model/spec.ts';
+import type { Clock } from '../lib/clock.ts';
 
 /** What a simulated container does. Without any of it: it runs until it is told to stop and ends with code 0. */
 export interface Program {
@@ -33,6 +30,8 @@ export interface SimulatedEngineOptions {
   readonly description?: Partial<NodeDescription>;
   /** Shortest and longest time of a call, ms. */
   readonly latencyMs?: Partial<Readonly<Record<Operation, readonly [number, number]>>>;
+  /** Otherwise all containers share a short ID, and managers store the container and exit code of only one task. */
+  readonly hasDistinctIds?: boolean;
   /** The processors that a running task uses now. Without it nobody can ask for the use. */
   readonly cpusOf?: (task: Task) => number;
 }
@@ -227,7 +226,10 @@ export class SimulatedEngine {
       const abort = (): void => reject(abortedError());
       scope?.addEventListener('abort', abort, { once: true });
       const answer = (): void => {
-        if (this.#hangs) return void this.#held.add(answer);
+        if (this.#hangs) {
+          this.#held.add(answer);
+          return;
+        }
         scope?.removeEventListener('abort', abort);
         const wasCut = !this.#isUp;
         if (wasCut && this.#options.random() < 0.5) return reject(away());
@@ -248,7 +250,9 @@ export class SimulatedEngine {
     const program = this.#options.program?.(task, imageId) ?? {};
     this.#count += 1;
     const container: Container = {
-      id: this.#count.toString(16).padStart(64, '0'),
+      id: this.#options.hasDistinctIds
+        ? createHash('sha256').update(`${task.id} ${this.#count}`).digest('hex')
+        : this.#count.toString(16).padStart(64, '0'),
       task,
       program,
       ports: [],

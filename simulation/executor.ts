@@ -10,12 +10,12 @@ import {
   type LogOptions,
   type LogSubject,
   NoContainer,
-} from '../../../actors/agent/ports/executor.ts';
-import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
-import { exitError } from '../../../actors/agent/task-status.ts';
-import { toFrames, type LogChunk } from '../../../domain/logs/frames.ts';
-import type { ContainerStatus, NodeDescription, Task } from '../../../domain/model/objects.ts';
-import { within } from '../../../lib/async.ts';
+} from '../actors/agent/ports/executor.ts';
+import { type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
+import { exitError } from '../actors/agent/task-status.ts';
+import { toFrames, type LogChunk } from '../domain/logs/frames.ts';
+import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
+import { within } from '../lib/async.ts';
 import { type Container, killed, type SimulatedEngine } from './container-engine.ts';
 
 /** The executor of an agent that has just started, on an engine that may know more than the agent. */

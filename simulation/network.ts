@@ -1,13 +1,13 @@
-import { decodeBody } from '../../../bus/codec.ts';
-import { encodeAnswer, encodeMessage } from '../../../bus/message.ts';
+import { decodeBody } from '../bus/codec.ts';
+import { encodeAnswer, encodeMessage } from '../bus/message.ts';
 import {
   type Bus,
   BusError,
   type BusMessage,
   type SubscribeOptions,
   type Unsubscribe,
-} from '../../../bus/ports.ts';
-import type { VirtualClock } from '../../support/virtual-clock.ts';
+} from '../bus/ports.ts';
+import type { VirtualClock } from './virtual-clock.ts';
 import { type Direction, Mishaps, operationOf } from './mishaps.ts';
 import type { SimProcess } from './process.ts';
 import { Random } from './random.ts';
@@ -70,7 +70,7 @@ export class SimNetwork {
   connect(process: SimProcess, servers: readonly string[] = this.servers.ids): SimBus {
     const bus = new SimBus(this, process, servers);
     this.#buses.add(bus);
-    process.onDeath(() => void bus.close());
+    process.onDeath(() => bus.end());
     return bus;
   }
   /** A connection that is gone for good. */
@@ -99,7 +99,7 @@ export class SimNetwork {
 
   /** Sends to every subscriber that matches now; answers how many there are. */
   route(from: SimBus, subject: string, data: Uint8Array, reply?: BusMessage['reply']): number {
-    const targets = this.#targets(subject);
+    const targets = this.#targets(subject, from.server);
     const arrivesAt = from.up.next();
     for (const target of targets)
       this.carry(from, target.owner, arrivesAt, () => {
@@ -136,19 +136,18 @@ export class SimNetwork {
     return from.server === to.server || this.servers.linked(from.server, to.server);
   }
 
-  #targets(subject: string): readonly Subscription[] {
-    const queues = new Set<string>();
+  /** Of a queue group, one at the sender's server is preferred, as in NATS. */
+  #targets(subject: string, server: string): readonly Subscription[] {
     const tokens = subject.split('.');
     const found = [
       ...(this.#exact.get(subject) ?? []),
       ...[...this.#wild].filter(({ pattern }) => matches(pattern, tokens)),
     ];
-    return found.filter(({ owner, options: { queue } }) => {
-      if (!owner.isConnected()) return false;
-      if (queue === undefined) return true;
-      const first = !queues.has(queue);
-      queues.add(queue);
-      return first;
+    const connected = found.filter(({ owner }) => owner.isConnected());
+    return connected.filter((one) => {
+      if (one.options.queue === undefined) return true;
+      const group = connected.filter(({ options }) => options.queue === one.options.queue);
+      return one === (group.find(({ owner }) => owner.server === server) ?? group[0]);
     });
   }
 }
@@ -288,9 +287,13 @@ export class SimBus implements Bus {
     this.refresh();
   }
 
-  close(): Promise<void> {
+  /** Closes the connection permanently. */
+  end(): void {
     this.setReachable(false);
     this.#network.forget(this);
+  }
+  close(): Promise<void> {
+    this.end();
     return Promise.resolve();
   }
   /** The servers to choose from, with the next connection. */
@@ -351,7 +354,7 @@ export class SimBus implements Bus {
   }
 }
 
-function matches(pattern: readonly string[], subject: readonly string[]): boolean {
+export function matches(pattern: readonly string[], subject: readonly string[]): boolean {
   for (const [i, token] of pattern.entries()) {
     if (token === '>') return subject.length > i;
     if (subject[i] === undefined || (token !== '*' && token !== subject[i])) return false;

@@ -1,5 +1,5 @@
-import type { AppendOutcome, LogRecord, StateLog, Unsubscribe } from '../../../bus/ports.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import type { AppendOutcome, LogRecord, StateLog, Unsubscribe } from '../bus/ports.ts';
+import type { Clock } from '../lib/clock.ts';
 import { Replicas } from './replicas.ts';
 import type { Servers } from './servers.ts';
 

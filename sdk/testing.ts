@@ -1,0 +1,173 @@
+/** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
+import type { Manager } from '../actors/manager/manager.ts';
+import { engineHeard } from '../domain/assign/engine-status.ts';
+import { Fault } from '../domain/errors.ts';
+import type { Client } from '../domain/model/client.ts';
+import type { Task } from '../domain/model/objects.ts';
+import { pause, systemClock } from '../lib/clock.ts';
+import { type SimulatedNode, SimulatedSwarm } from '../simulation/swarm.ts';
+import { SwarmError } from './errors.ts';
+import { ClientLink, type ConnectOptions } from './link.ts';
+import { Swarm } from './mod.ts';
+
+export interface TestSwarmOptions {
+  /** The number of nodes, named `node-1`, `node-2` and so on. The first is the manager. Default: 1. */
+  readonly nodes?: number;
+}
+
+export interface TestClient extends ConnectOptions {
+  /** Connections with the same name are replicas of one program, and need the same permissions. */
+  readonly name: string;
+  /** Permissions, as for `natswarm client create --allow`. */
+  readonly allow: readonly string[];
+}
+
+const nodesMax = 100;
+/** Longer than the default restart delay of a task, which is 5 s. */
+const timeoutMs = 15_000;
+const pollMs = 2;
+
+/** A swarm for tests. Containers run nothing, and keep running until they are stopped or made to fail. Methods reject with a `SwarmError`. */
+export class TestSwarm {
+  readonly #swarm: SimulatedSwarm;
+  readonly #manager: Manager;
+  readonly #connections: Swarm[] = [];
+  readonly #clients = new Map<string, Promise<Client>>();
+  readonly #closed = new AbortController();
+
+  private constructor(swarm: SimulatedSwarm, manager: Manager) {
+    this.#swarm = swarm;
+    this.#manager = manager;
+  }
+
+  /** Resolves when all nodes are ready. */
+  static async start({ nodes = 1 }: TestSwarmOptions = {}): Promise<TestSwarm> {
+    if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
+      throw new SwarmError('InvalidArgument', `nodes must be an integer from 1 to ${nodesMax}`);
+    const swarm = new SimulatedSwarm(nodes);
+    try {
+      const started = new TestSwarm(swarm, await swarm.start());
+      await started.#until('all nodes are ready', () =>
+        swarm.nodes.every((node) => started.#stateOf(node) === 'ready'),
+      );
+      return started;
+    } catch (error) {
+      swarm.stop();
+      throw error;
+    }
+  }
+
+  /** Connects as a bus client, which is created at its first connection. Use the result like that of `Swarm.connect`. */
+  async connect({ name, allow, onWarning }: TestClient): Promise<Swarm> {
+    this.#requireOpen();
+    const creating = this.#clients.get(name) ?? this.#createClient(name, allow);
+    this.#clients.set(name, creating);
+    const client = await creating;
+    this.#requireOpen();
+    if (client.spec.Allow.toSorted().join() !== allow.toSorted().join())
+      throw new SwarmError('AlreadyExists', `client ${name} already exists with other permissions`);
+    const connection = new Swarm(
+      new ClientLink(client.id, this.#swarm.connect(client), { onWarning }),
+    );
+    this.#connections.push(connection);
+    return connection;
+  }
+
+  /**
+   * Makes a task's container exit, and resolves with the task's ID when the swarm has recorded that. Waits up to 15 s for the task to run.
+   * @param target a task's ID, or a service's name or ID for any of its tasks
+   */
+  async failTask(target: string, exitCode = 1): Promise<string> {
+    if (!Number.isInteger(exitCode) || exitCode < 1 || exitCode > 255)
+      throw new SwarmError('InvalidArgument', 'the exit code must be an integer from 1 to 255');
+    const view = this.#manager.view();
+    const service = view.service(target) ?? view.serviceByName(target);
+    if (service === undefined && view.task(target) === undefined)
+      throw new SwarmError('NotFound', `no service or task ${target}`);
+    const isRunning = (task: Task | undefined): boolean => task?.status.state === 'running';
+    const crash = (task: Task | undefined): string | undefined => {
+      if (task?.desired !== 'running' || !isRunning(task)) return undefined;
+      const engine = this.#swarm.nodes.find(({ id }) => id === task.nodeId)?.engine;
+      if (engine?.get(task.id)?.state !== 'running') return undefined;
+      engine.crash(task.id, exitCode);
+      return task.id;
+    };
+    let id = '';
+    await this.#until(`a task of ${target} is running`, () =>
+      [...(service ? view.tasksOfService(service.id) : [view.task(target)])].some(
+        (task) => (id = crash(task) ?? '') !== '',
+      ),
+    );
+    await this.#until(`task ${id} has failed`, () => !isRunning(view.task(id)));
+    return id;
+  }
+
+  /** From now on, tasks with this image fail to start, so that an update to it pauses or rolls back. Write the image as in the spec. */
+  failImage(image: string): void {
+    this.#swarm.brokenImages.add(image);
+  }
+
+  /**
+   * Cuts a node's power, and resolves when the swarm reports it as down. The manager keeps working even if its node is lost.
+   * @param node its ID or hostname
+   */
+  async loseNode(node: string): Promise<void> {
+    const found = this.#swarm.nodes.find(({ id, hostname }) => node === id || node === hostname);
+    if (found === undefined) throw new SwarmError('NotFound', `node ${node} not found`);
+    this.#requireOpen();
+    found.process.kill();
+    found.engine.powerOff();
+    // a leader never declares its own node silent, and an agent takes 7 s to report the loss of its engine
+    if (found === this.#swarm.nodes[0])
+      await this.#manager.propose((view, { now }) => ({
+        changes: engineHeard(view, found.id, { error: 'the node is lost', graceMs: 0 }, now),
+        result: undefined,
+      }));
+    await this.#until(`node ${node} is down`, () => this.#stateOf(found) !== 'ready');
+  }
+
+  /** Closes all connections and stops the swarm. Afterwards nothing of it keeps the process alive. */
+  async close(): Promise<void> {
+    this.#closed.abort();
+    // actors and consumers store their state while they stop
+    await Promise.allSettled(this.#connections.splice(0).map((connection) => connection.close()));
+    this.#swarm.stop();
+    this.#requireWorking();
+  }
+
+  async #createClient(Name: string, Allow: readonly string[]): Promise<Client> {
+    try {
+      const { result } = await this.#manager.command('client.create', { spec: { Name, Allow } });
+      return this.#manager.view().get('client', (result as Pick<Client, 'id'>).id) as Client;
+    } catch (error) {
+      this.#clients.delete(Name);
+      throw error instanceof Fault ? new SwarmError(error.code, error.message) : error;
+    }
+  }
+
+  #stateOf({ id }: SimulatedNode): string | undefined {
+    return this.#manager.view().node(id)?.status.state;
+  }
+
+  async #until(what: string, isSo: () => boolean): Promise<void> {
+    const end = systemClock.now() + timeoutMs;
+    for (; ; await pause(systemClock, pollMs, this.#closed.signal)) {
+      this.#requireOpen();
+      if (isSo()) return;
+      if (systemClock.now() > end)
+        throw new SwarmError('DeadlineExceeded', `timed out waiting until ${what}`);
+    }
+  }
+
+  #requireOpen(): void {
+    if (this.#closed.signal.aborted)
+      throw new SwarmError('FailedPrecondition', 'the testing swarm is closed');
+    this.#requireWorking();
+  }
+
+  #requireWorking(): void {
+    const { failure } = this.#swarm;
+    if (failure !== undefined)
+      throw new SwarmError('Internal', `the testing swarm has crashed: ${failure}`);
+  }
+}

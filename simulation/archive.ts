@@ -1,0 +1,50 @@
+import type { Archive, ArchivePage } from '../bus/ports.ts';
+import {
+  isBehind,
+  isKnownFrom,
+  type PlacedChange,
+  type RecordPlace,
+  recordPlaceOf,
+} from '../domain/record-place.ts';
+
+/** The history of one manager, in memory. It outlives the manager's process. */
+export class MemoryArchive<T extends PlacedChange> implements Archive<T> {
+  readonly #itemsMax: number;
+  #items: T[] = [];
+  /** It has everything after this record, up to `#upTo`. */
+  #from = 0;
+  #upTo = 0;
+
+  constructor(itemsMax = 100_000) {
+    this.#itemsMax = itemsMax;
+  }
+
+  /** For a manager that starts with the state at this record. After a gap, the history begins again. */
+  open(index: number): this {
+    this.#items = index > this.#upTo ? [] : this.#items.filter((item) => item.index <= index);
+    this.#from = index > this.#upTo ? index : Math.min(this.#from, index);
+    this.#upTo = index;
+    return this;
+  }
+
+  add(items: readonly T[], index: number): void {
+    for (const item of items) this.#items.push(item);
+    this.#upTo = index;
+    const dropped = this.#items.splice(0, this.#items.length - this.#itemsMax);
+    this.#from = dropped.at(-1)?.index ?? this.#from;
+  }
+
+  placeAt(ms: number): RecordPlace {
+    return { after: this.#items.findLast(({ at }) => at < ms)?.index ?? 0 };
+  }
+
+  async read(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
+    if (!isKnownFrom(this.#from, from))
+      return { items: [], next: { after: this.#from }, isWhole: false };
+    if (isKnownFrom(this.#upTo, from)) return undefined;
+    const later = this.#items.filter((item) => isBehind(item, from));
+    const last = later.length > max ? later[max - 1] : undefined;
+    const next = last === undefined ? { after: this.#upTo } : recordPlaceOf(last);
+    return { items: later.slice(0, max), next, isWhole: true };
+  }
+}

@@ -1,0 +1,89 @@
+import type { Manager } from '../actors/manager/manager.ts';
+import type { Deps } from '../api/call.ts';
+import type { PlacedEvent } from '../api/clients/event-feed.ts';
+import { serveClients } from '../api/clients/serve-clients.ts';
+import { Readers } from '../api/http/readers.ts';
+import { EngineIdentity } from '../api/identity.ts';
+import type { LocalSwarm } from '../api/ports.ts';
+import { Turns } from '../api/turns.ts';
+import type { Bus, Unsubscribe } from '../bus/ports.ts';
+import { Fault } from '../domain/errors.ts';
+import type { Runtime } from '../lib/runtime.ts';
+import { sharedScope } from '../lib/scopes.ts';
+import type { MemoryArchive } from './archive.ts';
+import { withHeaders } from './client-connection.ts';
+
+export interface SimulatedFront extends Pick<Runtime, 'clock' | 'wallNow' | 'report'> {
+  readonly nodeId: string;
+  readonly manager: Manager;
+  readonly bus: Bus;
+  readonly archive: MemoryArchive<PlacedEvent>;
+}
+
+/** Serves bus clients with the real handlers, without an engine or certificates. Call it before the manager starts. */
+export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
+  const { nodeId, manager, bus, clock, wallNow, report: log } = front;
+  const closing = sharedScope();
+  const api: Partial<Deps> = {
+    swarm: swarmOf(front),
+    engine: partly<Deps['engine']>({
+      // services may use the swarm's networks only
+      json: async (path) => (path === '/networks' ? [] : unsupported()),
+    }),
+    identity: new EngineIdentity(),
+    readers: new Readers(log),
+    turns: new Turns(),
+    logTurns: new Turns(),
+    signClient: unsupported,
+    wallNow,
+    log,
+    closing: closing.signal,
+  };
+  const end = serveClients({
+    bus,
+    publish: (subject, body, headers) => bus.publish(subject, withHeaders(body, headers)),
+    manager,
+    archive: front.archive.open(manager.view().index),
+    api: api as Deps,
+    wallNow,
+    clock,
+    log,
+    nodeId,
+    version: '0.0.0',
+  });
+  return () => {
+    closing.abort();
+    end();
+  };
+}
+
+const swarmOf = ({ nodeId, manager }: SimulatedFront): LocalSwarm =>
+  partly<LocalSwarm>({
+    local: () => ({
+      state: 'active',
+      nodeId,
+      nodeAddr: '',
+      manager: true,
+      error: '',
+      remoteManagers: [],
+    }),
+    command: async (name, body) => (await manager.command(name, body)).result,
+    read: () => manager.read(),
+    watch: (listener) => manager.watch(listener),
+    leaderId: () => manager.leaderId(),
+    realUse: () => manager.realUse,
+    // all images come from a registry
+    imagesMeant: async () => ({ images: [], silent: [] }),
+    images: async (ids) => ids.map((id) => ({ nodeId: id, images: [], left: 0 })),
+  });
+
+function unsupported(): never {
+  throw new Fault(
+    'Unimplemented',
+    'the testing swarm does not support this operation: it has no Docker Engine, volumes or certificates',
+  );
+}
+
+/** The methods that are not given throw `Unimplemented`. */
+const partly = <T extends object>(given: Partial<T>): T =>
+  new Proxy(given, { get: (_, name) => given[name as keyof T] ?? unsupported }) as T;
