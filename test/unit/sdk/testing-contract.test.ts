@@ -1,0 +1,15 @@
+import { TestSwarm } from '../../../sdk/testing.ts';
+import { sdkContract } from '../../contract/sdk.ts';
+
+sdkContract('the SDK with the testing swarm', async () => {
+  const swarm = await TestSwarm.start({ nodes: 2 });
+  swarm.failImage('web:broken');
+  return {
+    container: { Image: 'web:1' },
+    brokenImage: 'web:broken',
+    connect: (name, allow, onWarning) => swarm.connect({ name, allow, onWarning }),
+    failTask: (service, exitCode) => swarm.failTask(service, exitCode),
+    loseWorker: () => swarm.loseNode('node-2'),
+    close: () => swarm.close(),
+  };
+});
