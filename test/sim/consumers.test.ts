@@ -1,0 +1,46 @@
+import { expect, test } from '@jest/globals';
+import { ClientLink } from '../../sdk/link.ts';
+import { fullTest } from '../support/full-test.ts';
+import { range, sample } from '../support/tier.ts';
+import { ConsumerScenario } from './consumers/scenario.ts';
+import { replaceMethods } from './planted.ts';
+
+test.each(sample(range(1, 21), 2))(
+  'a consumer handles every failure in order while its copies and the leaders fail (seed %i)',
+  async (seed) => {
+    const scenario = new ConsumerScenario(seed);
+    await scenario.run();
+    expect(scenario.history.failures.length).toBeGreaterThan(30);
+    expect(scenario.history.faults.length).toBeGreaterThan(4);
+  },
+);
+
+fullTest('without faults, no event is handled twice', async () => {
+  const scenario = new ConsumerScenario(1, []);
+  expect(await scenario.run()).toBe(0);
+  expect(scenario.history.failures.length).toBeGreaterThan(30);
+});
+
+fullTest(
+  'the check finds the loss if events are acknowledged before they are handled',
+  async () => {
+    const askNow = Reflect.get(ClientLink.prototype, 'askNow');
+    const restore = replaceMethods(ClientLink.prototype, {
+      async askNow(this: ClientLink, operation, body, timeoutMs) {
+        const answer = await askNow.call(this, operation, body, timeoutMs);
+        const { events } = answer.result as {
+          readonly events?: readonly { readonly id: string }[];
+        };
+        const { id, holder } = body as { readonly id: string; readonly holder: string };
+        const event = events?.at(-1)?.id;
+        if (event !== undefined) await askNow.call(this, 'consumer.ack', { id, holder, event });
+        return answer;
+      },
+    });
+    try {
+      await expect(new ConsumerScenario(1, ['kill']).run()).rejects.toThrow(/was never handled/);
+    } finally {
+      restore();
+    }
+  },
+);
