@@ -1,3 +1,5 @@
+import { leaseLimits } from './leases/limits.ts';
+
 /** All limits of natswarm. Names end in their unit. */
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -77,23 +79,7 @@ export const limits = {
   /** Of the sender of a command: a fingerprint and a name. */
   senderLengthMax: 160,
   clientRightsMax: 64,
-  /** Actors of one client with stored states, each of at most `commandTextLengthMax` characters. */
-  actorsKeptMax: 100,
-  /** Consumers of one client, each of which keeps a request open, and its leases in all. */
-  consumersMax: 24,
-  leasesMax: 100,
-  /** How long a lease outlives its last renewal, ms. */
-  leaseMsDefault: 3_000,
-  leaseMsMin: 1_000,
-  leaseMsMax: 600_000,
-  /** Entries in each list of a consumer's filter. */
-  consumerFilterMax: 64,
-  /** How long a consumer's request may wait for an event, ms. */
-  consumerWaitMsMax: 10_000,
-  /** A consumer is stalled if an event has waited this long, and none was acknowledged meanwhile, ms. */
-  consumerStallMs: 60_000,
-  /** Pending requests of a manager to actors of clients; with more, the oldest fails. */
-  actorQuestionsMax: 16_384,
+  ...leaseLimits,
   /** Requests of one client that a manager handles at the same time. */
   clientRequestsMax: 64,
   /** Messages and bytes that one client may send to a manager, as rate and burst; others are refused unread. */

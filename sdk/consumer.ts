@@ -1,13 +1,13 @@
 import { TokenBucket } from '../domain/assign/bucket.ts';
 import { errorText } from '../domain/errors.ts';
 import { type EventFilter, matchesFilter } from '../domain/events/filter.ts';
-import { gap, placeAfter } from '../domain/events/id.ts';
+import { gap } from '../domain/events/id.ts';
 import { limits } from '../domain/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
-import type { ChangeEvent } from './events.ts';
+import { type ChangeEvent, changeEventOf } from './events.ts';
 import { Lease, type LeaseOptions, type Tenure } from './lease.ts';
 import type { ClientLink } from './link.ts';
 
@@ -115,8 +115,7 @@ export class Consumer {
     const { clock } = this.#link;
     let since = clock.now();
     for (const event of events) {
-      const index = placeAfter(event.id)?.after ?? 0;
-      if (!(await this.#handle({ ...event, index } as ChangeEvent, tenure))) return;
+      if (!(await this.#handle(changeEventOf(event), tenure))) return;
       this.#unacknowledged = event.id;
       if (clock.now() - since < combinedMs && !this.#budget.take(1, clock.now())) continue;
       await this.#acknowledge(tenure.signal);

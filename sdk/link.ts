@@ -9,7 +9,7 @@ import { isPassing, SwarmError } from './errors.ts';
 export interface ConnectOptions {
   /**
    * Receives what a program's operator should know, such as a lost connection or a consumer's failing handler. By default it is printed
-   * to standard error.
+   * to standard error, which a browser does not have.
    */
   readonly onWarning?: ((message: string) => void) | undefined;
 }
@@ -51,8 +51,8 @@ const asked = 'natswarm.v1.ask.';
 /** Programs do not have natswarm's log. */
 export const untold = (): void => undefined;
 
-// oxlint-disable-next-line no-console
-const printWarning = (message: string): void => console.warn(`natswarm: ${message}`);
+const printWarning = (message: string): void =>
+  void globalThis.process?.stderr?.write(`natswarm: ${message}\n`);
 
 /** An answerer's result if another copy of the program is to respond. */
 export const noAnswer = Symbol('no answer');

@@ -25,7 +25,7 @@ export class EventNotifier {
   ): readonly PlacedEvent[] {
     const { manager, archive } = this.#options;
     const { index } = manager.view();
-    const events = this.#feed.take(changes, index, record.at, record.causes);
+    const events = this.#feed.take(changes, index, record.at, record.causes, manager.view());
     archive.add(events, index);
     this.#publish(events);
     return events;

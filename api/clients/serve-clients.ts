@@ -1,7 +1,7 @@
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { clientOf } from '../../domain/clients/identity.ts';
+import { clientOf, revokedBy } from '../../domain/clients/identity.ts';
 import { limits } from '../../domain/limits.ts';
 import { background } from '../../lib/report.ts';
 import { past } from '../watch/past.ts';
@@ -69,11 +69,9 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     }),
     manager.watch((changes, record) => {
       consumers.take(events.tell(changes, record));
-      for (const { kind, id, after } of changes) {
-        // a task may have been a client
-        if (kind !== 'client' && (kind !== 'task' || after !== undefined)) continue;
+      for (const id of revokedBy(manager.view(), changes)) {
         bounds.forget(id);
-        if (after === undefined) requests.forget(id);
+        if (clientOf(manager.view(), id) === undefined) requests.forget(id);
       }
     }),
   ];

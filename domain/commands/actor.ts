@@ -1,20 +1,22 @@
+import * as v from 'valibot';
 import { ownerOf } from '../clients/identity.ts';
 import { Fault } from '../errors.ts';
 import { actorsLevel } from '../format/levels.ts';
 import { keptActorId } from '../kinds/actor.ts';
+import { leaseHeldBy } from '../leases/holders.ts';
 import { limits } from '../limits.ts';
-import { type Command, command, textFields } from './command.ts';
+import { type Command, command, field, textFields } from './command.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
 
 /** One token of a subject, as in the SDK. */
 const nameForm = /^[\w-]{1,63}$/;
 
-/** Stores the state of a client's actor; '' deletes it. */
+/** Stores the state of a client's actor; '' deletes it. With `holder`, only while that copy holds the actor's lease. */
 export const actorKeep: Command = command(
   'actor.keep',
-  textFields('client', 'name', 'state'),
-  (view, _ctx, { client, name, state }) => {
+  { ...textFields('client', 'name', 'state'), holder: v.optional(field.id) },
+  (view, _ctx, { client, name, state, holder }) => {
     if (!nameForm.test(name))
       throw new Fault(
         'InvalidArgument',
@@ -22,6 +24,7 @@ export const actorKeep: Command = command(
       );
     requireFeature(view, actorsLevel, 'persistent client actors');
     if (ownerOf(view, client) === undefined) throw objectNotFound('client', client);
+    if (holder !== undefined) leaseHeldBy(view, client, 'actor', name, holder);
     const id = keptActorId(client, name);
     const before = view.get('actor', id);
     if (state === (before?.state ?? '')) return { changes: [], result: {} };

@@ -10,14 +10,14 @@ import { type OneManager, startManager } from '../support/one-manager.ts';
 
 let manager: OneManager;
 let identity: string;
-const open: Swarm[] = [];
+const open: { close(): Promise<void> }[] = [];
 
 beforeAll(async () => {
   manager = await startManager('consumers');
   identity = await letIn(manager.daemon.socket, manager.dir, 'program', 'read');
 });
 afterAll(async () => {
-  await Promise.all(open.map((swarm) => swarm.close()));
+  await Promise.all(open.map((one) => one.close()));
   await manager?.stop();
 });
 
@@ -42,7 +42,7 @@ async function consume(name: string, handle: (slot: unknown) => unknown, more: C
   const { swarm, warnings } = await copy();
   const roles: string[] = [];
   const onRole = (role: string): unknown => roles.push(role);
-  const options = { types: ['natswarm.task.created'], services: [name], onRole, ...more } as const;
+  const options = { types: ['natswarm.task.new'], services: [name], onRole, ...more } as const;
   const ended = swarm.consume(name, options as ConsumeOptions, ({ data }) =>
     handle((data as Readonly<Record<string, unknown>>)['slot']),
   );
@@ -98,19 +98,20 @@ test('a failing handler is retried, and the operator sees the holder, the lag an
 /** A client without the SDK. */
 async function plain(dir = identity) {
   const { id, bus } = await connectPlain(dir);
+  open.push(bus);
   const ask = async (operation: string, body: object) =>
     (await bus.request(`natswarm.v1.client.${id}.${operation}`, JSON.stringify(body), { timeout: 9_000 })).json<{
       readonly result: { readonly Held: boolean; readonly events: readonly { id: string }[] };
       readonly error?: { readonly code: string; readonly reason?: string };
       readonly index: number;
     }>();
-  return { ask, bus };
+  return ask;
 }
 
 test('a plain client consumes, and cannot acknowledge after its lease has expired', async () => {
-  const { ask, bus } = await plain();
+  const ask = await plain();
   const hold = async (holder: string, leaseMs: number): Promise<boolean> => {
-    const filter = { services: ['plain'], types: ['natswarm.task.created'] };
+    const filter = { services: ['plain'], types: ['natswarm.task.new'] };
     return (await ask('consumer.hold', { id: 'plain', holder, leaseMs, ...filter })).result.Held;
   };
   const pull = async (holder: string) =>
@@ -126,11 +127,10 @@ test('a plain client consumes, and cannot acknowledge after its lease has expire
   expect(await pull('b')).toEqual(events.slice(1));
   const removed = await manager.daemon.natswarm({}, 'client', 'rm-consumer', 'program', 'plain');
   expect([removed.code, await inspected('plain')]).toEqual([0, undefined]);
-  await bus.close();
 });
 
 test('malformed requests are refused, and no client reaches the consumers or events of another', async () => {
-  const { ask, bus } = await plain(await letIn(manager.daemon.socket, manager.dir, 'other', 'events:node'));
+  const ask = await plain(await letIn(manager.daemon.socket, manager.dir, 'other', 'events:node'));
   const codeOf = async (operation: string, fields: object) =>
     (await ask(operation, { id: 'own', holder: 'h', ...fields })).error?.code;
   for (const fields of [
@@ -146,12 +146,13 @@ test('malformed requests are refused, and no client reaches the consumers or eve
   ])
     expect([fields, await codeOf('consumer.hold', fields)]).toEqual([fields, 'InvalidArgument']);
   expect(await codeOf('consumer.hold', { types: ['natswarm.task.failed'] })).toBe('PermissionDenied');
-  expect(await codeOf('consumer.remove', { id: 'shared', client: 'program' })).toBe('NotFound');
-  expect(await codeOf('client.forget', { id: 'program', name: 'shared' })).toBe('PermissionDenied');
+  expect(await codeOf('consumer.ack', { id: 'shared', event: '1.1.0' })).toBe('FailedPrecondition');
+  expect((await ask('consumer.remove', { id: 'shared' })).error?.code).toBe('NotFound');
+  const forgotten = await ask('client.forget', { id: 'program', name: 'shared' });
+  expect(forgotten.error?.code).toBe('PermissionDenied');
   expect(await codeOf('consumer.hold', { services: ['shared'], after: 1 })).toBeUndefined();
   const pulled = await ask('consumer.pull', { id: 'own', holder: 'h', waitMs: 0 });
   expect(pulled.result.events.filter(({ id }) => !id.endsWith('gap'))).toEqual([]);
-  await bus.close();
 });
 
 const counter = createMachine({
@@ -159,31 +160,29 @@ const counter = createMachine({
   context: ({ input }) => input,
   on: { add: { actions: assign({ count: ({ context }) => context.count + 1 }) } },
 });
-const counting = {
-  input: (kept?: object) => ({ count: 0, ...kept }),
-  keep: ({ context }: { context: object }) => context,
-  show: ({ context }: { context: object }) => context,
-};
+const counted = ({ context: { count } }: { context: { count: number } }) => ({ count });
 
 test('of two standby actors one acts, and the other continues with its state', async () => {
   const [first, second] = [await copy(), await copy()];
+  const starts: unknown[] = [];
+  const input = (kept?: object) => ({ count: 0, ...kept, start: starts.push(kept) });
   for (const { swarm } of [first, second])
-    await swarm.run('counter', counter, { ...counting, standby: true });
+    await swarm.run('counter', counter, { input, keep: counted, show: counted, standby: true });
   const sender = await Swarm.connect(await letIn(manager.daemon.socket, manager.dir, 'sender', 'actors'));
   open.push(sender);
   const remote = sender.actor('program/counter');
   for (let n = 0; n < 3; n++) await remote.send({ type: 'add' });
   await first.swarm.close();
-  const isBack = () => remote.get().then(Boolean, () => false);
-  await until(isBack, 30_000, 'the standby');
+  await until(() => starts.length === 2, 30_000, 'the standby');
+  expect(starts).toEqual([undefined, { count: 3 }]);
   await remote.send({ type: 'add' });
-  expect(await remote.get()).toMatchObject({ shown: { count: 4 } });
+  expect(await remote.view()).toMatchObject({ shown: { count: 4 } });
   expect([...first.warnings, ...second.warnings]).toEqual([]);
 });
 
 test('two copies that run an actor without standby are both warned', async () => {
   const copies = [await copy(), await copy()];
-  for (const { swarm } of copies) await swarm.run('twin', counter, { input: counting.input });
+  for (const { swarm } of copies) await swarm.run('twin', counter, { input: () => ({ count: 0 }) });
   await until(() => copies.every(({ warnings }) => warnings.length > 0), 15_000, 'the warnings');
   for (const { warnings } of copies) expect(warnings).toEqual([expect.stringContaining('standby: true')]);
 });

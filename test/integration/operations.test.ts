@@ -42,7 +42,7 @@ beforeAll(async () => {
   manager = await startManager('operations', { netns: '', runDir });
   programs = new Programs(manager);
   admin = await programs.letIn('admin', 'admin');
-  bus = checked<BusOperation>((name, request) => admin.call(name, request));
+  bus = checked<BusOperation>((name, request) => admin.request(name, request) as never);
   http = checked(operationsOf(socketHost(manager.daemon.socket)));
   await loadImages(manager.engine);
   await bus('secret.create', { spec: { Name: 'key', Data: btoa('one') } });

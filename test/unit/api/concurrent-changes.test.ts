@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import type { Deps } from '../../../api/call.ts';
 import { serviceHandlers } from '../../../api/operations/service.ts';
-import { Random } from '../../sim/world/random.ts';
+import { Random } from '../../../simulation/random.ts';
 import { World } from '../domain/commands/helpers.ts';
 import { body } from '../domain/spec/helpers.ts';
 

@@ -69,6 +69,18 @@ describe('a lease', () => {
     expect(faultOf(() => hold('a'))).toContain('NotFound');
   });
 
+  test('of an actor lets only its holder store the state', () => {
+    const { world, hold, send, expire } = swarm();
+    hold('a', { purpose: 'actor' });
+    send('actor.keep', 'a', { state: '{"n":1}' });
+    expire(3_000);
+    hold('b', { purpose: 'actor' });
+    expect(() => send('actor.keep', 'a', { state: '{"n":2}' })).toThrow(
+      expect.objectContaining({ reason: 'not-holder' }),
+    );
+    expect(world.store.get('actor', 'c1/tickets')?.state).toBe('{"n":1}');
+  });
+
   test('is refused beyond the limits of a client, and before all managers know leases', () => {
     const { hold } = swarm();
     for (let n = 0; n < limits.consumersMax; n++) hold('a', { name: `n${n}` });

@@ -28,7 +28,7 @@ import {
 } from '../../../../../pki/mod.ts';
 import { Registry } from '../../../../../supervisors/registry.ts';
 import { MemoryHub } from '../../../../support/memory-bus.ts';
-import { VirtualClock } from '../../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 import { clusterOf } from '../../../domain/orchestrate/world.ts';
 
