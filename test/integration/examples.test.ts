@@ -119,19 +119,9 @@ test('the notifier tells of each failure, also of those while it was dead or the
     });
   });
   const program = await inProject('notifier/notify.js');
-  const command = [
-    process.execPath,
-    program,
-    await letIn('notifier', 'read'),
-    url,
-    join(dir, 'told'),
-  ];
+  const command = [process.execPath, program, await letIn('notifier', 'read'), url];
   const first = start(command);
-  await until(
-    async () => (await run(['test', '-s', join(dir, 'told')])).code === 0,
-    30_000,
-    'a start',
-  );
+  await until(() => first.told.text.includes('holder'), 30_000, 'a start');
   const fail = (name: string): Promise<string> =>
     create(name, '--restart-condition', 'none', SLEEP, 'false');
   await fail('one');
