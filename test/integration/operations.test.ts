@@ -250,6 +250,7 @@ test('the other responses match their schemas', async () => {
   await bus('service.patch', { id, patch: { Labels: { a: 'b' } } });
   await http('service.rollback', { id });
   await http('service.patch', { id, patch: { Labels: { a: 'c' } } });
+  expect(await http('service.status', { id })).toMatchObject({ Name: 'web' });
   const { Spec, Version } = await bus('service.get', { id });
   await bus('service.update', {
     id,

@@ -11,6 +11,7 @@ import {
   type Engine,
   loadImages,
   run,
+  SLEEP,
   startEngine,
   until,
   WEB_1,
@@ -192,7 +193,8 @@ test('commands of the pages do what they are printed for, or are refused as they
 /** Resolves when the program has printed `text`, or with '' when it has ended well; rejects where it fails. */
 async function runs(command: readonly string[], text: string): Promise<ChildProcess> {
   const [program = '', ...args] = [...engine.enterNetwork, ...command];
-  const child = spawn(program, args, { cwd: join(dir, 'project'), env: process.env });
+  const env = { ...process.env, NATSWARM_CLIENT: './swarm' };
+  const child = spawn(program, args, { cwd: join(dir, 'project'), env });
   let said = '';
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (data: Buffer) => (said += data.toString()));
@@ -221,7 +223,7 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
   const [hello = ''] = programs('docs/bus.md', 'js');
   await writeFile(join(project, 'hello.mjs'), hello);
   await writeFile(join(project, 'readme.mjs'), programs('README.md', 'js').join(''));
-  for (const page of ['README.md', 'sdk/README.md', 'docs/bus.md'])
+  for (const page of ['sdk/README.md', 'docs/bus.md'])
     for (const block of blocksWith(page, 'natswarm client create'))
       expect(await inside(block, project)).toMatchObject({
         code: 0,
@@ -229,14 +231,17 @@ test('the SDK’s programs compile under `strict`, and run; so does that of a pl
           ? expect.stringMatching(/^Warning: .* root on every node.*\n$/)
           : '',
       });
-  // in the order of the page; the last one reaches the actor that the one before it runs
-  const printed = ['', 'tasks', '', '', 'pacer is running', '{ pace: 2 }'];
+  const flaky = `docker service create --detach --name flaky --restart-delay 2s ${SLEEP} false`;
+  expect(await inside(flaky, project)).toMatchObject({ code: 0 });
+  const failure = 'flaky exited with 1';
+  // in the order of the page; one program reaches the actor that the one before it runs
+  const printed = [failure, 'started: flaky', '', 'shipped', 'pacer is running', '{ pace: 2 }', ''];
   expect(names).toHaveLength(printed.length);
   const started: ChildProcess[] = [await runs([process.execPath, 'hello.mjs'], '')];
   try {
     for (const [n, text] of printed.entries())
       started.push(await runs([process.execPath, `${names[n]}.js`], text));
-    started.push(await runs([process.execPath, 'readme.mjs'], 'natswarm.task.running web'));
+    started.push(await runs([process.execPath, 'readme.mjs'], failure));
   } finally {
     for (const child of started) child.kill('SIGKILL');
   }
