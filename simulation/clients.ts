@@ -1,6 +1,7 @@
 import type { Manager } from '../actors/manager/manager.ts';
 import type { Deps } from '../api/call.ts';
 import type { PlacedEvent } from '../api/clients/event-feed.ts';
+import { EventFeed } from '../api/clients/event-feed.ts';
 import { serveClients } from '../api/clients/serve-clients.ts';
 import { Readers } from '../api/http/readers.ts';
 import { EngineIdentity } from '../api/identity.ts';
@@ -43,6 +44,7 @@ export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
     bus,
     publish: (subject, body, headers) => bus.publish(subject, withHeaders(body, headers)),
     manager,
+    feed: new EventFeed(manager.generation, manager.view().index),
     archive: front.archive.open(manager.view().index),
     api: api as Deps,
     wallNow,

@@ -19,7 +19,7 @@ import type { ManagerOptions } from './ports.ts';
 import { LeaderRouter } from './remote/leader-router.ts';
 import { ContradictionGuard } from './replica/contradiction-guard.ts';
 import { JournalFlusher } from './replica/journal-flusher.ts';
-import { isOnLog, Replica, type Watcher } from './replica/replica.ts';
+import { isOnLog, type RecordListener, Replica, type Watcher } from './replica/replica.ts';
 import { followTraces } from './traces.ts';
 import { UseWatch } from './use-watch.ts';
 
@@ -76,9 +76,9 @@ export class Manager {
   }
 
   /** Rebuilds the state from the journal. Rejects with `JournalError` when it is damaged, and with `Incompatible`. */
-  static async open(options: ManagerOptions): Promise<Manager> {
+  static async open(options: ManagerOptions, onRecent?: RecordListener): Promise<Manager> {
     const leftOut = (what: string): void => options.report('state_left_out', { what }, 'warn');
-    const replica = await Replica.open(options.journal, options.checkpointEvery, leftOut);
+    const replica = await Replica.open(options.journal, options.checkpointEvery, leftOut, onRecent);
     return new Manager(options, replica);
   }
 

@@ -69,6 +69,10 @@ export class EventFeed {
     this.#upTo = index;
   }
 
+  get from(): number {
+    return this.#from;
+  }
+
   /**
    * Returns the events of one record, committed at `at`.
    * @param view the state after the record, for the tasks of lost nodes
@@ -112,10 +116,15 @@ export class EventFeed {
 
   /** The events in memory behind the place. */
   after(from: RecordPlace, isHeard: (event: PlacedEvent) => boolean): EventPage {
-    const missed = this.#kept.filter((event) => isBehind(event, from) && isHeard(event));
-    const events = missed.slice(0, limits.clientEventsAnswered);
-    const last = missed.length > events.length ? events.at(-1) : undefined;
-    const next = last === undefined ? { after: this.#upTo } : recordPlaceOf(last);
-    return { events, next, isMore: last !== undefined };
+    const events: PlacedEvent[] = [];
+    // most readers are near the end
+    const first = this.#kept.findLastIndex((event) => !isBehind(event, from)) + 1;
+    for (const event of this.#kept.slice(first)) {
+      if (!isHeard(event)) continue;
+      const last = events[limits.clientEventsAnswered - 1];
+      if (last !== undefined) return { events, next: recordPlaceOf(last), isMore: true };
+      events.push(event);
+    }
+    return { events, next: { after: this.#upTo }, isMore: false };
   }
 }

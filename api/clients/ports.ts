@@ -5,7 +5,7 @@ import type { Applied } from '../../domain/store/changes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
 import type { Deps } from '../call.ts';
-import type { PlacedEvent } from './event-feed.ts';
+import type { EventFeed, PlacedEvent } from './event-feed.ts';
 
 /** The part of this node's manager that operations use. */
 export interface ClientsManager extends Omit<RunningManager, 'watch'> {
@@ -23,6 +23,8 @@ export interface ClientFrontOptions {
     headers: Readonly<Record<string, string>>,
   ) => void;
   readonly manager: ClientsManager;
+  /** The newest changes, up to the manager's present state. */
+  readonly feed: EventFeed;
   /** The changes that this manager has seen. */
   readonly archive: Archive<PlacedEvent>;
   /** What the routes of this daemon's API work with. */

@@ -9,7 +9,6 @@ import { ClientBounds } from './bounds.ts';
 import { watchConsumers } from './consumer-watch.ts';
 import { Consumers } from './consumers.ts';
 import { Discovery } from './discovery.ts';
-import { EventFeed } from './event-feed.ts';
 import { EventNotifier } from './event-notifier.ts';
 import { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
@@ -26,10 +25,9 @@ const floodTodo = `fix this program; it cannot reach the bus for ${limits.client
 
 /** Serves programs on the bus. Every manager answers requests and remembers changes; only the leader sends events. */
 export function serveClients(options: ClientFrontOptions): Unsubscribe {
-  const { bus, manager, nodeId, version, wallNow, clock, log } = options;
+  const { bus, manager, feed, nodeId, version, wallNow, clock, log } = options;
   const now = (): number => clock.now();
   const scope = new AbortController();
-  const feed = new EventFeed(manager.generation, manager.view().index);
   const events = new EventNotifier(options, feed);
   const missed = new MissedEvents(options, feed);
   const startedAt = new Date(wallNow());

@@ -98,7 +98,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   add(items: readonly T[], index: number): void {
     this.#upTo = index;
-    if (items.length === 0) return;
+    // a record without items is saved too, or it would be a gap after a crash
     for (const item of items) this.#unsaved.push(item);
     if (this.#unsaved.length >= itemsUnsavedMax) this.#save();
     else this.#timer ??= setTimeout(() => this.#save(), saveMs);

@@ -51,7 +51,7 @@ export function managerPorts(
     connect: async (...args) => (await load()).connectManager(wiring, ...args),
     openAccess: async (...args) => (await load()).openAccess(wiring, ...args),
     async openManager(given) {
-      const manager = await (await load()).Manager.open(given);
+      const manager = await (await load()).openManager(given);
       recordLevel(manager, files, config.featureLevel, given.report);
       return manager;
     },

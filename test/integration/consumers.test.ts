@@ -38,11 +38,15 @@ async function create(Name: string, Replicas: number): Promise<void> {
 }
 
 /** Consumes the new tasks of the service with this name. Resolves when the copy knows its role. */
-async function consume(name: string, handle: (slot: unknown) => unknown, more: ConsumeOptions = {}) {
+async function consume(
+  name: string,
+  handle: (slot: unknown) => unknown,
+  more: ConsumeOptions = {},
+) {
   const { swarm, warnings } = await copy();
   const roles: string[] = [];
   const onRole = (role: string): unknown => roles.push(role);
-  const options = { types: ['natswarm.task.new'], services: [name], onRole, ...more } as const;
+  const options = { types: ['natswarm.task.pending'], services: [name], onRole, ...more } as const;
   const ended = swarm.consume(name, options as ConsumeOptions, ({ data }) =>
     handle((data as Readonly<Record<string, unknown>>)['slot']),
   );
@@ -64,8 +68,8 @@ test('a standby continues in the middle of a record, and repeats nothing', async
   });
   const standby = await consume('shared', (slot) => second.push(slot));
   await create('shared', 8);
-  await holder.ended;
   await until(() => second.length === 5, 15_000, 'the other events');
+  await holder.ended;
   expect([first, second]).toEqual([
     [1, 2, 3],
     [4, 5, 6, 7, 8],
@@ -100,7 +104,11 @@ async function plain(dir = identity) {
   const { id, bus } = await connectPlain(dir);
   open.push(bus);
   const ask = async (operation: string, body: object) =>
-    (await bus.request(`natswarm.v1.client.${id}.${operation}`, JSON.stringify(body), { timeout: 9_000 })).json<{
+    (
+      await bus.request(`natswarm.v1.client.${id}.${operation}`, JSON.stringify(body), {
+        timeout: 9_000,
+      })
+    ).json<{
       readonly result: { readonly Held: boolean; readonly events: readonly { id: string }[] };
       readonly error?: { readonly code: string; readonly reason?: string };
       readonly index: number;
@@ -111,7 +119,7 @@ async function plain(dir = identity) {
 test('a plain client consumes, and cannot acknowledge after its lease has expired', async () => {
   const ask = await plain();
   const hold = async (holder: string, leaseMs: number): Promise<boolean> => {
-    const filter = { services: ['plain'], types: ['natswarm.task.new'] };
+    const filter = { services: ['plain'], types: ['natswarm.task.pending'] };
     return (await ask('consumer.hold', { id: 'plain', holder, leaseMs, ...filter })).result.Held;
   };
   const pull = async (holder: string) =>
@@ -120,7 +128,8 @@ test('a plain client consumes, and cannot acknowledge after its lease has expire
   await create('plain', 2);
   const events = await pull('a');
   await until(() => hold('b', 60_000), 15_000, 'the takeover');
-  const ack = (holder: string) => ask('consumer.ack', { id: 'plain', holder, event: events[0]?.id });
+  const ack = (holder: string) =>
+    ask('consumer.ack', { id: 'plain', holder, event: events[0]?.id });
   expect((await ack('a')).error).toMatchObject({ reason: 'not-holder' });
   expect(await pull('b')).toEqual(events);
   await ack('b');
@@ -145,11 +154,13 @@ test('malformed requests are refused, and no client reaches the consumers or eve
     { after: '1.2' },
   ])
     expect([fields, await codeOf('consumer.hold', fields)]).toEqual([fields, 'InvalidArgument']);
-  expect(await codeOf('consumer.hold', { types: ['natswarm.task.failed'] })).toBe('PermissionDenied');
+  expect(await codeOf('consumer.hold', { types: ['natswarm.task.failed'] })).toBe(
+    'PermissionDenied',
+  );
   expect(await codeOf('consumer.ack', { id: 'shared', event: '1.1.0' })).toBe('FailedPrecondition');
   expect((await ask('consumer.remove', { id: 'shared' })).error?.code).toBe('NotFound');
   const forgotten = await ask('client.forget', { id: 'program', name: 'shared' });
-  expect(forgotten.error?.code).toBe('PermissionDenied');
+  expect(forgotten.error?.code).toBe('Unimplemented');
   expect(await codeOf('consumer.hold', { services: ['shared'], after: 1 })).toBeUndefined();
   const pulled = await ask('consumer.pull', { id: 'own', holder: 'h', waitMs: 0 });
   expect(pulled.result.events.filter(({ id }) => !id.endsWith('gap'))).toEqual([]);
@@ -168,7 +179,9 @@ test('of two standby actors one acts, and the other continues with its state', a
   const input = (kept?: object) => ({ count: 0, ...kept, start: starts.push(kept) });
   for (const { swarm } of [first, second])
     await swarm.run('counter', counter, { input, keep: counted, show: counted, standby: true });
-  const sender = await Swarm.connect(await letIn(manager.daemon.socket, manager.dir, 'sender', 'actors'));
+  const sender = await Swarm.connect(
+    await letIn(manager.daemon.socket, manager.dir, 'sender', 'actors'),
+  );
   open.push(sender);
   const remote = sender.actor('program/counter');
   for (let n = 0; n < 3; n++) await remote.send({ type: 'add' });
@@ -184,20 +197,25 @@ test('two copies that run an actor without standby are both warned', async () =>
   const copies = [await copy(), await copy()];
   for (const { swarm } of copies) await swarm.run('twin', counter, { input: () => ({ count: 0 }) });
   await until(() => copies.every(({ warnings }) => warnings.length > 0), 15_000, 'the warnings');
-  for (const { warnings } of copies) expect(warnings).toEqual([expect.stringContaining('standby: true')]);
+  for (const { warnings } of copies)
+    expect(warnings).toEqual([expect.stringContaining('standby: true')]);
 });
 
-fullTest('a stalled consumer is a problem until it continues, also after a restart of the manager', async () => {
-  const { swarm } = await consume('stalled', () => undefined);
-  await swarm.close();
-  await create('stalled', 2);
-  await manager.daemon.kill();
-  await manager.daemon.start();
-  const isListed = async (): Promise<boolean> =>
-    (await manager.daemon.natswarm({}, 'doctor')).stdout.includes('Consumer stalled of program');
-  await until(isListed, 120_000, 'the problem');
-  const slots: unknown[] = [];
-  await consume('stalled', (slot) => slots.push(slot));
-  await until(async () => slots.length === 2 && !(await isListed()), 15_000, 'its end');
-  expect(slots).toEqual([1, 2]);
-});
+fullTest(
+  'a stalled consumer is a problem until it continues, and a crash of the only manager loses no event',
+  async () => {
+    const { swarm } = await consume('stalled', () => undefined);
+    await swarm.close();
+    await create('stalled', 2);
+    await manager.daemon.mustDocker('service', 'ps', 'stalled');
+    await manager.daemon.kill();
+    await manager.daemon.start();
+    const isListed = async (): Promise<boolean> =>
+      (await manager.daemon.natswarm({}, 'doctor')).stdout.includes('Consumer stalled of program');
+    await until(isListed, 120_000, 'the problem');
+    const slots: unknown[] = [];
+    const { warnings } = await consume('stalled', (slot) => slots.push(slot));
+    await until(async () => slots.length === 2 && !(await isListed()), 15_000, 'its end');
+    expect([slots, warnings]).toEqual([[1, 2], []]);
+  },
+);

@@ -25,6 +25,12 @@ export class LogContradiction extends Error {
 /** Receives every transaction, in log order, after it is in the store. */
 export type Watcher = (applied: readonly Applied[], entry: LogEntry) => void;
 
+/** Like `Watcher`, with the state after the transaction. */
+export type RecordListener = (applied: readonly Applied[], entry: LogEntry, view: View) => void;
+
+/** The records at the end of a journal that `onRecent` receives span this time, ms. */
+const recentMs = 10_000;
+
 /**
  * This manager's copy of the cluster's state: the log up to `store.index`. It changes only by records of the log in their order; each
  * must carry the hash of the one before (docs/internals/state-log.md).
@@ -54,11 +60,13 @@ export class Replica {
    * Rebuilds the copy from the journal alone; `catchUp` brings it to the log's end.
    * @param checkpointEvery records applied between two checkpoints
    * @param leftOut receives the names of unreadable fields, which are left out
+   * @param onRecent receives the journal's last records, whose effects a crash may have prevented, and all later ones
    */
   static async open(
     journal: Journal,
     checkpointEvery: number = limits.checkpointEveryRecords,
     leftOut: LeftOut = () => undefined,
+    onRecent?: RecordListener,
   ): Promise<Replica> {
     const { checkpoint, records } = await journal.load();
     const replica = new Replica(journal, checkpointEvery, leftOut);
@@ -71,7 +79,8 @@ export class Replica {
       replica.#leader = state.leader;
       replica.#weight.begin(checkpoint.data.byteLength);
     }
-    replica.#load(records);
+    replica.#load(records, onRecent);
+    if (onRecent) replica.watch((applied, entry) => onRecent(applied, entry, replica.store));
     replica.#kept = replica.#store.index;
     return replica;
   }
@@ -202,9 +211,17 @@ export class Replica {
     }
   }
 
-  #load(records: readonly LogRecord[]): void {
+  #load(records: readonly LogRecord[], onRecent?: RecordListener): void {
+    const last = records.at(-1);
+    const since = last ? decodeEntry(last.data).at - recentMs : 0;
+    let isRecent = false;
     try {
-      for (const record of records) this.#apply(record, decodeEntry(record.data));
+      for (const record of records) {
+        const entry = decodeEntry(record.data);
+        const applied = this.#apply(record, entry);
+        isRecent ||= entry.at >= since;
+        if (isRecent) onRecent?.(applied, entry, this.#store);
+      }
     } catch (error) {
       if (!(error instanceof LogContradiction)) throw error;
       throw new JournalError(`the journal does not fit together: ${error.message}`);
