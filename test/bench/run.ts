@@ -14,6 +14,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   allocate: () => import('./allocate.ts'),
   chaos: () => import('./chaos.ts'),
   commands: () => import('./commands.ts'),
+  consumers: () => import('./consumers.ts'),
   converge: () => import('./converge.ts'),
   cpu: () => import('./cpu.ts'),
   dashboard: () => import('./dashboard.ts'),

@@ -10,7 +10,11 @@ import { clusterDraft, now, World } from './helpers.ts';
 
 /** A swarm with the clients c1 and c2, whose log ends at index 10. */
 function swarm(featureLevel = controllersLevel) {
-  const world = new World({ op: 'put', kind: 'cluster', object: { ...clusterDraft, featureLevel } });
+  const world = new World({
+    op: 'put',
+    kind: 'cluster',
+    object: { ...clusterDraft, featureLevel },
+  });
   for (const id of ['c1', 'c2'])
     world.apply([
       { op: 'put', kind: 'client', object: { id, spec: { Name: id, Labels: {}, Allow: [] } } },
@@ -87,7 +91,9 @@ describe('a lease', () => {
     expect(faultOf(() => hold('a'))).toContain(`limit of ${limits.consumersMax} consumers`);
     for (let n = limits.consumersMax; n < limits.leasesMax; n++)
       hold('a', { name: `n${n}`, purpose: 'actor' });
-    expect(faultOf(() => hold('a', { purpose: 'actor' }))).toContain(`limit of ${limits.leasesMax}`);
+    expect(faultOf(() => hold('a', { purpose: 'actor' }))).toContain(
+      `limit of ${limits.leasesMax}`,
+    );
     expect(faultOf(() => swarm(controllersLevel - 1).hold('a'))).toContain('FailedPrecondition');
   });
 });
@@ -102,7 +108,10 @@ describe('a consumer', () => {
     send('consumer.ack', 'a', { event: '1.5.2' });
     expire(3_000);
     hold('b', { start: { after: 3 }, filter: { stacks: ['shop'] } });
-    expect(state()).toMatchObject({ position: { after: 5, part: 2 }, filter: { stacks: ['shop'] } });
+    expect(state()).toMatchObject({
+      position: { after: 5, part: 2 },
+      filter: { stacks: ['shop'] },
+    });
   });
 
   test('never moves back, nor beyond the end of the log', () => {
@@ -118,16 +127,19 @@ describe('a consumer', () => {
     expect(state().position.part).toBeUndefined();
   });
 
-  test.each(['consumer.ack', 'consumer.fail'])('refuses %s of a holder that was cut off', (verb) => {
-    const { hold, send, state, expire } = swarm();
-    hold('a', { start: { after: 3 } });
-    expire(3_000);
-    const late = () => send(verb, 'a', { event: '1.5.0', error: 'late' });
-    expect(late).toThrow(expect.objectContaining({ reason: 'not-holder' }));
-    hold('b');
-    expect(late).toThrow(expect.objectContaining({ reason: 'not-holder' }));
-    expect(state()).toEqual({ position: { after: 3 }, movedAt: now, filter: {} });
-  });
+  test.each(['consumer.ack', 'consumer.fail'])(
+    'refuses %s of a holder that was cut off',
+    (verb) => {
+      const { hold, send, state, expire } = swarm();
+      hold('a', { start: { after: 3 } });
+      expire(3_000);
+      const late = () => send(verb, 'a', { event: '1.5.0', error: 'late' });
+      expect(late).toThrow(expect.objectContaining({ reason: 'not-holder' }));
+      hold('b');
+      expect(late).toThrow(expect.objectContaining({ reason: 'not-holder' }));
+      expect(state()).toEqual({ position: { after: 3 }, movedAt: now, filter: {} });
+    },
+  );
 
   test('counts the failures of an event, with a short and printable error, until it moves on', () => {
     const { hold, send, state } = swarm();
