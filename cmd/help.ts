@@ -72,6 +72,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'client check ./deployer',
     'client ls --format json',
     'client inspect deployer',
+    'client rm-consumer deployer tickets',
     'client rm deployer',
     'send ./deployer service.scale id=web replicas=5',
     'watch ./deployer web',

@@ -1,17 +1,20 @@
 import { TokenBucket } from '../domain/assign/bucket.ts';
 import { errorText } from '../domain/errors.ts';
-import { type EventFilter, matchesFilter } from '../domain/events/filter.ts';
+import { matchesFilter } from '../domain/events/filter.ts';
 import { gap } from '../domain/events/id.ts';
 import { limits } from '../domain/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
-import { type ChangeEvent, changeEventOf } from './events.ts';
+import { type ChangeEvent, changeEventOf, type EventOptions } from './events.ts';
 import { Lease, type LeaseOptions, type Tenure } from './lease.ts';
 import type { ClientLink } from './link.ts';
+import type { TypeSelector } from './types.ts';
 
-export interface ConsumeOptions extends EventFilter, LeaseOptions {
+export interface ConsumeOptions<Selector extends TypeSelector = TypeSelector>
+  extends Pick<EventOptions<Selector>, 'types' | 'services' | 'stacks'>,
+    LeaseOptions {
   /** Where a new consumer starts: the `index` of a list, or an event's ID. By default it starts now. An existing one keeps its position. */
   readonly after?: number | string | undefined;
   /** Ends the consumer after the event that is being handled. */

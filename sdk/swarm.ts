@@ -190,7 +190,7 @@ export class AnySwarm {
    */
   async consume<Selector extends TypeSelector = TypeSelector>(
     name: string,
-    options: ConsumeOptions & Pick<EventOptions<Selector>, 'types'>,
+    options: ConsumeOptions<Selector>,
     handler: EventHandler<SwarmEvent<Selector>>,
   ): Promise<void> {
     const scopes = [this.#closing.signal, ...(options.signal ? [options.signal] : [])];

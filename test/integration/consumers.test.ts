@@ -47,7 +47,7 @@ async function consume(
   const roles: string[] = [];
   const onRole = (role: string): unknown => roles.push(role);
   const options = { types: ['natswarm.task.pending'], services: [name], onRole, ...more } as const;
-  const ended = swarm.consume(name, options as ConsumeOptions, ({ data }) =>
+  const ended = swarm.consume(name, options, ({ data }) =>
     handle((data as Readonly<Record<string, unknown>>)['slot']),
   );
   await Promise.race([ended, until(() => roles.length > 0, 15_000, 'a role')]);

@@ -32,7 +32,7 @@ test('a disk that takes none of a manager’s files ends nothing; they are writt
   const report = (event: string): unknown => reports.push(event);
   const links = { limit: () => undefined, cutOff: () => Promise.reject(new Error('closed')) };
   followState(own, manager, links, report, new AbortController().signal);
-  const node = { id: 'n1', role: 'worker' };
+  const node = { id: 'n1', role: 'worker', status: { state: 'ready' } };
   watcher([{ kind: 'node', id: 'n1', before: node, after: undefined }] as never, {} as never);
   await runUntil(clock, 1_000);
   expect(new Set(reports)).toEqual(new Set(['files_behind', 'node_not_cut_off']));
