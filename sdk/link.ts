@@ -51,8 +51,8 @@ const asked = 'natswarm.v1.ask.';
 /** Programs do not have natswarm's log. */
 export const untold = (): void => undefined;
 
-const printWarning = (message: string): void =>
-  void globalThis.process?.stderr?.write(`natswarm: ${message}\n`);
+const printWarning = (message: string): unknown =>
+  globalThis.process?.stderr?.write(`natswarm: ${message}\n`);
 
 /** An answerer's result if another copy of the program is to respond. */
 export const noAnswer = Symbol('no answer');

@@ -1,3 +1,4 @@
+import type { EventFilter } from '../model/event-filter.ts';
 import { didYouMean } from '../nearest.ts';
 import { gap } from './id.ts';
 import { type EventKind, eventKinds, type EventType, eventTypes } from './schemas.ts';
@@ -11,15 +12,7 @@ const selectors: readonly string[] = [
   gap,
 ];
 
-/** Selects events. An event must match each list that is given. */
-export interface EventFilter {
-  /** Types, such as `natswarm.task.failed`, or all of a kind: `natswarm.task.*`. */
-  readonly types?: readonly string[] | undefined;
-  /** Names of services, for their own events and those of their tasks. */
-  readonly services?: readonly string[] | undefined;
-  /** Names of stacks, for the events of their services, tasks and releases. */
-  readonly stacks?: readonly string[] | undefined;
-}
+export type { EventFilter };
 
 interface Filtered {
   readonly type: string;

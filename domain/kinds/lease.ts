@@ -1,4 +1,4 @@
-import type { EventFilter } from '../events/filter.ts';
+import type { EventFilter } from '../model/event-filter.ts';
 import type { Stored } from '../model/objects.ts';
 import type { RecordPlace } from '../record-place.ts';
 import { kindRow } from './kind.ts';

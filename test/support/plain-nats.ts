@@ -35,7 +35,7 @@ export async function startPlainNats(
   await until(() => manager.streams.add(stream).then(Boolean, () => false), 60_000, 'the stream');
   const stop = async (): Promise<void> => {
     await bus.close();
-    await Promise.all(servers.map((server) => server.kill('SIGKILL') && once(server, 'exit')));
+    for (const server of servers) if (server.kill('SIGKILL')) await once(server, 'exit');
   };
   return { url, bus, stop };
 }

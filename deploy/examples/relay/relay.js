@@ -14,7 +14,10 @@ const company = await connect({
 const stream = jetstream(company);
 
 const swarm = await Swarm.connect();
-process.once('SIGTERM', () => swarm.close());
+const stop = new AbortController();
+process.once('SIGTERM', () => stop.abort());
 // msgID becomes the header Nats-Msg-Id, by which the stream drops an event that is delivered again
-await swarm.consume('relay', {}, (event) => stream.publish(event.type, JSON.stringify(event), { msgID: event.id }));
-await company.close();
+await swarm.consume('relay', { signal: stop.signal }, (event) =>
+  stream.publish(event.type, JSON.stringify(event), { msgID: event.id }),
+);
+await Promise.all([swarm.close(), company.close()]);
