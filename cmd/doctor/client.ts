@@ -83,7 +83,7 @@ async function managerFindings(server: string, files: Files): Promise<readonly F
   } catch (error) {
     const said = errorText(error);
     const todo = said.includes('uthorization')
-      ? 'on a manager: natswarm client ls shows the accepted clients'
+      ? 'on a manager: natswarm client ls shows the accepted clients. If this one is listed, run: natswarm client renew DIR'
       : 'if the root CA has been rotated (docker swarm ca --rotate), run on a manager: natswarm client renew DIR; otherwise check that ca.pem belongs to this cluster and that no proxy intercepts the connection';
     return [way, { ...check, verdict: 'bad', said, todo }];
   }
