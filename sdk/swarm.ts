@@ -134,7 +134,7 @@ export class AnySwarm {
   }
 
   service(name: string): Service {
-    return new Service(this, name);
+    return new Service(this, name, this.#link.warn);
   }
 
   stack(name: string): Stack {
@@ -257,9 +257,11 @@ export class AnySwarm {
 export class Service {
   readonly name: string;
   readonly #swarm: AnySwarm;
+  readonly #warn: ((message: string) => void) | undefined;
 
-  constructor(swarm: AnySwarm, name: string) {
+  constructor(swarm: AnySwarm, name: string, warn?: (message: string) => void) {
     this.#swarm = swarm;
+    this.#warn = warn;
     this.name = name;
   }
 
@@ -286,7 +288,8 @@ export class Service {
    * @param patch a JSON merge patch for the Docker service spec, such as `{ Labels: { a: 'b' } }`
    */
   async patch(patch: ServiceSpec, options?: CallOptions): Promise<void> {
-    await this.#swarm.call('service.patch', { id: this.name, patch }, options);
+    const { Warnings } = await this.#swarm.call('service.patch', { id: this.name, patch }, options);
+    for (const warning of Warnings ?? []) this.#warn?.(`service ${this.name}: ${warning}`);
   }
   async rollback(options?: CallOptions): Promise<void> {
     await this.#swarm.call('service.rollback', { id: this.name }, options);

@@ -1,6 +1,9 @@
 import { Fault } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Service } from '../../domain/model/objects.ts';
+import { decode } from '../../domain/spec/decode.ts';
+import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
+import { serviceType } from '../../domain/spec/service.ts';
 import { storedStatusOf } from '../../domain/stacks/stored-status.ts';
 import { Queue } from '../../lib/async.ts';
 import type { Caller, Deps } from '../call.ts';
@@ -19,7 +22,13 @@ export const serviceHandlers: Handlers = {
     const view = await swarm.read();
     return storedStatusOf(view, getService(view, id), wallNow());
   },
-  'service.patch': (deps, { id, patch }, caller) => change(deps, caller, id, patched(patch)),
+  async 'service.patch'(deps, { id, patch }, caller) {
+    const changed = await change(deps, caller, id, patched(patch));
+    const Ignored = ignoredFields(patch, decode(serviceType, patch));
+    if (Ignored.length === 0) return changed;
+    const warning = `ignored unknown fields of the spec: ${Ignored.join(', ')}`;
+    return { ...changed, Ignored, Warnings: [warning] };
+  },
   'service.scale': (deps, { id, replicas }, caller) =>
     change(deps, caller, id, patched({ Mode: { Replicated: { Replicas: replicas } } })),
   'service.rollback': (deps, { id }, caller) =>

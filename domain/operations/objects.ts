@@ -103,6 +103,7 @@ export const objectOperations = {
       Desired: v.number(),
       Exited: v.number(),
       Error: v.exactOptional(v.string()),
+      MonitorMs: v.exactOptional(v.number()),
       /** The state of its last update. */
       Update: v.exactOptional(v.string()),
       /** Explanations for people, as in `service.get`. */
@@ -114,10 +115,12 @@ export const objectOperations = {
   'service.remove': { ...remove('service'), ...forService },
   'service.patch': {
     ...serviceChange,
-    summary: 'change a part of a service’s spec; concurrent changes are kept',
+    summary:
+      'change a part of a service’s spec; concurrent changes are kept, and unknown fields are `Ignored`',
     isRoot: true,
     http: { route: 'POST /natswarm/services/{id}/patch', body: 'patch' },
     request: { id, patch: needs(objectOf(), 'changes of the spec: a JSON merge patch (RFC 7396)') },
+    response: v.object({ ...changed.entries, Ignored: v.exactOptional(v.array(v.string())) }),
   },
   'service.scale': {
     ...serviceChange,
