@@ -18,6 +18,8 @@ export interface Reading<View> {
   readonly isAbout: (data: EventSubject) => boolean;
   /** The view may change without an event. */
   readonly needsPolling?: boolean;
+  /** The view looks like a success, but it is too early to tell for this time, ms. */
+  readonly unprovenMs?: number | undefined;
 }
 
 export interface EventSubject {
@@ -28,7 +30,7 @@ export interface EventSubject {
 
 /** Changes within this time are read together, ms. */
 const settleMs = 100;
-const pollMs = 1_000;
+export const pollMs = 1_000;
 
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof SwarmError && codes.includes(error.code);

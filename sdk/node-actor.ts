@@ -70,7 +70,7 @@ function stateOf({ state, availability, remaining }: NodeView): State {
 function outcomeOf(view: NodeView, command: NodeEvent | undefined): Outcome {
   const isReplaced =
     command && command.type !== 'remove' && availabilities[command.type] !== view.availability;
-  if (isReplaced) return 'failed';
+  if (isReplaced) return 'replaced';
   const isUnavailable = view.availability === 'active' && view.state !== 'ready';
   return isUnavailable || view.remaining ? 'pending' : 'succeeded';
 }

@@ -13,9 +13,11 @@ import {
   setup,
   waitFor,
 } from 'xstate';
+import { didYouMean } from '../domain/nearest.ts';
+import { sameData } from '../domain/same-data.ts';
 import { Queue } from '../lib/async.ts';
 import { SwarmError } from './errors.ts';
-import { followObject, hasCode, type Reading } from './follow-object.ts';
+import { followObject, hasCode, pollMs, type Reading } from './follow-object.ts';
 import type { AnySwarm } from './swarm.ts';
 
 /**
@@ -25,12 +27,14 @@ import type { AnySwarm } from './swarm.ts';
 export type Outcome =
   | 'pending'
   | 'succeeded'
-  /** A command was rejected; see `error`. */
+  /** A command, or a part of it, was rejected; see `error`. */
   | 'refused'
   | 'rolled-back'
   | 'paused'
   | 'restart-loop'
   | 'failed'
+  /** Another client has overwritten the last command's change. */
+  | 'replaced'
   /** The object does not exist, and no command of this actor removed it. */
   | 'removed'
   /** No manager responded, or the object can no longer be read; see `error`. The change may have been applied. */
@@ -57,6 +61,8 @@ export interface ObjectKind<Input, View, State extends string, Command extends E
   /** Undefined if the object does not exist. */
   read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
   send?(input: Input, command: Command): Promise<unknown>;
+  /** The present values of the fields that the command sets. */
+  fieldsOf?(input: Input, command: Command, signal: AbortSignal): Promise<unknown>;
   stateOf(view: View): State;
   /** @param command the last one that was applied before the view was read */
   outcomeOf(view: View, command: Command | undefined): Outcome;
@@ -106,6 +112,9 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
   /** Commands without a response. */
   #open = 0;
   #applied: Command | undefined;
+  /** Its fields, as the managers have stored them. */
+  #appliedFields: unknown;
+  #poll: ReturnType<typeof setTimeout> | undefined;
   /** It is reported only when no command is open. */
   #outcome: Outcome = 'pending';
 
@@ -136,8 +145,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
       if (isFirst) this.#outcome = 'pending';
       try {
         if (mustCheck) await this.#read();
-        await this.#kind.send?.(this.#input, command);
-        this.#applied = command;
+        await this.#send(command);
       } catch (error) {
         this.fail(error, hasCode(error, 'Unavailable') ? 'unknown' : 'refused');
       } finally {
@@ -145,6 +153,21 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
       }
       await this.#read();
     });
+  }
+
+  async #send(command: Command): Promise<void> {
+    const known = Object.keys(this.#kind.commands);
+    if (!known.includes(command.type)) {
+      const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, known)}`;
+      throw new SwarmError('InvalidArgument', text);
+    }
+    await this.#kind.send?.(this.#input, command);
+    this.#applied = command;
+    this.#appliedFields = await this.#fields();
+  }
+
+  #fields(): Promise<unknown> | undefined {
+    return this.#applied && this.#kind.fieldsOf?.(this.#input, this.#applied, this.#end.signal);
   }
 
   fail(cause: unknown, outcome: Outcome): void {
@@ -157,6 +180,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
   }
 
   stop(): void {
+    clearTimeout(this.#poll);
     this.#end.abort();
   }
 
@@ -171,12 +195,30 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
       return undefined;
     }
     const { view } = reading;
-    const found = isRemoving ? 'pending' : this.#kind.outcomeOf(view, this.#applied);
+    const found = isRemoving ? 'pending' : await this.#outcomeIn(reading);
     // a later command may repair anything but a change that was undone
     const outcome = this.#conclude(this.#open === 0 || found === 'rolled-back' ? found : 'pending');
     if (this.#open === 0)
       this.#report({ type: 'seen', state: this.#kind.stateOf(view), view, outcome });
+    this.#pollWhilePending(Math.min(pollMs, reading.unprovenMs ?? pollMs));
     return reading;
+  }
+
+  async #outcomeIn({ view, unprovenMs }: Reading<View>): Promise<Outcome> {
+    const outcome = this.#kind.outcomeOf(view, this.#applied);
+    if (outcome !== 'succeeded' || this.#outcome !== 'pending') return outcome;
+    if (unprovenMs !== undefined) return 'pending';
+    return sameData(await this.#fields(), this.#appliedFields) ? 'succeeded' : 'replaced';
+  }
+
+  /** Time has no events, and the client may lack the permission for those of the object. */
+  #pollWhilePending(afterMs: number): void {
+    clearTimeout(this.#poll);
+    if (this.#outcome !== 'pending' || this.#end.signal.aborted) return;
+    const fail = (error: unknown): void => this.fail(error, 'unknown');
+    this.#poll = setTimeout(() => {
+      this.#turns.run(() => this.#read()).catch(fail);
+    }, afterMs);
   }
 
   /** The first result stays. Returns the outcome to report. */
@@ -232,6 +274,11 @@ export function objectActor<
     initial: 'unknown',
     on: {
       ...(Object.fromEntries(commands) as object),
+      // the driver refuses it, so that the previous outcome does not pass for that of a misspelled command
+      '*': {
+        guard: ({ event }) => !event.type.startsWith('xstate.'),
+        actions: ['begin', forwardTo(kind.id)],
+      },
       seen: kind.states.map((state) => ({
         guard: ({ event }: { event: { readonly state: string } }) => event.state === state,
         target: `.${state}`,
@@ -279,6 +326,7 @@ export async function succeeded<View>(
   if (outcome === 'succeeded') return view;
   if (error !== undefined && (outcome === 'refused' || outcome === 'unknown')) throw error;
   const cause = (view as { readonly error?: string } | undefined)?.error;
-  const text = `the change did not succeed: ${outcome}${cause === undefined ? '' : ` (${cause})`}`;
+  const what = outcome === 'removed' ? 'the object does not exist' : outcome;
+  const text = `the change did not succeed: ${what}${cause === undefined ? '' : ` (${cause})`}`;
   throw new SwarmError('Aborted', text, outcome);
 }

@@ -1,4 +1,7 @@
 import type { ServiceReason } from '../domain/model/convergence.ts';
+import { isRecord } from '../domain/same-data.ts';
+import { SwarmError } from './errors.ts';
+import { hasCode } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
 import { isSettled, isStopped, readService, type ServiceView } from './service-view.ts';
 import type { AnySwarm } from './swarm.ts';
@@ -35,13 +38,44 @@ function outcomeOf({ reason, update }: ServiceView, command: ServiceEvent | unde
   return (reason && outcomes[reason]) ?? 'pending';
 }
 
-function send({ swarm, name }: Input, event: ServiceEvent): Promise<void> {
-  const service = swarm.service(name);
+async function patch({ swarm, name }: Input, changes: object): Promise<void> {
+  const { Ignored } = await swarm.call('service.patch', { id: name, patch: changes });
+  if (Ignored === undefined) return;
+  const text = `the patch has unknown fields: ${Ignored.join(', ')}. Its other fields were applied`;
+  throw new SwarmError('InvalidArgument', text);
+}
+
+/** The values in `spec` at the paths of the patch, whose names may be in any case. */
+function valuesAt(changes: unknown, spec: unknown): unknown {
+  if (!isRecord(changes) || !isRecord(spec)) return spec;
+  return Object.entries(changes).map(([path, part]) =>
+    Object.entries(spec)
+      .filter(([key]) => key.toLowerCase() === path.toLowerCase())
+      .map(([, value]) => valuesAt(part, value)),
+  );
+}
+
+async function fieldsOf(input: Input, event: ServiceEvent, signal: AbortSignal): Promise<unknown> {
+  const changes =
+    event.type === 'patch'
+      ? event.patch
+      : { [event.type === 'scale' ? 'Mode' : 'TaskTemplate']: 1 };
+  try {
+    const { result } = await input.swarm.askUntil('service.get', { id: input.name }, signal);
+    return valuesAt(changes, (result as { readonly Spec: object }).Spec);
+  } catch (error) {
+    if (hasCode(error, 'NotFound', 'PermissionDenied')) return undefined;
+    throw error;
+  }
+}
+
+function send(input: Input, event: ServiceEvent): Promise<void> {
+  const service = input.swarm.service(input.name);
   switch (event.type) {
     case 'scale':
       return service.scale(event.replicas);
     case 'patch':
-      return service.patch(event.patch);
+      return patch(input, event.patch);
     case 'rollback':
       return service.rollback();
     case 'remove':
@@ -60,6 +94,7 @@ export const serviceActor = objectActor<Input, ServiceView, State, ServiceEvent>
   commands: { scale: 'converging', patch: 'converging', rollback: 'converging', remove: undefined },
   read: ({ swarm, name }, signal) => readService(swarm, name, signal),
   send,
+  fieldsOf,
   stateOf: (view) => (isStopped(view) ? 'stopped' : isSettled(view) ? 'converged' : 'converging'),
   outcomeOf,
 });

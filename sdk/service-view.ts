@@ -41,7 +41,8 @@ export async function readService(
     }),
   );
   if (answer === undefined) return undefined;
-  const { Name, Running, Desired, Update, Reasons, Reason, Error: error } = answer.result as Status;
+  const status = answer.result as Status;
+  const { Name, Running, Desired, Update, Reasons, Reason, Error: error } = status;
   return {
     view: {
       running: Running,
@@ -55,6 +56,7 @@ export async function readService(
     isAbout: ({ name, service }) => (service?.name ?? name) === Name,
     // a restart loop ends with time, and the scheduler's errors have no events
     needsPolling: ['restart-loop', 'starting', 'pending'].includes(Reason),
+    unprovenMs: status.MonitorMs,
   };
 }
 

@@ -73,6 +73,7 @@ export interface Spec {
     readonly Placement?: { readonly Constraints?: readonly string[] | null };
     readonly Networks?: readonly Attachment[] | null;
   };
+  readonly UpdateConfig?: { readonly Monitor?: number } | undefined;
   /** Where old clients put networks. */
   readonly Networks?: readonly Attachment[] | null;
   readonly EndpointSpec?: { readonly Mode?: string; readonly Ports?: readonly Port[] | null };

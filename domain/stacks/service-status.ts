@@ -24,6 +24,8 @@ export interface ServiceStatus {
   readonly Exited: number;
   /** What a task waits for, or why its predecessor failed. */
   readonly Error?: string;
+  /** The time until its newest task has run for the update's monitor period, ms. Absent afterwards. */
+  readonly MonitorMs?: number;
 }
 
 export interface StatusContext {
@@ -58,6 +60,7 @@ export function serviceStatusOf(
   const error = [...slots.filter(([latest]) => !isRunning(latest)), ...loops]
     .flatMap((slot) => slot.slice(0, 2))
     .find(({ Status }) => Status.Err)?.Status.Err;
+  const MonitorMs = monitorLeftMs(service.Spec, slots, now);
   return {
     Reason: updateReasonOf(service, ofTasks, isBehind) ?? ofTasks,
     TaskReason,
@@ -65,7 +68,15 @@ export function serviceStatusOf(
     Desired: desired,
     Exited: exited,
     ...(error !== undefined && { Error: error }),
+    ...(MonitorMs > 0 && { MonitorMs }),
   };
+}
+
+/** Only updates monitor their tasks, and any later change ends an update. This covers every task, whatever has started it. */
+function monitorLeftMs(spec: Spec, slots: readonly Slot[], now: number): number {
+  const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6;
+  const serving = isJob(spec) ? [] : slots.flat().filter(isServing);
+  return serving.reduce((left, task) => Math.max(left, changedAt(task) + monitorMs - now), 0);
 }
 
 /** Whether the tasks run, or have exited as their restart policy allows. */

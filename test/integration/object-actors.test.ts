@@ -98,6 +98,58 @@ test('a paused update rejects, and a requested rollback succeeds', async () => {
   expect(await succeeded(web)).toMatchObject({ reason: 'rolled-back', running: 1 });
 });
 
+const crashing = command('sh', '-c', 'sleep 1; exit 3');
+const monitored = { UpdateConfig: { Monitor: 5e9 } };
+
+test('tasks that crash are no success, even if a scale or a repetition has ended their update', async () => {
+  const web = await runningService('erased');
+  web.send({ type: 'patch', patch: { ...crashing, ...monitored } });
+  await waitFor(web, ({ context }) => context.view?.reason === 'updating', limit);
+  await swarm.service('erased').scale(2);
+  await expect(succeeded(web)).rejects.toMatchObject({ code: 'Aborted' });
+  web.send({ type: 'patch', patch: crashing });
+  await expect(succeeded(web)).rejects.toMatchObject({ code: 'Aborted' });
+  await swarm.request('service.create', { spec: { ...spec('new', 'pause', 0), ...monitored } });
+  await swarm.service('new').patch(crashing);
+  const fresh = started(createActor(serviceActor, { input: { swarm, name: 'new' } }));
+  fresh.send({ type: 'scale', replicas: 1 });
+  await expect(succeeded(fresh)).rejects.toMatchObject({ reason: 'restart-loop' });
+  for (const name of ['erased', 'new']) await swarm.service(name).remove();
+});
+
+test('a change that another client overwrites is replaced, but other changes do not matter', async () => {
+  const web = await runningService('overwritten');
+  const during = async (patch: object, other: object): Promise<unknown> => {
+    web.send({ type: 'patch', patch });
+    await waitFor(web, ({ context }) => context.view?.reason === 'updating', limit);
+    await swarm.service('overwritten').patch(other);
+    return succeeded(web);
+  };
+  await during(command('sleep', '1001'), { Labels: { owner: 'us' } });
+  await expect(during(command('sleep', '1002'), command('sleep', '1003'))).rejects.toMatchObject({
+    reason: 'replaced',
+  });
+});
+
+test('a misspelled field or command is refused, and a client without events gets its outcome', async () => {
+  const deaf = await programs.letIn('deaf', 'service.status', 'service.scale', 'service.patch');
+  const web = await runningService('typos', 'pause', deaf);
+  for (const [event, text] of [
+    [{ type: 'patch', patch: { Image: 'web:2' } }, 'fields: Image.'],
+    [{ type: 'patch', patch: { TaskTemplate: { ContainerSpec: { Imgae: 'web:2' } } } }, '.Imgae.'],
+    [{ type: 'scael', replicas: 3 }, 'did you mean'],
+  ] as const) {
+    web.send(event as never);
+    await expect(succeeded(web)).rejects.toThrow(text);
+  }
+  web.send({
+    type: 'patch',
+    patch: { labels: { a: 'b', gone: null }, TaskTemplate: { ForceUpdate: 0 } },
+  });
+  web.send({ type: 'scale', replicas: 3 });
+  expect(await succeeded(web)).toMatchObject({ running: 3 });
+});
+
 test('a task within a restart loop does not count, and a fix counts at once', async () => {
   const id = 'loop';
   await swarm.request('service.create', { spec: spec(id, 'continue', 0) });

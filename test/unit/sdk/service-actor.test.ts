@@ -47,12 +47,11 @@ function scripted() {
         state.isListening = false;
       }
     },
-    service: () => ({
-      patch: () =>
-        new Promise<void>((resolve, reject) =>
-          state.patches.push((error) => (error ? reject(error) : resolve())),
-        ),
-    }),
+    service: () => ({}),
+    call: () =>
+      new Promise((resolve, reject) =>
+        state.patches.push((error) => (error ? reject(error) : resolve({}))),
+      ),
   };
   const actor = createActor(serviceActor, {
     input: { swarm: swarm as unknown as AnySwarm, name: 'web' },
