@@ -139,7 +139,13 @@ export const consumerNote: Command = command(
 
 export const consumerRemove: Command = command('consumer.remove', named, (view, _ctx, body) => {
   const id = leaseId(body.client, 'consumer', body.name);
-  if (view.get('lease', id) === undefined)
-    throw new Fault('NotFound', `consumer ${body.name} not found`);
+  const lease = view.get('lease', id);
+  if (lease === undefined) throw new Fault('NotFound', `consumer ${body.name} not found`);
+  // its holder would create it again, without the events that it has not handled
+  if (lease.holder !== undefined)
+    throw new Fault(
+      'FailedPrecondition',
+      `consumer ${body.name} is in use by ${lease.holder.id}: stop all copies of its program first`,
+    );
   return done({ op: 'delete', kind: 'lease', id });
 });

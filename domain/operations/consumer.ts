@@ -118,7 +118,7 @@ export const consumerOperations = {
   },
   'consumer.remove': {
     ...own,
-    summary: 'delete a consumer and its position',
+    summary: 'delete a consumer that has no holder, and its position',
     effect: 'destroy',
     request: { id },
     response: none,

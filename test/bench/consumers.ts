@@ -15,6 +15,8 @@ const rounds = 5;
 /** Each has one event, and all of them stay in the managers' memory. */
 const count = 8_000;
 const commands = 1_000;
+/** Commands before each measurement, during which new consumers reach their steady state. */
+const warmUp = 200;
 const consumers = 10;
 const idleMs = 10_000;
 
@@ -91,6 +93,8 @@ async function withConsumers<T>(swarm: Swarm, identity: string, act: () => Promi
     return await act();
   } finally {
     await kill();
+    const isFree = async () => (await swarm.call('consumer.list', {})).every((one) => !one.Holder);
+    await until(isFree, 30_000, 'the leases to expire');
     for (const id of names) await swarm.call('consumer.remove', { id });
   }
 }
@@ -116,11 +120,11 @@ async function latency(swarm: Swarm, identity: string): Promise<Record<string, n
   let patches = 0;
   const p99 = async (): Promise<number> => {
     const times: number[] = [];
-    for (let n = 0; n < commands; n++)
+    for (let n = 0; n < warmUp + commands; n++)
       times.push(
         await timed(() => swarm.service('patched').patch({ Labels: { n: `${patches++}` } })),
       );
-    return quantile(times, 0.99);
+    return quantile(times.slice(warmUp), 0.99);
   };
   // the first round warms the managers up
   await p99();

@@ -114,6 +114,15 @@ describe('a consumer', () => {
     });
   });
 
+  test('cannot be removed while it has a holder', () => {
+    const { hold, send, lease, expire } = swarm();
+    hold('a');
+    expect(faultOf(() => send('consumer.remove', ''))).toContain('in use by a');
+    expire(3_000);
+    send('consumer.remove', '');
+    expect(lease()).toBeUndefined();
+  });
+
   test('never moves back, nor beyond the end of the log', () => {
     const { hold, send, state } = swarm();
     expect(faultOf(() => hold('a', { start: { after: 11 } }))).toContain('InvalidArgument');
