@@ -8,6 +8,7 @@ import { pause } from '../lib/clock.ts';
 import { inScope } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, changeEventOf, type EventOptions } from './events.ts';
+import { warnOfFilter } from './filter-check.ts';
 import { Lease, type LeaseOptions, type Tenure } from './lease.ts';
 import type { ClientLink } from './link.ts';
 import type { TypeSelector } from './types.ts';
@@ -39,8 +40,8 @@ interface Page {
 
 const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
-/** Under a steady stream, events gather for this time, so that consumers do not slow down commands, ms. */
-const gatherMs = 200;
+/** Under a steady stream, which uses up the budget below, events gather for this time, so that consumers do not slow down commands, ms. */
+const gatherMs = 500;
 /**
  * Each acknowledgement is a write to the log. Within this budget, each event has its own. Beyond it, the events that were handled
  * within `combinedMs` share one.
@@ -76,6 +77,7 @@ export class Consumer {
     const { onRole } = this.#options;
     try {
       if (!(await this.#lease.decided(scope)) && !scope.aborted) onRole?.('standby');
+      warnOfFilter(this.#link, this.#options, scope);
       for (;;) {
         const tenure = await this.#lease.acquire(scope);
         if (tenure === undefined) return;
@@ -101,7 +103,8 @@ export class Consumer {
         const { events, isMore } = await this.#pull(signal);
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
-        if (!isMore && events.length > 0) await pause(clock, gatherMs, signal);
+        const isSteady = !isMore && events.length > 0 && !this.#budget.take(1, clock.now());
+        if (isSteady) await pause(clock, gatherMs, signal);
       } catch (error) {
         const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
         if (!isDeposed && !signal.aborted) throw error;

@@ -1,8 +1,14 @@
 import type { Msg } from '@nats-io/nats-core';
-import { type EventFilter, filterError, matchesFilter } from '../domain/events/filter.ts';
+import {
+  type EventFilter,
+  filterError,
+  matchesFilter,
+  unheardIn,
+} from '../domain/events/filter.ts';
 import { gap, gapId, generationOf, isLater, placeAfter } from '../domain/events/id.ts';
 import type { RecordPlace } from '../domain/record-place.ts';
 import { SwarmError } from './errors.ts';
+import { warnOfFilter } from './filter-check.ts';
 import type { ClientLink } from './link.ts';
 import type { CallOptions, ChangeEvent, TypeSelector } from './types.ts';
 
@@ -73,9 +79,14 @@ function placeOf(after: number | string): RecordPlace {
 async function* follow(
   link: ClientLink,
   from: RecordPlace | undefined,
-  { after, since, isFollowing = true, signal }: EventOptions,
+  options: EventOptions,
 ): AsyncGenerator<ChangeEvent, void> {
+  const { after, since, isFollowing = true, signal } = options;
   const { result, index } = await link.askAgain('client.self', {}, signal);
+  const heard = (result as { readonly Events: readonly string[] }).Events;
+  const denied = unheardIn(options, heard.map(hearingIn));
+  if (denied !== undefined) throw new SwarmError('PermissionDenied', denied);
+  if (isFollowing) warnOfFilter(link, options, signal);
   const place = from ?? { after: isFollowing ? index : 0 };
   const begin = since === undefined ? place : { since: since.toISOString() };
   const generation = generationOf(String(after));
@@ -88,7 +99,6 @@ async function* follow(
   const end = (): void => queue.end();
   const look = (): void => queue.add('look');
   signal?.addEventListener('abort', end, { once: true });
-  const heard = (result as { readonly Events: readonly string[] }).Events;
   const ends = [
     ...heard.map((subject) => link.hear(subject, (message) => queue.add(eventIn(message)))),
     link.hear(leaderSubject, look),
@@ -112,6 +122,11 @@ async function* follow(
   }
 }
 
+function hearingIn(subject: string): Record<'kind' | 'stack' | 'name', string> {
+  const [kind = '*', stack = '*', name = '*'] = subject.split('.').slice(3);
+  return { kind, stack, name };
+}
+
 interface Cursor {
   readonly place: RecordPlace;
   /** That of the latest event, for the ID of a gap; 0 before the first one. */
@@ -130,6 +145,8 @@ async function* missed(
     const { result } = await link.askAgain('event.missed', asked, signal);
     const { isWhole, isMore, next, events } = result as Missed;
     const [first] = events;
+    if (first !== undefined && generationOf(first.id) < knownGeneration)
+      throw new SwarmError('InvalidArgument', '"after" is not an event of this swarm');
     if (first !== undefined) generation = generationOf(first.id);
     if (!isWhole) {
       const index = first === undefined ? next.after : placeOf(first.id).after - 1;

@@ -1,8 +1,8 @@
 import { heardBy } from '../../domain/clients/rights.ts';
 import { requireFeature } from '../../domain/commands/feature.ts';
 import { Fault } from '../../domain/errors.ts';
-import { type EventFilter, filterError } from '../../domain/events/filter.ts';
-import { gap, gapId, placeAfter } from '../../domain/events/id.ts';
+import { type EventFilter, filterError, unheardIn } from '../../domain/events/filter.ts';
+import { gap, gapId, generationOf, placeAfter } from '../../domain/events/id.ts';
 import { controllersLevel } from '../../domain/format/levels.ts';
 import { type ConsumerState, leaseId, type LeasePurpose } from '../../domain/kinds/lease.ts';
 import { leaseHeldBy } from '../../domain/leases/holders.ts';
@@ -60,6 +60,8 @@ export class Consumers {
       const error = filterError(filter);
       if (error !== undefined) throw new Fault('InvalidArgument', error);
       requireAudible(caller.client, filter);
+      if (typeof after === 'string' && generationOf(after) > this.#options.manager.generation)
+        throw new Fault('InvalidArgument', `event ${after} is not one of this swarm`);
       const start = typeof after === 'number' ? { after } : placeAfter(after ?? '');
       return this.#hold(caller, 'consumer', request, compact({ filter, start }));
     },
@@ -164,14 +166,11 @@ export class Consumers {
 }
 
 /** A consumer of events that its client may not receive would wait for ever. */
-function requireAudible(client: Client, { types = [] }: EventFilter): void {
+function requireAudible(client: Client, filter: EventFilter): void {
   const heard = heardBy(client);
-  const isHeard = (type: string): boolean =>
-    type === gap || heard.some(({ kind }) => kind === '*' || type.startsWith(`natswarm.${kind}.`));
-  const denied = heard.length === 0 ? 'any events' : types.find((type) => !isHeard(type));
-  if (denied === undefined) return;
-  throw new Fault(
-    'PermissionDenied',
-    `client ${client.spec.Name} may not receive ${denied}: it needs the permission "read" or "events:KIND"`,
-  );
+  const text =
+    heard.length === 0
+      ? 'this client may not receive any events: it needs a permission such as "read"'
+      : unheardIn(filter, heard);
+  if (text !== undefined) throw new Fault('PermissionDenied', text);
 }

@@ -60,3 +60,19 @@ export function filterError(filter: EventFilter): string | undefined {
   const hint = didYouMean(unknown.replace(/^(?:natswarm\.)?/, 'natswarm.'), selectors);
   return `unknown event type ${JSON.stringify(unknown)}${hint || '; docs/bus.md lists the types'}`;
 }
+
+/** The part of a filter for which a client receives no events, so that it would wait for ever. Undefined if there is none. */
+export function unheardIn(
+  { types = [], services = [] }: EventFilter,
+  heard: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],
+): string | undefined {
+  const kinds = heard.flatMap(({ kind, stack, name }) =>
+    stack === '*' && name === '*' ? kind : ['service', 'task', 'release'],
+  );
+  const type = types.find(
+    (one) => one !== gap && !kinds.some((kind) => kind === '*' || kind === one.split('.')[1]),
+  );
+  const service = services.find((one) => !heard.some(({ name }) => name === '*' || name === one));
+  const part = type ?? (service && `events of the service ${service}`);
+  return part && `this client may not receive ${part}: it needs a permission such as "read"`;
+}

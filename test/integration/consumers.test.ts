@@ -84,9 +84,11 @@ test('a failing handler is retried, and the operator sees the holder, the lag an
     if (isBroken && slot === 2) throw new Error('the ticket system is down');
     handled.push(slot);
   });
+  await until(() => warnings.length > 0, 15_000, 'the check of the filter');
   await create('failing', 4);
-  await until(() => warnings.length >= 3, 15_000, 'three attempts');
-  expect(warnings[1]).toMatch(/attempt 2\), and retries in 0.5 s: .*the ticket system is down$/);
+  await until(() => warnings.length >= 4, 15_000, 'three attempts');
+  expect(warnings[0]).toBe('the filter names the service failing, which does not exist yet');
+  expect(warnings[2]).toMatch(/attempt 2\), and retries in 0.5 s: .*the ticket system is down$/);
   const { stdout } = await manager.daemon.natswarm({}, 'client', 'inspect', 'program');
   expect(stdout).toContain('the ticket system is down');
   expect(await inspected('failing')).toMatchObject({
@@ -134,6 +136,7 @@ test('a plain client consumes, and cannot acknowledge after its lease has expire
   expect(await pull('b')).toEqual(events);
   await ack('b');
   expect(await pull('b')).toEqual(events.slice(1));
+  await ask('consumer.release', { id: 'plain', holder: 'b' });
   const removed = await manager.daemon.natswarm({}, 'client', 'rm-consumer', 'program', 'plain');
   expect([removed.code, await inspected('plain')]).toEqual([0, undefined]);
 });
@@ -152,6 +155,7 @@ test('malformed requests are refused, and no client reaches the consumers or eve
     { types: Array.from({ length: 1_000 }, () => 'natswarm.node.*') },
     { after: 1e12 },
     { after: '1.2' },
+    { after: '9.1.0' },
   ])
     expect([fields, await codeOf('consumer.hold', fields)]).toEqual([fields, 'InvalidArgument']);
   expect(await codeOf('consumer.hold', { types: ['natswarm.task.failed'] })).toBe(
@@ -164,6 +168,17 @@ test('malformed requests are refused, and no client reaches the consumers or eve
   expect(await codeOf('consumer.hold', { services: ['shared'], after: 1 })).toBeUndefined();
   const pulled = await ask('consumer.pull', { id: 'own', holder: 'h', waitMs: 0 });
   expect(pulled.result.events.filter(({ id }) => !id.endsWith('gap'))).toEqual([]);
+});
+
+test('a filter that the permissions do not cover is refused, in a consumer and in a stream', async () => {
+  const dir = await letIn(manager.daemon.socket, manager.dir, 'narrow', 'service:web');
+  const swarm = await Swarm.connect(dir);
+  open.push(swarm);
+  const denied = { code: 'PermissionDenied' };
+  for (const filter of [{ types: ['natswarm.node.down'] }, { services: ['db'] }] as const) {
+    await expect(swarm.consume('own', filter, () => undefined)).rejects.toMatchObject(denied);
+    await expect(swarm.events(filter).next()).rejects.toMatchObject(denied);
+  }
 });
 
 const counter = createMachine({
