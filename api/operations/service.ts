@@ -1,7 +1,6 @@
 import { Fault } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Service } from '../../domain/model/objects.ts';
-import { decode } from '../../domain/spec/decode.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import { storedStatusOf } from '../../domain/stacks/stored-status.ts';
@@ -24,7 +23,7 @@ export const serviceHandlers: Handlers = {
   },
   async 'service.patch'(deps, { id, patch }, caller) {
     const changed = await change(deps, caller, id, patched(patch));
-    const Ignored = ignoredFields(patch, decode(serviceType, patch));
+    const Ignored = ignoredFields(serviceType, patch);
     if (Ignored.length === 0) return changed;
     const warning = `ignored unknown fields of the spec: ${Ignored.join(', ')}`;
     return { ...changed, Ignored, Warnings: [warning] };

@@ -1,18 +1,37 @@
-import { isRecord } from '../same-data.ts';
+import { decode, type GoType } from './decode.ts';
 
-const isZero = (value: unknown): boolean =>
-  typeof value === 'object' && value !== null ? Object.values(value).every(isZero) : !value;
+type Path = readonly (string | number)[];
+
+const listedMax = 20;
+
+function* leavesOf(value: unknown, path: Path = []): Generator<Path> {
+  const entries = typeof value === 'object' && value !== null ? Object.entries(value) : [];
+  if (entries.length === 0) yield path;
+  for (const [key, one] of entries)
+    yield* leavesOf(one, [...path, Array.isArray(value) ? Number(key) : key]);
+}
 
 /**
- * The paths of the values in `given` that decoding has dropped. Like the decoder, it matches names in any case. Zero values are left
- * out, because the decoder drops those of known fields too.
+ * Decodes a marker at the path, because the decoder also drops the zero values of known fields. A known field keeps the marker, or
+ * refuses its type.
  */
-export function ignoredFields(given: unknown, decoded: unknown, path = ''): readonly string[] {
-  if (isZero(given)) return [];
-  if (decoded === undefined) return [path];
-  if (!isRecord(given) && !Array.isArray(given)) return [];
-  const known = new Map(Object.entries(decoded ?? {}).map(([k, one]) => [k.toLowerCase(), one]));
-  return Object.entries(given).flatMap(([key, value]) =>
-    ignoredFields(value, known.get(key.toLowerCase()), path === '' ? key : `${path}.${key}`),
+function isKnown(type: GoType<unknown>, path: Path): boolean {
+  const marker = '<marker>';
+  const probe = path.reduceRight<unknown>(
+    (inner, key) => (typeof key === 'number' ? [inner] : { [key]: inner }),
+    marker,
   );
+  try {
+    return JSON.stringify(decode(type, probe)).includes(marker);
+  } catch {
+    return true;
+  }
+}
+
+/** The first paths in `given` that the decoder ignores. */
+export function ignoredFields(type: GoType<unknown>, given: object): readonly string[] {
+  const ignored: string[] = [];
+  for (const path of leavesOf(given))
+    if (!isKnown(type, path) && ignored.push(path.join('.')) === listedMax) break;
+  return ignored;
 }
