@@ -24,7 +24,7 @@ export interface ServiceStatus {
   readonly Exited: number;
   /** What a task waits for, or why its predecessor failed. */
   readonly Error?: string;
-  /** The time until its newest task has run for the update's monitor period, ms. Absent afterwards. */
+  /** The time until its newest task has run for the update's monitor period, and an exit would be known, ms. Absent afterwards. */
   readonly MonitorMs?: number;
 }
 
@@ -41,6 +41,8 @@ type Spec = ApiService['Spec'];
 
 /** A shorter run does not end a restart loop, ms. */
 const shortRunMs = 10_000;
+/** A busy node may report an exit this late, ms. */
+const reportMs = 2_000;
 /** Clean exits with at least this restart delay are a schedule, not a loop, ms. */
 const scheduleDelayMs = 60_000;
 
@@ -74,7 +76,7 @@ export function serviceStatusOf(
 
 /** Only updates monitor their tasks, and any later change ends an update. This covers every task, whatever has started it. */
 function monitorLeftMs(spec: Spec, slots: readonly Slot[], now: number): number {
-  const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6;
+  const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
   const serving = isJob(spec) ? [] : slots.flat().filter(isServing);
   return serving.reduce((left, task) => Math.max(left, changedAt(task) + monitorMs - now), 0);
 }
