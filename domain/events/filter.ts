@@ -56,23 +56,36 @@ export function filterError(filter: EventFilter): string | undefined {
       return `"${key}" is empty, so no event would match; leave it out to match all`;
   }
   const unknown = filter.types?.find((type) => !selectors.includes(type))?.slice(0, 100);
-  if (unknown === undefined) return undefined;
+  if (unknown === undefined) return mismatchIn(filter);
   const hint = didYouMean(unknown.replace(/^(?:natswarm\.)?/, 'natswarm.'), selectors);
   return `unknown event type ${JSON.stringify(unknown)}${hint || '; docs/bus.md lists the types'}`;
 }
 
+/** Only these kinds of events belong to a service or a stack. */
+const scopedKinds: readonly string[] = ['service', 'task', 'release'];
+const kindOf = (type: string): string => type.split('.')[1] ?? '';
+
+function mismatchIn({ types = [], services, stacks }: EventFilter): string | undefined {
+  const kinds = services ? ['service', 'task'] : stacks && scopedKinds;
+  const type = kinds && types.find((one) => one !== gap && !kinds.includes(kindOf(one)));
+  return type && `no event of the type ${type} matches "${services ? 'services' : 'stacks'}"`;
+}
+
 /** The part of a filter for which a client receives no events, so that it would wait for ever. Undefined if there is none. */
 export function unheardIn(
-  { types = [], services = [] }: EventFilter,
+  { types = [], services = [], stacks = [] }: EventFilter,
   heard: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],
 ): string | undefined {
   const kinds = heard.flatMap(({ kind, stack, name }) =>
-    stack === '*' && name === '*' ? kind : ['service', 'task', 'release'],
+    stack === '*' && name === '*' ? kind : scopedKinds,
   );
   const type = types.find(
-    (one) => one !== gap && !kinds.some((kind) => kind === '*' || kind === one.split('.')[1]),
+    (one) => one !== gap && !kinds.some((kind) => kind === '*' || kind === kindOf(one)),
   );
   const service = services.find((one) => !heard.some(({ name }) => name === '*' || name === one));
-  const part = type ?? (service && `events of the service ${service}`);
+  const stack = stacks.find(
+    (one) => !heard.some((own) => own.name === '*' && (own.stack === '*' || own.stack === one)),
+  );
+  const part = type ?? ((service ?? stack) && `the events of ${service ?? stack}`);
   return part && `this client may not receive ${part}: it needs a permission such as "read"`;
 }

@@ -154,6 +154,7 @@ test('malformed requests are refused, and no client reaches the consumers or eve
     { types: 'natswarm.node.*' },
     { types: Array.from({ length: 1_000 }, () => 'natswarm.node.*') },
     { after: 1e12 },
+    { types: ['natswarm.node.down'], services: ['web'] },
     { after: '1.2' },
     { after: '9.1.0' },
   ])
@@ -175,7 +176,11 @@ test('a filter that the permissions do not cover is refused, in a consumer and i
   const swarm = await Swarm.connect(dir);
   open.push(swarm);
   const denied = { code: 'PermissionDenied' };
-  for (const filter of [{ types: ['natswarm.node.down'] }, { services: ['db'] }] as const) {
+  for (const filter of [
+    { types: ['natswarm.node.down'] },
+    { services: ['db'] },
+    { stacks: ['ops'] },
+  ] as const) {
     await expect(swarm.consume('own', filter, () => undefined)).rejects.toMatchObject(denied);
     await expect(swarm.events(filter).next()).rejects.toMatchObject(denied);
   }

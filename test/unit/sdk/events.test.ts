@@ -23,7 +23,8 @@ function manager() {
   const link = {
     askAgain: (name: string, from: RecordPlace) =>
       Promise.resolve({
-        result: name === 'client.self' ? { Events: ['natswarm.v1.event.*.*.*.*'] } : pageAfter(from),
+        result:
+          name === 'client.self' ? { Events: ['natswarm.v1.event.*.*.*.*'] } : pageAfter(from),
         index: 12,
       }),
     warn: (text: string) => warnings.push(text),
