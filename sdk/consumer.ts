@@ -40,7 +40,7 @@ interface Page {
 
 const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
-/** Under a steady stream, which uses up the budget below, events gather for this time, so that consumers do not slow down commands, ms. */
+/** Under a steady stream, which uses up the budget below, events gather for up to twice this time, so that consumers do not slow down commands, ms. */
 const gatherMs = 500;
 /**
  * Each acknowledgement is a write to the log. Within this budget, each event has its own. Beyond it, the events that were handled
@@ -104,7 +104,7 @@ export class Consumer {
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
         const isSteady = !isMore && events.length > 0 && !this.#budget.take(1, clock.now());
-        if (isSteady) await pause(clock, gatherMs, signal);
+        if (isSteady) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
       } catch (error) {
         const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
         if (!isDeposed && !signal.aborted) throw error;

@@ -28,6 +28,8 @@ const releaseMs = 2_000;
 export class Lease {
   /** Identifies this copy of the program. */
   readonly holder: string;
+  /** From 0 to 1. It varies the intervals of leases that began together, whose simultaneous requests would delay commands. */
+  readonly spread: number;
   readonly #link: ClientLink;
   readonly #noun: 'consumer' | 'actor';
   readonly #request: { readonly id: string; readonly holder: string; readonly leaseMs: number };
@@ -48,6 +50,11 @@ export class Lease {
     this.#link = link;
     this.#noun = noun;
     this.holder = link.newHolder();
+    const hash = Array.from(this.holder).reduce(
+      (sum, one) => (sum * 31 + one.charCodeAt(0)) & 0xff_ff,
+      0,
+    );
+    this.spread = (hash % 101) / 100;
     this.#request = { ...request, holder: this.holder, leaseMs };
     this.#polling = this.#poll().catch((error: unknown) => {
       this.#failure = error;
@@ -102,7 +109,7 @@ export class Lease {
       this.#isAnswered ||= isHeld !== undefined;
       if (isHeld === true) this.#extend(validUntil);
       if (isHeld === false) this.#lose();
-      await pause(clock, isHeld ? leaseMs / 3 : standbyPollMs, signal);
+      await pause(clock, isHeld ? leaseMs / (3 + this.spread / 2) : standbyPollMs, signal);
     }
   }
 
