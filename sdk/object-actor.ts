@@ -33,7 +33,7 @@ export type Outcome =
   | 'paused'
   | 'restart-loop'
   | 'failed'
-  /** Another client has overwritten the last command's change. */
+  /** Another client has overwritten a command's change. */
   | 'replaced'
   /** The object does not exist, and no command of this actor removed it. */
   | 'removed'
@@ -61,8 +61,8 @@ export interface ObjectKind<Input, View, State extends string, Command extends E
   /** Undefined if the object does not exist. */
   read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
   send?(input: Input, command: Command): Promise<unknown>;
-  /** The present values of the fields that the command sets. */
-  fieldsOf?(input: Input, command: Command, signal: AbortSignal): Promise<unknown>;
+  /** The present values of the fields that the commands set. */
+  fieldsOf?(input: Input, commands: readonly Command[], signal: AbortSignal): Promise<unknown>;
   stateOf(view: View): State;
   /** @param command the last one that was applied before the view was read */
   outcomeOf(view: View, command: Command | undefined): Outcome;
@@ -112,8 +112,9 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
   /** Commands without a response. */
   #open = 0;
   #applied: Command | undefined;
-  /** Its fields, as the managers have stored them. */
-  #appliedFields: unknown;
+  /** The commands that share the outcome, and their fields as the managers have stored them. */
+  #shared: readonly Command[] = [];
+  #sharedFields: unknown = [];
   #poll: ReturnType<typeof setTimeout> | undefined;
   /** It is reported only when no command is open. */
   #outcome: Outcome = 'pending';
@@ -142,7 +143,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
     const mustCheck = this.#open === 0 && !isFirst;
     this.#open += 1;
     return this.#turns.run(async () => {
-      if (isFirst) this.#outcome = 'pending';
+      if (isFirst) [this.#outcome, this.#shared, this.#sharedFields] = ['pending', [], []];
       try {
         if (mustCheck) await this.#read();
         await this.#send(command);
@@ -161,13 +162,26 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
       const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, known)}`;
       throw new SwarmError('InvalidArgument', text);
     }
+    // this command may set the same fields, and would erase the evidence
+    await this.#check(() => this.#isIntact().then((is) => is || this.#conclude('replaced')));
     await this.#kind.send?.(this.#input, command);
     this.#applied = command;
-    this.#appliedFields = await this.#fields();
+    this.#shared = [...this.#shared, command];
+    await this.#check(async () => (this.#sharedFields = await this.#fields()));
   }
 
-  #fields(): Promise<unknown> | undefined {
-    return this.#applied && this.#kind.fieldsOf?.(this.#input, this.#applied, this.#end.signal);
+  /** A read that fails must not keep a command from being sent, nor pass for its refusal. */
+  async #check(read: () => Promise<unknown>): Promise<void> {
+    if (this.#outcome === 'pending') await read().catch((error) => this.fail(error, 'unknown'));
+  }
+
+  async #isIntact(): Promise<boolean> {
+    return sameData(await this.#fields(), this.#sharedFields);
+  }
+
+  async #fields(): Promise<unknown> {
+    if (this.#shared.length === 0) return [];
+    return this.#kind.fieldsOf?.(this.#input, this.#shared, this.#end.signal);
   }
 
   fail(cause: unknown, outcome: Outcome): void {
@@ -208,7 +222,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
     const outcome = this.#kind.outcomeOf(view, this.#applied);
     if (outcome !== 'succeeded' || this.#outcome !== 'pending') return outcome;
     if (unprovenMs !== undefined) return 'pending';
-    return sameData(await this.#fields(), this.#appliedFields) ? 'succeeded' : 'replaced';
+    return (await this.#isIntact()) ? 'succeeded' : 'replaced';
   }
 
   /** Time has no events, and the client may lack the permission for those of the object. */

@@ -1,7 +1,7 @@
 import type { ServiceReason } from '../domain/model/convergence.ts';
 import { isRecord } from '../domain/same-data.ts';
 import { SwarmError } from './errors.ts';
-import { hasCode } from './follow-object.ts';
+import { ifFound } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
 import { isSettled, isStopped, readService, type ServiceView } from './service-view.ts';
 import type { AnySwarm } from './swarm.ts';
@@ -55,18 +55,17 @@ function valuesAt(changes: unknown, spec: unknown): unknown {
   );
 }
 
-async function fieldsOf(input: Input, event: ServiceEvent, signal: AbortSignal): Promise<unknown> {
-  const changes =
-    event.type === 'patch'
-      ? event.patch
-      : { [event.type === 'scale' ? 'Mode' : 'TaskTemplate']: 1 };
-  try {
-    const { result } = await input.swarm.askUntil('service.get', { id: input.name }, signal);
-    return valuesAt(changes, (result as { readonly Spec: object }).Spec);
-  } catch (error) {
-    if (hasCode(error, 'NotFound', 'PermissionDenied')) return undefined;
-    throw error;
-  }
+const changesOf = (event: ServiceEvent): object =>
+  event.type === 'patch' ? event.patch : { [event.type === 'scale' ? 'Mode' : 'TaskTemplate']: 1 };
+
+async function fieldsOf(
+  { swarm, name }: Input,
+  events: readonly ServiceEvent[],
+  signal: AbortSignal,
+): Promise<unknown> {
+  const answer = await ifFound(swarm.askUntil('service.get', { id: name }, signal));
+  const spec = (answer?.result as { readonly Spec: object } | undefined)?.Spec;
+  return events.map((event) => valuesAt(changesOf(event), spec));
 }
 
 function send(input: Input, event: ServiceEvent): Promise<void> {

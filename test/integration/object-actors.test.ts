@@ -129,10 +129,29 @@ test('a change that another client overwrites is replaced, but other changes do 
   await expect(during(command('sleep', '1002'), command('sleep', '1003'))).rejects.toMatchObject({
     reason: 'replaced',
   });
+  web.send({ type: 'patch', patch: { Labels: { owner: 'actor' } } });
+  await expect(
+    during(command('sleep', '1004'), { Labels: { owner: 'them' } }),
+  ).rejects.toMatchObject({
+    reason: 'replaced',
+  });
+  const blind = await programs.letIn('blind', 'service.status', 'service.scale');
+  const unsure = started(
+    createActor(serviceActor, { input: { swarm: blind, name: 'overwritten' } }),
+  );
+  unsure.send({ type: 'scale', replicas: 1 });
+  await expect(succeeded(unsure)).rejects.toMatchObject({ code: 'PermissionDenied' });
+  expect(unsure.getSnapshot().context.outcome).toBe('unknown');
 });
 
 test('a misspelled field or command is refused, and a client without events gets its outcome', async () => {
-  const deaf = await programs.letIn('deaf', 'service.status', 'service.scale', 'service.patch');
+  const deaf = await programs.letIn(
+    'deaf',
+    'service.get',
+    'service.status',
+    'service.scale',
+    'service.patch',
+  );
   const web = await runningService('typos', 'pause', deaf);
   for (const [event, text] of [
     [{ type: 'patch', patch: { Image: 'web:2' } }, 'fields: Image.'],
