@@ -58,6 +58,14 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
       (await machine.run('wget', '-qO-', 'http://127.0.0.1:7951/')).stdout;
     await until(async () => (await page()).includes('page.js'), 20_000, 'the live page');
 
+    // an npm package takes over from this installation
+    await must('mkdir -p /tmp/package/dist');
+    await must(`cp -r ${projectRoot}/deploy ${projectRoot}/package.json /tmp/package`);
+    await must(`cp -r ${projectRoot}/dist/cmd /tmp/package/dist`);
+    await must('/tmp/package/deploy/install');
+    await must('rm /usr/local/lib/natswarm/cmd/cli.js');
+    expect(await must('natswarm --version')).toMatch(/^\d+\.\d+\.\d+/);
+
     const said = await must('natswarm uninstall');
     expect(said).toContain('1 container of the swarm: docker rm');
     expect(said).toContain('/var/lib/natswarm');
