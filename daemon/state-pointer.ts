@@ -21,6 +21,6 @@ export function pointToState(stateDir: string, report: Report): void {
     mkdirSync(defaultStateDir, { recursive: true, mode: 0o700 });
     writeFileAtomic.sync(pointer, `${stateDir}\n`, { mode: 0o600 });
   } catch (error) {
-    report('level_not_recorded', { error: errorText(error) }, 'warn');
+    report('state_dir_not_recorded', { error: errorText(error) }, 'warn');
   }
 }
