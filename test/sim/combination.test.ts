@@ -61,6 +61,7 @@ async function recover(scenario: Scenario): Promise<void> {
   expect(state() ?? 'completed').toBe('completed');
   world.run(3_600_000);
   scenario.disks.oracle.conclude();
+  await scenario.subscriber.conclude();
   const count = features.isGlobal ? nodeIds.length : replicasOf(world.service('web'));
   const running = world.tasks('web').filter(({ status }) => status.state === 'running');
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));

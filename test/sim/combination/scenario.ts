@@ -14,6 +14,7 @@ import {
 import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';
+import { Subscriber } from './subscriber.ts';
 import { siteHosts, Visitor } from './visitor.ts';
 
 export const canaryWaitMs = 40_000;
@@ -51,6 +52,7 @@ export class Scenario {
   readonly world = clusterOf(this.nodeIds.length);
   readonly disks = new Disks(this.world);
   readonly visitor = new Visitor(this.world);
+  readonly subscriber = new Subscriber(this.world);
   readonly random: Random;
   readonly features: ReturnType<typeof drawFeatures>;
   /** Images that have responded to a check. */
@@ -65,6 +67,14 @@ export class Scenario {
     world.onApplied = (applied) => this.observe(applied);
     world.fate = (task) =>
       disks.fateOf(task) ?? fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
+    world.onReport = ({ serviceId, id }, state) => {
+      if (serviceId === 'web' && state === 'failed') this.subscriber.expect('failed', id);
+    };
+    world.onLost = (nodeId) => {
+      for (const task of world.tasks('web'))
+        if (task.nodeId === nodeId && task.status.state === 'running')
+          this.subscriber.expect('lost', task.id);
+    };
     world.stopMs = () => this.random.pick([0, 0, 4_000]);
     world.create('migrate', {
       Mode: { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
@@ -84,6 +94,7 @@ export class Scenario {
   }
 
   observe(applied: readonly Applied[]): void {
+    this.subscriber.observe(applied);
     this.disks.observe(applied);
     if (this.features.isRouted) this.visitor.observe(applied);
   }
@@ -172,6 +183,7 @@ export class Scenario {
     for (let left = ms; left >= 0; left -= 5_000) {
       world.run(Math.min(left, 5_000));
       if (this.features.policy) await this.disks.work();
+      await this.subscriber.work();
       serve(world, 'web');
       if (this.features.isRouted) this.visitor.visit();
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);

@@ -70,7 +70,11 @@ export const steps = {
   },
   loseNode: ({ world, random, nodeIds }) => world.lose(random.pick(nodeIds)),
   restoreNodes: (scenario) => scenario.repairNodes(),
-  changeLeader({ world, disks }) {
+  breakConsumer({ subscriber, random }) {
+    subscriber.fault = random.pick(['dies', 'is cut off'] as const);
+  },
+  changeLeader({ world, disks, subscriber }) {
+    subscriber.changeLeader();
     world.changeLeader();
     disks.changeLeader();
   },

@@ -65,6 +65,8 @@ export class World {
   cut: (plan: Plan) => number = (plan) => plan.changes.length;
   onPlan: (plan: Plan, serviceId: string, written: number) => void = () => {};
   onApplied: (applied: readonly Applied[]) => void = () => {};
+  onReport: (task: Task, state: TaskStatus['state']) => void = () => {};
+  onLost: (nodeId: string) => void = () => {};
   /** The volumes that each node has before any task runs, each with whether it is shared. */
   readonly disks = new Map<string, ReadonlyMap<string, boolean>>();
   #ids = 0;
@@ -118,8 +120,10 @@ export class World {
 
   /** The leader hears these nodes no more: it declares them down one after the other. */
   lose(...ids: readonly string[]): void {
-    for (const id of ids)
+    for (const id of ids) {
+      this.onLost(id);
       this.apply(nodesSilent(this.store, [id], this.now, (other) => ids.includes(other)));
+    }
   }
 
   /** The nodes say hello again. */
@@ -209,6 +213,7 @@ export class World {
 
   /** Reports a status as an agent does. */
   report(task: Task, state: TaskStatus['state']): void {
+    this.onReport(task, state);
     const status = { state, at: this.now, message: state };
     const runningAt = task.runningAt ?? (state === 'running' ? this.now : undefined);
     const fields = { status, ...(runningAt !== undefined && { runningAt }) };
