@@ -2,11 +2,11 @@ import { Fault } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
+import { mergePatch } from '../../domain/spec/merge-patch.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import { storedStatusOf } from '../../domain/stacks/stored-status.ts';
 import { Queue } from '../../lib/async.ts';
 import type { Caller, Deps } from '../call.ts';
-import { mergePatch } from '../http/merge-patch.ts';
 import type { LocalSwarm } from '../ports.ts';
 import { getService } from '../resolve.ts';
 import { serviceView } from '../view/service.ts';
@@ -41,7 +41,7 @@ export const serviceHandlers: Handlers = {
 
 const patched =
   (patch: object) =>
-  (spec: object): object => ({ spec: mergePatch(spec, patch) });
+  (spec: object): object => ({ spec: mergePatch(serviceType.schema, spec, patch) });
 
 async function change(
   { swarm, wallNow }: Deps,
