@@ -14,7 +14,6 @@ import {
   waitFor,
 } from 'xstate';
 import { didYouMean } from '../domain/nearest.ts';
-import { sameData } from '../domain/same-data.ts';
 import { Queue } from '../lib/async.ts';
 import { SwarmError } from './errors.ts';
 import { followObject, hasCode, pollMs, type Reading } from './follow-object.ts';
@@ -52,7 +51,7 @@ interface WithSwarm {
   readonly swarm: AnySwarm;
 }
 
-export interface ObjectKind<Input, View, State extends string, Command extends EventObject> {
+export interface ObjectKind<Input, View, State extends string, Command extends EventObject, Asked> {
   readonly id: string;
   /** Besides `unknown` and `gone`. */
   readonly states: readonly State[];
@@ -60,9 +59,15 @@ export interface ObjectKind<Input, View, State extends string, Command extends E
   readonly commands: Readonly<Record<Command['type'], State | undefined>>;
   /** Undefined if the object does not exist. */
   read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
-  send?(input: Input, command: Command): Promise<unknown>;
-  /** The present values of the fields that the commands set. */
-  fieldsOf?(input: Input, commands: readonly Command[], signal: AbortSignal): Promise<unknown>;
+  /** Resolves with what this command and the earlier ones of its outcome have asked for. */
+  send?(
+    input: Input,
+    command: Command,
+    asked: Asked | undefined,
+    signal: AbortSignal,
+  ): Promise<Asked>;
+  /** False if another client has overwritten that. */
+  isIntact?(input: Input, asked: Asked, signal: AbortSignal): Promise<boolean>;
   stateOf(view: View): State;
   /** @param command the last one that was applied before the view was read */
   outcomeOf(view: View, command: Command | undefined): Outcome;
@@ -102,8 +107,8 @@ type Report =
   | { readonly type: 'disconnected'; readonly error: SwarmError };
 
 /** Reads an object after each of its changes, and sends commands in order. */
-class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
-  readonly #kind: ObjectKind<Input, View, string, Command>;
+class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, Asked> {
+  readonly #kind: ObjectKind<Input, View, string, Command, Asked>;
   readonly #input: Input;
   readonly #sendBack: (report: Report) => void;
   readonly #end = new AbortController();
@@ -112,15 +117,13 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
   /** Commands without a response. */
   #open = 0;
   #applied: Command | undefined;
-  /** The commands that share the outcome, and their fields as the managers have stored them. */
-  #shared: readonly Command[] = [];
-  #sharedFields: unknown = [];
+  #asked: Asked | undefined;
   #poll: ReturnType<typeof setTimeout> | undefined;
   /** It is reported only when no command is open. */
   #outcome: Outcome = 'pending';
 
   constructor(
-    kind: ObjectKind<Input, View, string, Command>,
+    kind: ObjectKind<Input, View, string, Command, Asked>,
     input: Input,
     sendBack: (report: Report) => void,
   ) {
@@ -143,7 +146,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
     const mustCheck = this.#open === 0 && !isFirst;
     this.#open += 1;
     return this.#turns.run(async () => {
-      if (isFirst) [this.#outcome, this.#shared, this.#sharedFields] = ['pending', [], []];
+      if (isFirst) [this.#outcome, this.#asked] = ['pending', undefined];
       try {
         if (mustCheck) await this.#read();
         await this.#send(command);
@@ -162,26 +165,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
       const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, known)}`;
       throw new SwarmError('InvalidArgument', text);
     }
-    // this command may set the same fields, and would erase the evidence
-    await this.#check(() => this.#isIntact().then((is) => is || this.#conclude('replaced')));
-    await this.#kind.send?.(this.#input, command);
+    this.#asked = await this.#kind.send?.(this.#input, command, this.#asked, this.#end.signal);
     this.#applied = command;
-    this.#shared = [...this.#shared, command];
-    await this.#check(async () => (this.#sharedFields = await this.#fields()));
-  }
-
-  /** A read that fails must not keep a command from being sent, nor pass for its refusal. */
-  async #check(read: () => Promise<unknown>): Promise<void> {
-    if (this.#outcome === 'pending') await read().catch((error) => this.fail(error, 'unknown'));
-  }
-
-  async #isIntact(): Promise<boolean> {
-    return sameData(await this.#fields(), this.#sharedFields);
-  }
-
-  async #fields(): Promise<unknown> {
-    if (this.#shared.length === 0) return [];
-    return this.#kind.fieldsOf?.(this.#input, this.#shared, this.#end.signal);
   }
 
   fail(cause: unknown, outcome: Outcome): void {
@@ -222,7 +207,15 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject> {
     const outcome = this.#kind.outcomeOf(view, this.#applied);
     if (outcome !== 'succeeded' || this.#outcome !== 'pending') return outcome;
     if (unprovenMs !== undefined) return 'pending';
-    return (await this.#isIntact()) ? 'succeeded' : 'replaced';
+    if (this.#asked === undefined) return 'succeeded';
+    try {
+      const isIntact = await this.#kind.isIntact?.(this.#input, this.#asked, this.#end.signal);
+      return isIntact === false ? 'replaced' : 'succeeded';
+    } catch (error) {
+      // the actor still follows the object
+      this.fail(error, 'unknown');
+      return 'unknown';
+    }
   }
 
   /** Time has no events, and the client may lack the permission for those of the object. */
@@ -252,9 +245,10 @@ export function objectActor<
   View,
   State extends string,
   Command extends EventObject,
->(kind: ObjectKind<Input, View, State, Command>): ObjectActor<Input, View, State, Command> {
+  Asked = unknown,
+>(kind: ObjectKind<Input, View, State, Command, Asked>): ObjectActor<Input, View, State, Command> {
   const driver = fromCallback<EventObject, WithSwarm>(({ input, sendBack, receive }) => {
-    const own = new ObjectDriver<Input, View, Command>(kind, input as Input, sendBack);
+    const own = new ObjectDriver<Input, View, Command, Asked>(kind, input as Input, sendBack);
     const fail = (error: unknown): void => own.fail(error, 'unknown');
     own.follow().catch(fail);
     receive((command) => {

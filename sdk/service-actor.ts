@@ -1,5 +1,8 @@
 import type { ServiceReason } from '../domain/model/convergence.ts';
-import { isRecord } from '../domain/same-data.ts';
+import type { ServiceSpec } from '../domain/model/spec.ts';
+import { ignoredFields } from '../domain/spec/ignored-fields.ts';
+import { serviceType } from '../domain/spec/service.ts';
+import { type AskedSpec, hasAsked, withPatch } from './asked-spec.ts';
 import { SwarmError } from './errors.ts';
 import { ifFound } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
@@ -39,47 +42,54 @@ function outcomeOf({ reason, update }: ServiceView, command: ServiceEvent | unde
 }
 
 async function patch({ swarm, name }: Input, changes: object): Promise<void> {
-  const { Ignored } = await swarm.call('service.patch', { id: name, patch: changes });
-  if (Ignored === undefined) return;
+  const response = await swarm.call('service.patch', { id: name, patch: changes });
+  // older managers, and the response to a repeated request, do not list them
+  const { Ignored = ignoredFields(serviceType, changes) } = response;
+  if (Ignored.length === 0) return;
   const text = `the patch has unknown fields: ${Ignored.join(', ')}. Its other fields were applied`;
   throw new SwarmError('InvalidArgument', text);
 }
 
-/** The values in `spec` at the paths of the patch, whose names may be in any case. */
-function valuesAt(changes: unknown, spec: unknown): unknown {
-  if (!isRecord(changes) || !isRecord(spec)) return spec;
-  return Object.entries(changes).map(([path, part]) =>
-    Object.entries(spec)
-      .filter(([key]) => key.toLowerCase() === path.toLowerCase())
-      .map(([, value]) => valuesAt(part, value)),
-  );
-}
-
-const changesOf = (event: ServiceEvent): object =>
-  event.type === 'patch' ? event.patch : { [event.type === 'scale' ? 'Mode' : 'TaskTemplate']: 1 };
-
-async function fieldsOf(
+async function specsOf(
   { swarm, name }: Input,
-  events: readonly ServiceEvent[],
   signal: AbortSignal,
-): Promise<unknown> {
-  const answer = await ifFound(swarm.askUntil('service.get', { id: name }, signal));
-  const spec = (answer?.result as { readonly Spec: object } | undefined)?.Spec;
-  return events.map((event) => valuesAt(changesOf(event), spec));
+): Promise<{ readonly Spec: ServiceSpec; readonly PreviousSpec?: ServiceSpec }> {
+  return (await swarm.askUntil('service.get', { id: name }, signal)).result as never;
 }
 
-function send(input: Input, event: ServiceEvent): Promise<void> {
+async function send(
+  input: Input,
+  event: ServiceEvent,
+  asked: AskedSpec | undefined,
+  signal: AbortSignal,
+): Promise<AskedSpec> {
   const service = input.swarm.service(input.name);
   switch (event.type) {
     case 'scale':
-      return service.scale(event.replicas);
+      await service.scale(event.replicas);
+      return withPatch(asked, { Mode: { Replicated: { Replicas: event.replicas } } });
     case 'patch':
-      return patch(input, event.patch);
-    case 'rollback':
-      return service.rollback();
+      await patch(input, event.patch);
+      return withPatch(asked, event.patch);
+    case 'rollback': {
+      const restored = specsOf(input, signal).then(({ PreviousSpec }) => PreviousSpec);
+      // a client that may not read the spec can still roll it back
+      await restored.catch(() => undefined);
+      await service.rollback();
+      return { restored, patch: {} };
+    }
     case 'remove':
-      return service.remove();
+      await service.remove();
+      return { patch: {} };
   }
+}
+
+async function isIntact(input: Input, asked: AskedSpec, signal: AbortSignal): Promise<boolean> {
+  const idOf = async (id: string): Promise<string> => {
+    const answer = await ifFound(input.swarm.askUntil('network.get', { id }, signal));
+    return (answer?.result as { readonly Id: string } | undefined)?.Id ?? id;
+  };
+  return hasAsked((await specsOf(input, signal)).Spec, asked, idOf);
 }
 
 /**
@@ -87,13 +97,13 @@ function send(input: Input, event: ServiceEvent): Promise<void> {
  * between `converging`, `converged` and `stopped` (update paused), and reaches the final state `gone` when the service is removed. A
  * service also converges after a rejected command or a rollback: `context.outcome` and `succeeded` tell whether a change has succeeded.
  */
-export const serviceActor = objectActor<Input, ServiceView, State, ServiceEvent>({
+export const serviceActor = objectActor<Input, ServiceView, State, ServiceEvent, AskedSpec>({
   id: 'service',
   states: ['converging', 'converged', 'stopped'],
   commands: { scale: 'converging', patch: 'converging', rollback: 'converging', remove: undefined },
   read: ({ swarm, name }, signal) => readService(swarm, name, signal),
   send,
-  fieldsOf,
+  isIntact,
   stateOf: (view) => (isStopped(view) ? 'stopped' : isSettled(view) ? 'converged' : 'converging'),
   outcomeOf,
 });

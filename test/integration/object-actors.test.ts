@@ -167,6 +167,18 @@ test('a misspelled field or command is refused, and a client without events gets
   });
   web.send({ type: 'scale', replicas: 3 });
   expect(await succeeded(web)).toMatchObject({ running: 3 });
+  web.send({ type: 'patch', patch: { labels: { A: 'c' } } });
+  await succeeded(web);
+  expect((await swarm.service('typos').get()).Spec.Labels).toEqual({ a: 'b', A: 'c' });
+});
+
+test('values that the managers rewrite are not taken for an overwrite', async () => {
+  await swarm.request('network.create', { spec: { Name: 'back', Driver: 'overlay' } });
+  await swarm.request('service.create', { spec: spec('rewritten', 'pause', 0) });
+  const web = started(createActor(serviceActor, { input: { swarm, name: 'rewritten' } }));
+  const TaskTemplate = { Networks: [{ Target: 'back' }], ContainerSpec: { Env: [], User: '' } };
+  web.send({ type: 'patch', patch: { TaskTemplate, EndpointSpec: { Ports: [] } } });
+  expect(await succeeded(web)).toMatchObject({ desired: 0 });
 });
 
 test('a task within a restart loop does not count, and a fix counts at once', async () => {

@@ -16,13 +16,17 @@ const tick = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 function scripted() {
   const state = {
     status: settled as object | SwarmError,
+    spec: { TaskTemplate: { ContainerSpec: { Image: 'web:1' } } } as object,
     patches: [] as ((error?: SwarmError) => void)[],
     push: (() => undefined) as (next: SwarmError | 'change' | 'end') => void,
     isListening: false,
   };
   const swarm = {
-    askUntil: () => {
-      const { status } = state;
+    askUntil: (operation: string) => {
+      const status =
+        operation === 'service.get'
+          ? { Spec: { Labels: {}, Mode: { Global: {} }, ...state.spec } }
+          : state.status;
       return status instanceof SwarmError
         ? Promise.reject(status)
         : Promise.resolve({ result: status, index: 1 });
@@ -59,10 +63,10 @@ function scripted() {
   return { state, actor };
 }
 
-async function patched() {
+async function patched(patch: object = {}) {
   const { state, actor } = scripted();
   await succeeded(actor.start());
-  actor.send({ type: 'patch', patch: {} });
+  actor.send({ type: 'patch', patch });
   await tick();
   return { state, actor };
 }
@@ -91,6 +95,21 @@ test('a second command does not hide the rollback of the first', async () => {
   state.status = settled;
   state.patches[1]?.();
   await expect(succeeded(actor)).rejects.toMatchObject({ reason: 'rolled-back' });
+  actor.stop();
+});
+
+test('a change that is overwritten before its response arrives is replaced', async () => {
+  const { state, actor } = await patched({ TaskTemplate: { ContainerSpec: { Image: 'web:2' } } });
+  state.spec = { TaskTemplate: { ContainerSpec: { Image: 'web:3' } } };
+  state.patches[0]?.();
+  await expect(succeeded(actor)).rejects.toMatchObject({ reason: 'replaced' });
+  actor.stop();
+});
+
+test('a misspelled field is refused although the response does not list it', async () => {
+  const { state, actor } = await patched({ TaskTemplate: { ContainerSpec: { Imgae: 'web:2' } } });
+  state.patches[0]?.();
+  await expect(succeeded(actor)).rejects.toThrow('TaskTemplate.ContainerSpec.Imgae');
   actor.stop();
 });
 

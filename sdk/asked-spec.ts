@@ -1,0 +1,53 @@
+// What the commands of one outcome have asked of a service's spec, and whether the spec still has it.
+
+import { limits } from '../domain/limits.ts';
+import type { ServiceSpec } from '../domain/model/spec.ts';
+import { sameData } from '../domain/same-data.ts';
+import { checkHttpLabels } from '../domain/spec/http-labels.ts';
+import { mergePatch } from '../domain/spec/merge-patch.ts';
+import { convertServiceSpec, serviceType } from '../domain/spec/service.ts';
+import { SwarmError } from './errors.ts';
+
+export interface AskedSpec {
+  /** The spec to which a rollback returned. Rejects if it could not be read. */
+  readonly restored?: Promise<ServiceSpec | undefined>;
+  /** The later changes, as one merge patch. */
+  readonly patch: object;
+}
+
+export function withPatch(asked: AskedSpec | undefined, changes: object): AskedSpec {
+  const patch = mergePatch(serviceType.schema, asked?.patch, changes, true) as object;
+  if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...asked, patch };
+  // removals add up without a limit, unlike the spec
+  throw new SwarmError('Unavailable', 'too many changes share one outcome to check them all');
+}
+
+/**
+ * Whether repeating the commands would leave the spec as it is. A comparison with a read after each command would miss an overwrite
+ * between the two.
+ * @param idOf resolves the name of a network
+ */
+export async function hasAsked(
+  spec: ServiceSpec,
+  { restored, patch }: AskedSpec,
+  idOf: (network: string) => Promise<string>,
+): Promise<boolean> {
+  const { TaskTemplate } = (await restored) ?? spec;
+  const repeated = mergePatch(serviceType.schema, { ...spec, TaskTemplate }, patch);
+  const stored = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
+  // the managers append the proxy's network to a service with routes
+  const ofProxy = checkHttpLabels(spec.Labels) && stored.at(-1);
+  const normal = async (input: unknown): Promise<object> => {
+    const replicas = (): number => spec.Mode.Replicated?.Replicas ?? 1;
+    const whole = convertServiceSpec(input, { apiVersion: '', newName: () => '', replicas });
+    const networks = await Promise.all(
+      (whole.TaskTemplate.Networks ?? []).map(async ({ Target, ...rest }) => ({
+        ...rest,
+        Target: stored.includes(Target) ? Target : await idOf(Target),
+      })),
+    );
+    const Networks = networks.filter(({ Target }) => Target !== ofProxy);
+    return { ...whole, TaskTemplate: { ...whole.TaskTemplate, Networks } };
+  };
+  return sameData(await normal(repeated), await normal(spec));
+}
