@@ -40,13 +40,15 @@ interface Page {
 
 const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
-/** Under a steady stream, which uses up the budget below, events gather for up to twice this time, so that consumers do not slow down commands, ms. */
+/** Pages that may follow each other without a pause. */
+const quickPages = { burst: 3, perS: 1 } as const;
+/** Beyond those, events gather for up to twice this time, so that consumers do not slow down commands, ms. */
 const gatherMs = 500;
 /**
- * Each acknowledgement is a write to the log. Within this budget, each event has its own. Beyond it, the events that were handled
- * within `combinedMs` share one.
+ * Each acknowledgement is a write to the log. In a page that fits into this budget, each event has its own. In any other, the events
+ * that were handled within `combinedMs` share one.
  */
-const singleAcks = { burst: 64, perS: 1 } as const;
+const singleAcks = { burst: 32, perS: 1 } as const;
 const combinedMs = 5;
 const lastAckMs = 5_000;
 
@@ -57,7 +59,8 @@ export class Consumer {
   readonly #options: ConsumeOptions;
   readonly #handler: EventHandler;
   readonly #lease: Lease;
-  readonly #budget: TokenBucket;
+  readonly #pages: TokenBucket;
+  readonly #acks: TokenBucket;
   /** The last event that was handled, until the managers have its acknowledgement. */
   #unacknowledged: string | undefined;
 
@@ -67,7 +70,8 @@ export class Consumer {
     this.#name = name;
     this.#options = options;
     this.#handler = handler;
-    this.#budget = new TokenBucket(singleAcks, link.clock.now());
+    this.#pages = new TokenBucket(quickPages, link.clock.now());
+    this.#acks = new TokenBucket(singleAcks, link.clock.now());
     const request = { id: name, types, services, stacks, after, leaseMs };
     this.#lease = new Lease(link, 'consumer', request);
   }
@@ -103,7 +107,7 @@ export class Consumer {
         const { events, isMore } = await this.#pull(signal);
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
-        const isSteady = !isMore && events.length > 0 && !this.#budget.take(1, clock.now());
+        const isSteady = !isMore && events.length > 0 && !this.#pages.take(1, clock.now());
         if (isSteady) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
       } catch (error) {
         const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
@@ -120,10 +124,11 @@ export class Consumer {
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
     const { clock } = this.#link;
     let since = clock.now();
+    const areSingle = this.#acks.take(events.length, since);
     for (const event of events) {
       if (!(await this.#handle(changeEventOf(event), tenure))) return;
       this.#unacknowledged = event.id;
-      if (clock.now() - since < combinedMs && !this.#budget.take(1, clock.now())) continue;
+      if (!areSingle && clock.now() - since < combinedMs) continue;
       await this.#acknowledge(tenure.signal);
       since = clock.now();
     }

@@ -15,8 +15,6 @@ const rounds = 5;
 /** Each has one event, and all of them stay in the managers' memory. */
 const count = 8_000;
 const commands = 1_000;
-/** Commands before each measurement, during which new consumers reach their steady state. */
-const warmUp = 200;
 const consumers = 10;
 const idleMs = 10_000;
 
@@ -120,11 +118,11 @@ async function latency(swarm: Swarm, identity: string): Promise<Record<string, n
   let patches = 0;
   const p99 = async (): Promise<number> => {
     const times: number[] = [];
-    for (let n = 0; n < warmUp + commands; n++)
+    for (let n = 0; n < commands; n++)
       times.push(
         await timed(() => swarm.service('patched').patch({ Labels: { n: `${patches++}` } })),
       );
-    return quantile(times.slice(warmUp), 0.99);
+    return quantile(times, 0.99);
   };
   // the first round warms the managers up
   await p99();
