@@ -41,14 +41,14 @@ interface Page {
 const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
 /** Pages that may follow each other without a pause. */
-const quickPages = { burst: 3, perS: 1 } as const;
+const quickPages = { burst: 1, perS: 0.5 } as const;
 /** Beyond those, events gather for up to twice this time, so that consumers do not slow down commands, ms. */
 const gatherMs = 500;
 /**
  * Each acknowledgement is a write to the log. In a page that fits into this budget, each event has its own. In any other, the events
  * that were handled within `combinedMs` share one.
  */
-const singleAcks = { burst: 32, perS: 1 } as const;
+const singleAcks = { burst: 16, perS: 1 } as const;
 const combinedMs = 5;
 const lastAckMs = 5_000;
 
@@ -124,7 +124,7 @@ export class Consumer {
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
     const { clock } = this.#link;
     let since = clock.now();
-    const areSingle = this.#acks.take(events.length, since);
+    const areSingle = this.#acks.spend(events.length, since);
     for (const event of events) {
       if (!(await this.#handle(changeEventOf(event), tenure))) return;
       this.#unacknowledged = event.id;
