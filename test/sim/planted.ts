@@ -1,11 +1,7 @@
 import type { Controller, Executor } from '../../actors/agent/ports/executor.ts';
 import { TermGate } from '../../actors/agent/term-gate.ts';
-import {
-  type Committed,
-  Committer,
-  type Decide,
-  type Proposal,
-} from '../../actors/manager/leader/committer.ts';
+import { type Committed, Committer, type Decide } from '../../actors/manager/leader/committer.ts';
+import type { Proposal } from '../../actors/manager/leader/proposal.ts';
 import type { StateLog } from '../../bus/ports.ts';
 import type { Command } from '../../domain/commands/command.ts';
 import { commands } from '../../domain/commands/mod.ts';

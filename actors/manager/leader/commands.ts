@@ -15,10 +15,11 @@ import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';
 import { tracer } from '../../../lib/tracer.ts';
 import type { NetworkDrivers, SecretDrivers } from '../ports.ts';
-import type { Committed, Decide, Origin } from './committer.ts';
+import type { Committed, Decide } from './committer.ts';
 import { nextRun } from './next-run.ts';
 import { findListeners, type PortCheckPorts, UncheckedPorts } from './port-check.ts';
 import type { TermPorts } from './ports.ts';
+import type { Origin } from './proposal.ts';
 import type { CaReconciler } from './reconcile/ca.ts';
 
 export interface LeaderCommandsPorts
@@ -73,7 +74,7 @@ export class LeaderCommands {
     const decide: Decide<unknown> = (view, ctx) =>
       decideOnce(command, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
-      this.#propose(decide, { id, cause, traceparent }),
+      this.#propose(decide, { id, cause, traceparent, canWait: name === 'consumer.ack' }),
     );
     if (name === 'service.load') this.#ports.autoscaler.takeLoad(done.result as SentLoad);
     const about = { command: name, id: idOf(body) ?? idOf(done.result), index: done.index };

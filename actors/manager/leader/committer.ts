@@ -1,10 +1,8 @@
-import { packedBytes } from '../../../bus/codec.ts';
 import {
   type Cause,
   type DoneCommand,
   encodeEntry,
   type LogEntry,
-  packChange,
   type TracedChanges,
 } from '../../../bus/log-entry.ts';
 import type { LogRecord, StateLog } from '../../../bus/ports.ts';
@@ -24,15 +22,10 @@ import { tracer } from '../../../lib/tracer.ts';
 import { lostLeadership, noLeader, tooLarge } from '../faults.ts';
 import type { Replica } from '../replica/replica.ts';
 import { logClock } from './log-clock.ts';
+import { fitted, type Origin, type Proposal } from './proposal.ts';
 
 /** Decides on the newest state. Runs again when its first result could not be written. */
 export type Decide<T> = (view: View, ctx: Context) => Proposal<T>;
-export interface Proposal<T> {
-  readonly changes: readonly Change[];
-  readonly result: T;
-  /** For a plan any prefix of whose changes is safe: the result when only the first changes fit into the record. */
-  readonly cut?: { readonly result: T };
-}
 export interface Committed<T> {
   readonly result: T;
   /** Sequence of the transaction, or of the state decided on when nothing changed. */
@@ -63,13 +56,6 @@ interface Waiting {
   readonly origin: Origin;
 }
 
-export interface Origin {
-  /** ID of a command that another manager sent. */
-  readonly id?: string | undefined;
-  /** The span that the proposal belongs to. */
-  readonly traceparent?: string | undefined;
-  readonly cause?: Pick<Cause, 'command' | 'by' | 'via'> | undefined;
-}
 /** `lost`: certainly not in the log. `unknown`: not seen in the log, but it may still arrive. */
 type Fate = 'written' | 'lost' | 'unknown';
 type Answer =
@@ -88,6 +74,8 @@ interface Decided {
 
 /** Proposals older than this are refused with the no-leader text when the log does not take records, ms. */
 const queuePatienceMs = 5_000;
+/** How long after the last record of others a proposal waits for their next one, ms. */
+const ridingMs = 50;
 const retry = { firstMs: 20, maxMs: 250 } as const;
 /** How long a deposed leader looks for the outcome of its last record, ms; and waits until its own copy has it. */
 const aftermathMs = 5_000;
@@ -98,6 +86,8 @@ export class Committer {
   /** The log's time, ms, which decisions use. */
   readonly now: () => number;
   #queue: Waiting[] = [];
+  readonly #riders: Waiting[] = [];
+  #busyUntil = 0;
   /** The committed state plus the decisions of the record being written. */
   #draft: Store;
   #epoch: number;
@@ -138,21 +128,33 @@ export class Committer {
   propose<T>(decide: Decide<T>, origin: Origin = {}, always = false): Promise<Committed<T>> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     if (this.#isFinishing) return Promise.reject(noLeader());
-    if (this.#queue.length >= limits.commandsQueuedMax)
+    if (this.#queue.length + this.#riders.length >= limits.commandsQueuedMax)
       return Promise.reject(
         new Fault('ResourceExhausted', `${limits.commandsQueuedMax} commands are waiting already`),
       );
     return new Promise<Committed<T>>((resolve, reject) => {
-      const deadline = this.#ports.clock.now() + queuePatienceMs;
-      this.#queue.push({ decide, always, resolve, reject, deadline, origin } as Waiting);
-      if (!this.#running) this.#run = this.#commitAll().catch(this.#ports.onCrash);
+      const { clock } = this.#ports;
+      const deadline = clock.now() + queuePatienceMs;
+      const waiting = { decide, always, resolve, reject, deadline, origin } as Waiting;
+      const waitMs = origin.canWait ? this.#busyUntil - clock.now() : 0;
+      if (waitMs <= 0) return this.#enqueue([waiting]);
+      if (this.#riders.push(waiting) === 1)
+        clock.setTimeout(
+          () => this.#riders[0] === waiting && this.#enqueue(this.#riders.splice(0)),
+          waitMs,
+        );
     });
+  }
+
+  #enqueue(proposals: readonly Waiting[]): void {
+    this.#queue.push(...proposals);
+    if (!this.#running) this.#run = this.#commitAll().catch(this.#ports.onCrash);
   }
 
   /** Refuses proposals that no record has yet. Resolves when the record in flight has its outcome, however long that takes. */
   finish(): Promise<void> {
     this.#isFinishing = true;
-    for (const waiting of this.#queue.splice(0)) waiting.reject(noLeader());
+    this.#refuseWaiting(noLeader());
     return this.#run;
   }
 
@@ -171,7 +173,12 @@ export class Committer {
 
   #refuseAll(): void {
     this.#stopped ??= noLeader();
-    for (const waiting of this.#queue.splice(0)) waiting.reject(this.#stopped);
+    this.#refuseWaiting(this.#stopped);
+  }
+
+  #refuseWaiting(fault: Fault): void {
+    for (const waiting of [...this.#queue.splice(0), ...this.#riders.splice(0)])
+      waiting.reject(fault);
   }
 
   async #commitAll(): Promise<void> {
@@ -278,6 +285,9 @@ export class Committer {
         answers.push({ waiting, error });
       }
       this.#queue.shift();
+      if (changes.length === 0 || waiting.origin.canWait) continue;
+      this.#busyUntil = this.#ports.clock.now() + ridingMs;
+      this.#queue.push(...this.#riders.splice(0));
     }
     return { answers, changes, packed, causes, traces };
   }
@@ -352,39 +362,6 @@ export class Committer {
       if ('error' in answer) answer.waiting.reject(answer.error);
       else answer.waiting.resolve({ result: answer.result, index });
   }
-}
-
-interface Fitted {
-  /** Each of the changes, encoded. */
-  readonly packed: readonly Uint8Array[];
-  /** The size of the decision's part of the record, bytes. */
-  readonly bytes: number;
-}
-
-/**
- * As much of a decision as fits into `room` bytes: all of it, the first changes of a plan, or undefined.
- * @param origin is in the record beside the changes
- */
-function fitted<T>(
-  decision: Proposal<T>,
-  { id, cause, traceparent }: Origin,
-  room: number,
-): (Proposal<T> & Fitted) | undefined {
-  const { changes, result, cut } = decision;
-  let bytes = id === undefined ? 0 : packedBytes({ id, result });
-  if (cause !== undefined) bytes += packedBytes({ ...cause, first: 0, count: 0 });
-  if (traceparent !== undefined) bytes += packedBytes({ traceparent, first: 0, count: 0 });
-  const packed: Uint8Array[] = [];
-  for (const [i, change] of changes.entries()) {
-    const next = packChange(change);
-    if (bytes + next.length > room)
-      return cut === undefined || i === 0
-        ? undefined
-        : { changes: changes.slice(0, i), packed, result: cut.result, bytes };
-    packed.push(next);
-    bytes += next.length;
-  }
-  return bytes > room ? undefined : { changes, packed, result, bytes };
 }
 
 function doneIn(answers: readonly Answer[]): { done?: readonly DoneCommand[] } {

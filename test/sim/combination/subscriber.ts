@@ -76,7 +76,7 @@ export class Subscriber {
     assert(isWhole, 'the consumer has a gap');
     for (const { id, type, data } of events) {
       assert(!this.#seen.get(id), `event ${id} was repeated after its acknowledgement`);
-      if (!this.#seen.has(id)) this.#handled.push(`${type} ${data['id']}`);
+      if (!this.#seen.has(id)) this.#handled.push(`${type} ${String(data['id'])}`);
       this.#seen.set(id, this.fault === 'none');
     }
     const event = events.at(-1)?.id;

@@ -11,7 +11,8 @@ import { stopwatches } from '../../../../lib/stopwatch.ts';
 import { Supervisor, type SupervisorPorts } from '../../../../supervisors/supervisor.ts';
 import { tracer } from '../../../../lib/tracer.ts';
 import { isLostLeadership, isNoLeader } from '../../faults.ts';
-import type { Committed, Decide, Origin } from '../committer.ts';
+import type { Committed, Decide } from '../committer.ts';
+import type { Origin } from '../proposal.ts';
 import {
   isSettled,
   type Planner,

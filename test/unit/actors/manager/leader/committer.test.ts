@@ -334,3 +334,21 @@ test('of a plan as much is written as one record holds; a command is written who
   await command;
   expect(replica.store.count('node')).toBe(3);
 });
+
+test('a proposal that can wait shares the next record of others, but never waits long for one', async () => {
+  const { committer, log, go } = await buildLeading();
+  await go(100);
+  const alone = committer.propose(put('n1'), { canWait: true });
+  await go(20);
+  expect(log.last).toBe(2);
+  void committer.propose(put('n2'));
+  await go(20);
+  const riding = committer.propose(put('n3'), { canWait: true });
+  await go(10);
+  const other = committer.propose(put('n4'));
+  await go(20);
+  const last = committer.propose(put('n5'), { canWait: true });
+  await go(50);
+  const indexes = (await Promise.all([alone, riding, other, last])).map(({ index }) => index);
+  expect(indexes).toEqual([2, 4, 4, 5]);
+});

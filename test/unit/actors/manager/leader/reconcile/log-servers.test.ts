@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Proposal } from '../../../../../../actors/manager/leader/committer.ts';
+import type { Proposal } from '../../../../../../actors/manager/leader/proposal.ts';
 import { LogServersReconciler } from '../../../../../../actors/manager/leader/reconcile/log-servers.ts';
 import { isRoleSettled } from '../../../../../../api/promotion.ts';
 import type { LogGroup } from '../../../../../../bus/ports.ts';

@@ -1,0 +1,53 @@
+import { packedBytes } from '../../../bus/codec.ts';
+import { type Cause, packChange } from '../../../bus/log-entry.ts';
+import type { Change } from '../../../domain/store/changes.ts';
+
+export interface Proposal<T> {
+  readonly changes: readonly Change[];
+  readonly result: T;
+  /** For a plan any prefix of whose changes is safe: the result when only the first changes fit into the record. */
+  readonly cut?: { readonly result: T };
+}
+
+export interface Origin {
+  /** ID of a command that another manager sent. */
+  readonly id?: string | undefined;
+  /** The span that the proposal belongs to. */
+  readonly traceparent?: string | undefined;
+  readonly cause?: Pick<Cause, 'command' | 'by' | 'via'> | undefined;
+  /** While others write, it waits briefly for their next record. One of its own would delay them. */
+  readonly canWait?: boolean;
+}
+
+interface Fitted {
+  /** Each of the changes, encoded. */
+  readonly packed: readonly Uint8Array[];
+  /** The size of the decision's part of the record, bytes. */
+  readonly bytes: number;
+}
+
+/**
+ * As much of a decision as fits into `room` bytes: all of it, the first changes of a plan, or undefined.
+ * @param origin is in the record beside the changes
+ */
+export function fitted<T>(
+  decision: Proposal<T>,
+  { id, cause, traceparent }: Origin,
+  room: number,
+): (Proposal<T> & Fitted) | undefined {
+  const { changes, result, cut } = decision;
+  let bytes = id === undefined ? 0 : packedBytes({ id, result });
+  if (cause !== undefined) bytes += packedBytes({ ...cause, first: 0, count: 0 });
+  if (traceparent !== undefined) bytes += packedBytes({ traceparent, first: 0, count: 0 });
+  const packed: Uint8Array[] = [];
+  for (const [i, change] of changes.entries()) {
+    const next = packChange(change);
+    if (bytes + next.length > room)
+      return cut === undefined || i === 0
+        ? undefined
+        : { changes: changes.slice(0, i), packed, result: cut.result, bytes };
+    packed.push(next);
+    bytes += next.length;
+  }
+  return bytes > room ? undefined : { changes, packed, result, bytes };
+}
