@@ -15,6 +15,22 @@ export interface AskedSpec {
   readonly patch: object;
 }
 
+/** The docker CLI sorts these lists with every update. */
+const unordered = new Set([
+  'Mounts',
+  'Ulimits',
+  'Networks',
+  'Ports',
+  'Groups',
+  'CapabilityAdd',
+  'CapabilityDrop',
+]);
+
+const sorted = (key: string, value: unknown): unknown =>
+  unordered.has(key) && Array.isArray(value)
+    ? value.map((item) => JSON.stringify(item)).sort()
+    : value;
+
 export function withPatch(asked: AskedSpec | undefined, changes: object): AskedSpec {
   const patch = mergePatch(serviceType.schema, asked?.patch, changes, true) as object;
   if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...asked, patch };
@@ -37,7 +53,7 @@ export async function hasAsked(
   const stored = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
   // the managers append the proxy's network to a service with routes
   const ofProxy = checkHttpLabels(spec.Labels) && stored.at(-1);
-  const normal = async (input: unknown): Promise<object> => {
+  const normal = async (input: unknown): Promise<string> => {
     const replicas = (): number => spec.Mode.Replicated?.Replicas ?? 1;
     const whole = convertServiceSpec(input, { apiVersion: '', newName: () => '', replicas });
     const networks = await Promise.all(
@@ -47,7 +63,7 @@ export async function hasAsked(
       })),
     );
     const Networks = networks.filter(({ Target }) => Target !== ofProxy);
-    return { ...whole, TaskTemplate: { ...whole.TaskTemplate, Networks } };
+    return JSON.stringify({ ...whole, TaskTemplate: { ...whole.TaskTemplate, Networks } }, sorted);
   };
-  return sameData(await normal(repeated), await normal(spec));
+  return sameData(JSON.parse(await normal(repeated)), JSON.parse(await normal(spec)));
 }

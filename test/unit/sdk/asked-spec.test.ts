@@ -13,6 +13,9 @@ const askedBy = (...patches: readonly object[]): AskedSpec =>
   patches.reduce<AskedSpec>(withPatch, { patch: {} });
 const idOf = async (name: string): Promise<string> => `id-of-${name}`;
 const on = (...targets: readonly string[]) => ({ Networks: targets.map((Target) => ({ Target })) });
+const mounting = (...targets: readonly string[]) => ({
+  ContainerSpec: { Image: 'web:1', Mounts: targets.map((Target) => ({ Type: 'tmpfs', Target })) },
+});
 const routed = { 'natswarm.http.host': 'web.example' };
 
 test.each([
@@ -20,6 +23,9 @@ test.each([
   [false, specWith({ a: 'x', b: '2' }), [{ Labels: { a: '1' } }, { Labels: { b: '2' } }]],
   [false, specWith({ a: 'back' }), [{ Labels: { a: null } }, { Labels: {} }]],
   [true, specWith({}, on('id-of-back')), [{ TaskTemplate: on('back') }]],
+  [true, specWith({}, on('id-of-a', 'id-of-b')), [{ TaskTemplate: on('b', 'a') }]],
+  [true, specWith({}, mounting('/a', '/b')), [{ TaskTemplate: mounting('/b', '/a') }]],
+  [false, specWith({}, mounting('/a')), [{ TaskTemplate: mounting('/b', '/a') }]],
   [false, specWith({}, on('id-of-back', 'id-of-more')), [{ TaskTemplate: on('back') }]],
   [true, specWith(routed, on('id-of-back', 'id-of-proxy')), [{ TaskTemplate: on('back') }]],
   [false, specWith(routed, on('id-of-other', 'id-of-proxy')), [{ TaskTemplate: on('back') }]],
