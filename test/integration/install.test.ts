@@ -77,5 +77,8 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
     expect(await must(`${program} uninstall`)).not.toContain('removed');
     expect(await must(`${program} uninstall --containers --state`)).toContain('removed container');
     expect(await containers()).toBe('');
+
+    await must('/tmp/package/deploy/install');
+    expect(await must('natswarm uninstall')).toContain('removed /usr/local/bin/natswarm');
   },
 );
