@@ -78,7 +78,15 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
     expect(await must(`${program} uninstall --containers --state`)).toContain('removed container');
     expect(await containers()).toBe('');
 
-    await must('/tmp/package/deploy/install');
+    await must('mv /tmp/package /tmp/100%');
+    expect((await machine.run('/tmp/100%/deploy/install')).stderr).toContain('move the package');
+    await machine.must('mv', '/tmp/100%', '/tmp/my package');
+    expect(await machine.must('/tmp/my package/deploy/install')).toContain('keep that directory');
+    await machine.must('sh', '-c', 'echo NATSWARM_BUS_PORT=none >/etc/default/natswarm');
+    expect(await machine.run('/tmp/my package/deploy/install')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('natswarm does not answer'),
+    });
     expect(await must('natswarm uninstall')).toContain('removed /usr/local/bin/natswarm');
   },
 );
