@@ -134,6 +134,12 @@ withSystemd('stacks that mount Docker’s socket find the swarm, through restart
   const after = await containers();
   for (const line of running.split('\n')) expect(after).toContain(line);
 
+  // the steps around a restore
+  await machine.must('systemctl', 'stop', 'natswarm*.socket', 'natswarm');
+  expect((await machine.run('docker', 'ps')).code).toBe(1);
+  await machine.must('systemctl', 'start', 'sockets.target', 'natswarm');
+  expect(await machine.must('docker', 'service', 'ls')).toContain('late');
+
   await machine.must('natswarm', 'install', '--return-socket');
   expect(await containers()).toContain(before);
   expect(await machine.must('docker', 'info', '--format={{.Swarm.LocalNodeState}}')).toBe(
