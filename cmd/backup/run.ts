@@ -82,15 +82,18 @@ const keyIn = (file: string): Buffer => keyFrom(readFileSync(file, 'utf8'), `in 
 
 /** Rejects if the input ends without a line. */
 async function askKey(): Promise<Buffer> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
+  // without an output, the key is not echoed
+  const lines = createInterface({ input: process.stdin, terminal: process.stdin.isTTY });
+  process.stderr.write('Backup key: ');
   const ended = new Promise<never>((_, reject) => {
     const missing = 'no backup key provided; enter it at the prompt or use --key-file';
     lines.once('close', () => reject(new Error(missing)));
   });
   try {
-    return keyFrom(await Promise.race([lines.question('Backup key: '), ended]), 'given');
+    return keyFrom(await Promise.race([lines.question(''), ended]), 'given');
   } finally {
     lines.close();
+    if (process.stdin.isTTY) process.stderr.write('\n');
   }
 }
 
