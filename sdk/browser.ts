@@ -43,7 +43,12 @@ export class Swarm extends AnySwarm {
         ...options,
       });
     const connection = await dial().catch(async (error: unknown) => {
-      throw (await diagnose(dial, id)) ?? error;
+      const found = await diagnose(dial, id);
+      if (found === undefined || !(error instanceof errors.AuthorizationError))
+        throw found ?? error;
+      // pages written for 0.1 tell refused credentials by this class
+      const { message, code, reason } = found;
+      throw Object.assign(new errors.AuthorizationError(message), { code, reason });
     });
     const link = new ClientLink(id, connection, { onWarning, diagnose: () => diagnose(dial, id) });
     let known: string | undefined;
