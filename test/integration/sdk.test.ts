@@ -185,7 +185,7 @@ withDeno('a client that was removed is cut off at once', async () => {
       try {
         await swarm.askUntil('client.self', {}, AbortSignal.timeout(3_000));
       } catch (error) {
-        if (error.name !== 'TimeoutError') continue;
+        if (error.reason !== 'client-removed') continue;
         told('cut off');
         Deno.exit(0);
       }`,
