@@ -1,4 +1,5 @@
 import { leaseLimits } from './leases/limits.ts';
+import { volumeLimits } from './volumes/limits.ts';
 
 /** All limits of natswarm. Names end in their unit. */
 const KiB = 1024;
@@ -376,24 +377,7 @@ export const limits = {
   dnsQuestionsMax: 1_024,
   dnsConnectionsMax: 256,
 
-  /** Local volumes that the swarm tracks, and that a node lists. */
-  volumeHomesMax: 10_000,
-  /** Slots that are recorded for one copy. Larger services with the policy `prefer` are not tracked. */
-  volumeUsersMax: 256,
-  volumePeersMax: 64,
-  /** Tracked for each slot. */
-  anonymousVolumesMax: 16,
-  /** Copies, restores and deletions that a node runs at a time. */
-  volumeJobsMax: 4,
-  /** Spares of one volume, and how many of them keep files that a restore or an import has replaced. */
-  volumeSparesMax: 32,
-  replacedCopiesMax: 8,
-  /** Snapshots in one listing, and how long it may take over HTTP and for a bus client, ms. */
-  snapshotsListedMax: 1_000,
-  snapshotsTimeoutMs: 50_000,
-  clientSnapshotsTimeoutMs: 11_000,
-  /** How long the record of a volume without copies stays, ms. */
-  emptyHomeKeptMs: 3_600_000,
+  ...volumeLimits,
   alertTargetsMax: 10,
   alertsOpenMax: 50,
 } as const;
