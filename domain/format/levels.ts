@@ -25,6 +25,7 @@ export const homesLevel = 21;
 export const proxyLevel = 22;
 export const copiesLevel = 23;
 export const controllersLevel = 24;
+export const directoriesLevel = controllersLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
@@ -71,7 +72,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   },
   {
     level: controllersLevel,
-    adds: 'durable consumers, standby actors, and bus credentials for services',
+    adds: 'durable consumers, standby actors, bus credentials for services, tracked directories, and backups with the method live',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

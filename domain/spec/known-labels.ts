@@ -21,6 +21,7 @@ import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
 import { volumeLabels } from './volume-labels.ts';
 import { windowLabels } from './window-labels.ts';
+import { directoriesLabel } from '../volumes/directories.ts';
 
 /** The labels that each kind of object accepts. A label without a description does not compile. */
 export const knownLabels = {
@@ -36,6 +37,7 @@ export const knownLabels = {
     startLabel,
     restartLabel,
     clientLabel,
+    directoriesLabel,
     ...Object.values(volumeLabels),
     ...Object.values(httpLabels),
   ],

@@ -145,6 +145,12 @@ export const labelDescriptions = {
     value: '`keep` or `discard` (default)',
     description: 'Whether anonymous volumes survive updates.',
   },
+  'natswarm.directories': {
+    value:
+      'up to 64 comma-separated paths on the node, each optionally with `=live`, `=stop` or `=none`',
+    description:
+      'The [bind-mounted directories](volumes.md#directories) to track: tasks stay with them, and recovery backs them up. `none` marks one that needs neither.',
+  },
   'natswarm.devices': {
     value: 'list, such as `/dev/dri,/dev/ttyUSB0`',
     description: 'Host devices to add to the container. The node must permit them with `--allow`.',
@@ -187,7 +193,7 @@ export const labelDescriptions = {
       'Lets other services name this one in `natswarm.volumes.from`. Requires `natswarm.volumes.anonymous=keep`.',
   },
   'natswarm.backup': {
-    value: '`pause`, `stop`, `dump` or `dump-tar`; for a volume also `none`',
+    value: '`pause`, `stop`, `live`, `dump` or `dump-tar`; for a volume also `none`',
     description:
       "The [backup method](recovery.md#methods). On a job's container, it makes the job a backup. A volume's default is `pause`; `none` excludes it.",
   },

@@ -1,7 +1,9 @@
+import { directoriesLevel, levelOf } from '../format/levels.ts';
 import type { CopyState, VolumeCopy } from '../model/volume-home.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change, Draft } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
+import { isOfDirectory } from './directories.ts';
 
 export type Home = Draft<'home'>;
 
@@ -55,6 +57,10 @@ export const hostOfCopy = (view: View, { nodeId, hostname }: VolumeCopy): string
 
 export const isNodeUp = (view: View, nodeId: string): boolean =>
   view.node(nodeId)?.status.state === 'ready';
+
+/** An older node would take a directory's name for that of a volume. */
+export const mayKnow = (view: View, nodeId: string, name: string): boolean =>
+  !isOfDirectory(name) || levelOf(view.node(nodeId)?.description) >= directoriesLevel;
 
 export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCopy => ({
   nodeId,

@@ -1,0 +1,143 @@
+import { limits } from '../limits.ts';
+import type { Labels, Mount } from '../model/spec.ts';
+import { invalid } from '../spec/faults.ts';
+import { itemsOf } from '../spec/labels.ts';
+
+/*
+ * A directory or file that services bind-mount is tracked like a volume if their label lists it. The name of its record spells its path,
+ * so jobs, transfers and repositories need nothing else.
+ */
+
+export const directoriesLabel = 'natswarm.directories';
+
+const prefix = 'natswarm.dir';
+/** Leaves room for the suffix of a spare. */
+const nameLengthMax = 230;
+const spareSuffix = /\.natswarm-([a-z0-9]+)$/;
+
+/** `/srv/my-app/data` is `natswarm.dir.srv.my-app.data`. */
+export function directoryName(path: string): string {
+  const escaped = encodeURIComponent(path.replaceAll(/\p{Cs}/gu, '?'))
+    .replaceAll(/[_.!~*'()]|(?<=%2Fnatswarm)-/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`)
+    .replaceAll('%2F', '.');
+  return prefix + escaped.replaceAll(/%(..)/g, (_, hex: string) => `_${hex.toLowerCase()}`);
+}
+
+/** The path that a name spells; undefined for the name of a volume or a spare. */
+export function pathOfDirectory(name: string): string | undefined {
+  if (!name.startsWith(`${prefix}.`)) return undefined;
+  try {
+    const path = decodeURIComponent(
+      name.slice(prefix.length).replaceAll('.', '/').replaceAll('_', '%'),
+    );
+    return isPlainPath(path) && directoryName(path) === name ? path : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export const isDirectory = (name: string): boolean => pathOfDirectory(name) !== undefined;
+
+/** The directory for which a spare holds data. */
+export const directoryOfSpare = (name: string): string | undefined =>
+  spareSuffix.test(name) ? pathOfDirectory(name.replace(spareSuffix, '')) : undefined;
+
+export const isOfDirectory = (name: string): boolean =>
+  isDirectory(name) || directoryOfSpare(name) !== undefined;
+
+/** The record that a user means, who may give a directory by its path. */
+export const volumeMeant = (word: string): string =>
+  word.startsWith('/') ? directoryName(cleanPath(word)) : word;
+
+/** How messages and commands name a record. */
+export const volumeWord = (name: string): string => pathOfDirectory(name) ?? name;
+
+/** A name that spells no path, for what is named after a record. */
+export const plainName = (name: string): string =>
+  isDirectory(name) ? name.slice(prefix.length + 1).replace(/^[^a-z0-9]+/i, 'x') : name;
+
+export const cleanPath = (path: string): string =>
+  path.replaceAll(/\/+/g, '/').replace(/(?<=.)\/$/, '');
+
+const isPlainPath = (path: string): boolean =>
+  /^(\/[^/\p{Cc}]+)+$/u.test(path) && !/\/\.\.?(\/|$)|\{\{/.test(path);
+
+export const isWithin = (path: string, dir: string): boolean => `${path}/`.startsWith(`${dir}/`);
+
+/** Sockets, devices and the kernel's files. */
+export const holdsNoData = (path: string): boolean =>
+  /^\/(?:(?:var\/)?run|dev|proc|sys)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/.test(path);
+
+/** A restore would damage the server that receives it. */
+export const isSystemPath = (path: string): boolean =>
+  holdsNoData(path) ||
+  /^\/(?:home|root|tmp|var|var\/lib)?$/.test(path) ||
+  /^\/(?:s?bin|boot|etc|lib(?:x?32|64)?|usr|root\/\.ssh|var\/log|var\/lib\/(?:docker|containerd|natswarm|dpkg))(?:\/|$)/.test(
+    path,
+  );
+
+export const isTrackable = (path: string): boolean =>
+  isPlainPath(path) && !isSystemPath(path) && directoryName(path).length <= nameLengthMax;
+
+export const directoryMethods = ['pause', 'stop', 'live', 'none'] as const;
+
+export interface ListedDirectory {
+  readonly path: string;
+  /** With `none`, it is neither tracked nor missed in the backups. */
+  readonly method: (typeof directoryMethods)[number] | undefined;
+}
+
+export const directoriesIn = (labels: Labels | undefined): readonly ListedDirectory[] =>
+  itemsOf(labels ?? {}, directoriesLabel, /\s*,\s*/).map((item) => {
+    const method = directoryMethods.find((one) => item.endsWith(`=${one}`));
+    return { path: cleanPath(method ? item.slice(0, -method.length - 1) : item), method };
+  });
+
+/** The innermost entry that contains the mount's source. */
+export const directoryOfMount = (
+  listed: readonly ListedDirectory[],
+  { Type, Source = '' }: Mount,
+): ListedDirectory | undefined =>
+  listed
+    .filter(({ path }) => Type === 'bind' && isWithin(cleanPath(Source), path))
+    .sort((a, b) => b.path.length - a.path.length)[0];
+
+/** The names of the tracked directories that these mounts use. */
+export function directoryNamesOf(
+  labels: Labels | undefined,
+  mounts: readonly Mount[],
+): readonly string[] {
+  const listed = directoriesIn(labels);
+  if (listed.length === 0) return [];
+  const used = new Set(mounts.flatMap((mount) => directoryOfMount(listed, mount) ?? []));
+  return [...used].flatMap(({ path, method }) =>
+    method !== 'none' && isTrackable(path) ? directoryName(path) : [],
+  );
+}
+
+/** Returns whether the label is set. Throws if it is invalid. */
+export function checkDirectories(
+  labels: Labels,
+  mounts: readonly Mount[] = [],
+  before?: Labels,
+): boolean {
+  const listed = directoriesIn(labels);
+  const known = new Set(directoriesIn(before).map(({ path }) => path));
+  const refuse = (why: string): Error => invalid(`label ${directoriesLabel}: ${why}`);
+  if (listed.length > limits.directoriesMax)
+    throw refuse(`it lists more than ${limits.directoriesMax} paths`);
+  for (const entry of listed) {
+    const { path, method } = entry;
+    const shown = JSON.stringify(path.slice(0, 300));
+    // an update may remove a mount
+    if (!known.has(path) && !mounts.some((mount) => directoryOfMount([entry], mount)))
+      throw refuse(
+        `the service has no bind mount from ${shown}. List paths on the node, each as PATH or PATH=${directoryMethods.join('|')}`,
+      );
+    if (method !== 'none' && !isTrackable(path))
+      throw refuse(
+        `${shown} is a system directory, a socket, or too long, and cannot be backed up`,
+      );
+  }
+  return Object.hasOwn(labels, directoriesLabel);
+}
