@@ -30,9 +30,9 @@ export interface RestoreOptions extends PlanOptions {
 const siteLimitMs = 30_000;
 
 function fileIn(path: string): RecoveryFile {
-  const text = readFileSync(path, 'utf8');
+  const content = readFileSync(path);
   try {
-    return recoveryFileIn(text);
+    return recoveryFileIn(content);
   } catch (error) {
     throw new Error(`cannot use ${path}: ${errorText(error)}`, { cause: error });
   }

@@ -39,11 +39,24 @@ export const recoveryFileText = ({
     2,
   )}\n`;
 
-/** Throws an Error that quotes nothing of the text. */
-export function recoveryFileIn(text: string): RecoveryFile {
+/** PowerShell and Notepad save UTF-16, which has a zero byte in each character of JSON's syntax. */
+function decoded(bytes: Uint8Array): string {
+  const zero = bytes.subarray(0, 64).indexOf(0);
+  return new TextDecoder(zero < 0 ? 'utf-8' : zero % 2 ? 'utf-16le' : 'utf-16be').decode(bytes);
+}
+
+/** Undoes what a password manager or a chat adds: text or a fence around the object, and other spaces between its tokens. */
+const bare = (text: string): string =>
+  (/\{[^"{]*"(?:[^"\\]|\\.)*"(?:[^"}]|"(?:[^"\\]|\\.)*")*\}/s.exec(text)?.[0] ?? '').replaceAll(
+    /("(?:[^"\\]|\\.)*")|[\s\u200b\ufffd]/g,
+    (_, string?: string) => string ?? ' ',
+  );
+
+/** Throws an Error that quotes nothing of the content. */
+export function recoveryFileIn(content: string | Uint8Array): RecoveryFile {
   const json = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.looseObject({ natswarmRecovery: v.number() })),
-    text.replace(/^\uFEFF/, ''),
+    bare(typeof content === 'string' ? content : decoded(content)),
   );
   if (!json.success) throw new Error('it is not a recovery file, or is damaged');
   if (json.output.natswarmRecovery > format)
