@@ -8,7 +8,7 @@ import type { RecoveryFile } from '../../domain/recovery/file.ts';
 import {
   imageRepository,
   stateRepository,
-  withPasswordOf,
+  withPasswordsOf,
 } from '../../domain/recovery/repository.ts';
 import { type FoundSnapshot, lostVolumes } from '../../domain/recovery/restore-plan.ts';
 import { repositoryLocation } from '../../domain/spec/restic-settings.ts';
@@ -34,6 +34,7 @@ export interface SavedState {
 const scope = sharedScope().signal;
 /** sshd allows ten sessions for each connection. */
 const sessionsMax = 4;
+const statesReadMax = 32;
 
 export async function openState(file: RecoveryFile, restic: RemoteRestic) {
   const repository = new Repository(...stateRepository(file), restic);
@@ -79,18 +80,29 @@ export async function readState(
     );
   });
   requireRestorable(saved.store, newestLevel);
-  const { id } = snapshots.at(-1) ?? snapshot;
-  const latest = id === snapshot.id ? saved : await load(id).catch(() => saved);
-  return { ...saved, settings: settingsOf(file, latest.store) };
+  // the password that was set last may open nothing, or only the newer repositories, so all since the file's are collected
+  const secrets = [];
+  for (const { id } of snapshots.toReversed().slice(0, statesReadMax)) {
+    const state = id === snapshot.id ? saved : await load(id).catch(() => undefined);
+    const found = state ? secretIn(state.store) : [];
+    secrets.push(found);
+    if (found.some(({ at }) => at <= file.createdAt)) break;
+  }
+  const known = [
+    { at: file.createdAt, text: file.settings },
+    ...secretIn(saved.store),
+    ...secrets.flat(),
+  ];
+  const texts = known.sort((a, b) => a.at - b.at).map(({ text }) => text);
+  return { ...saved, settings: withPasswordsOf(file.settings, texts) };
 }
 
-/** The file's settings, with the password that was set last. */
-function settingsOf(file: RecoveryFile, latest: Store): string {
-  const name = recoveryOf(latest)?.settings.secret.toLowerCase() ?? '';
-  const [secret] = latest.where('secret', 'name', name);
-  return secret !== undefined && secret.meta.createdAt > file.createdAt
-    ? withPasswordOf(file.settings, dataText(secret.spec.Data))
-    : file.settings;
+function secretIn(store: Store): readonly { readonly at: number; readonly text: string }[] {
+  const name = recoveryOf(store)?.settings.secret.toLowerCase() ?? '';
+  return [...store.where('secret', 'name', name)].map(({ meta, spec }) => ({
+    at: meta.createdAt,
+    text: dataText(spec.Data),
+  }));
 }
 
 /**

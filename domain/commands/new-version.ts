@@ -5,7 +5,8 @@ import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
 import { isGated } from '../orchestrate/release.ts';
-import { fileWarning, recoveryUsing } from '../recovery/repository.ts';
+import { fileWarning, passwordWarning, recoveryUsing } from '../recovery/repository.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
@@ -62,7 +63,7 @@ export const renewOf = (kind: DependencyKind, cause: 'rotation' | 'deploy' = 'ro
       if (kind === 'secret' && restore === '')
         for (const { type } of targetsUsing(view, Name)) destinationIn(dataText(Data), type);
       const warnings =
-        kind === 'secret' && restore === '' ? recoveryWarnings(view, Name, Data) : {};
+        kind === 'secret' && restore === '' ? recoveryWarnings(view, known, Data) : {};
       const withdraws = kind === 'secret' && cause === 'rotation' && id !== known.id;
       const old = versions.filter((version) => version.id !== id);
       const held = withdraws ? [] : heldByReleases(view, old);
@@ -89,12 +90,19 @@ function heldByReleases(view: View, versions: readonly Dependency[]): readonly D
 /** Throws if the secret is that of recovery, and its new content would end the backups. */
 function recoveryWarnings(
   view: View,
-  name: string,
+  { id, spec }: Dependency,
   data: string,
 ): { warnings?: readonly string[] } {
-  const recovery = recoveryUsing(view, name);
-  const warning = recovery && fileWarning(recovery, dataText(data));
-  return warning ? { warnings: [warning] } : {};
+  const recovery = recoveryUsing(view, spec.Name);
+  const isOfJob = [...view.list('service')].some(
+    ({ spec: { TaskTemplate } }) =>
+      backupPlanOf(TaskTemplate) && TaskTemplate.ContainerSpec.Secrets?.[0]?.SecretID === id,
+  );
+  const warnings = [
+    recovery && fileWarning(recovery, dataText(data)),
+    (recovery ?? isOfJob) && passwordWarning(dataText(spec.Data), dataText(data)),
+  ].filter((text) => typeof text === 'string');
+  return warnings.length > 0 ? { warnings } : {};
 }
 
 /** Keeps older versions, without their name, while a service can roll back to them or a task has them. */

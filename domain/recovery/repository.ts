@@ -1,7 +1,12 @@
 import { errorText } from '../errors.ts';
 import { type Recovery, recoveryOf } from '../model/recovery.ts';
 import { textDigest } from '../network/table-digest.ts';
-import { resticSettings } from '../spec/restic-settings.ts';
+import {
+  passwordLine,
+  passwordsIn,
+  repositoryLocation,
+  resticSettings,
+} from '../spec/restic-settings.ts';
 import type { View } from '../store/view.ts';
 import { repositorySecret } from '../volumes/backup.ts';
 
@@ -15,9 +20,9 @@ export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKe
 /** The arguments of a `Repository`. */
 type Place = readonly [settings: string, name: string];
 
-/** Workers receive the secret, so the state, which contains the CA's key, has another password. The last line of a name counts. */
+/** Workers receive the secret, so the state, which contains the CA's key, has another password, and accepts no other. */
 export const stateRepository = ({ settings, stateKey, repositoryId }: RecoveryAccess): Place => [
-  `${settings}\nRESTIC_PASSWORD=${stateKey}\n`,
+  `${settings.replaceAll(passwordLine, '')}\nRESTIC_PASSWORD=${stateKey}\n`,
   `_state-${repositoryId}`,
 ];
 
@@ -57,9 +62,24 @@ export function storageDigest(settings: string): number {
   return textDigest(JSON.stringify([variables.map(String).sort(), roots]));
 }
 
-/** These settings, with the password of newer ones. */
-export const withPasswordOf = (settings: string, newer: string): string =>
-  [settings, ...(newer.match(/^\s*(?:export )?RESTIC_PASSWORD ?=.*$/gm) ?? []), ''].join('\n');
+/**
+ * These settings, with the passwords of others in place of their own.
+ * @param others the oldest first
+ */
+export function withPasswordsOf(settings: string, others: readonly string[]): string {
+  const lines = others.flatMap((text) => text.match(passwordLine) ?? []);
+  const distinct = lines.filter((line, i) => lines.lastIndexOf(line) === i);
+  return [settings.replaceAll(passwordLine, '').trimEnd(), ...distinct, ''].join('\n');
+}
+
+/** Says so if new settings lack the password with which the repositories were last opened. */
+export function passwordWarning(before: string, after: string): string | undefined {
+  const [present] = passwordsIn(before);
+  const isMoved = repositoryLocation(before) !== repositoryLocation(after);
+  return present === undefined || isMoved || passwordsIn(after).includes(present)
+    ? undefined
+    : 'RESTIC_PASSWORD has changed, and backups fail unless the repositories have the new one. Add it to each with "restic key add", or keep the old line above the new one. See docs/recovery.md#change-the-password';
+}
 
 /** Says so if the last recovery file would not open the repositories with these settings. */
 export function fileWarning({ exported }: Recovery, settings: string): string | undefined {

@@ -5,7 +5,7 @@ import { invalid } from './faults.ts';
 /** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
 
 export interface ResticSettings {
-  /** The environment. Further ones are how 60a07b41 read the same text, with which it may have created the repository. */
+  /** The environment. A repository may have been created with a further one: with an earlier password, or as 60a07b41 read the text. */
   readonly readings: readonly [Labels, ...Labels[]];
   /** PEM certificates of a private CA; '' for none. */
   readonly roots: string;
@@ -62,6 +62,19 @@ function environmentOf(variables: Labels, volume: string): Labels {
   };
 }
 
+export const passwordLine = /^[ \t]*(?:export )?RESTIC_PASSWORD ?=(.*)$/gm;
+const passwordsMax = 16;
+
+/** The one that counts comes first: that of the last line. */
+export const passwordsIn = (text: string): readonly string[] =>
+  [
+    ...new Set(
+      [...text.matchAll(passwordLine)].map(([, value = '']) => valueIn(value.trimEnd())).reverse(),
+    ),
+  ]
+    .filter(Boolean)
+    .slice(0, passwordsMax);
+
 export function resticSettings(text: string, volume: string): ResticSettings {
   const variables = variablesIn(text, valueIn);
   const literal = variablesIn(text, literalIn);
@@ -93,6 +106,9 @@ export function resticSettings(text: string, volume: string): ResticSettings {
     readings: [
       environmentOf(variables, volume),
       ...earlier.map((one) => environmentOf(one, volume)),
+      ...passwordsIn(text)
+        .slice(1)
+        .map((one) => environmentOf({ ...variables, RESTIC_PASSWORD: one }, volume)),
     ],
     roots: roots.join(''),
   };
