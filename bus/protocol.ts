@@ -112,6 +112,7 @@ const taskStatus = v.object({
   at: v.pipe(v.number(), v.finite(), v.transform(Math.trunc)),
   message,
   err: v.exactOptional(message),
+  isFinal: v.exactOptional(v.boolean()),
   container: v.exactOptional(
     v.object({
       id,

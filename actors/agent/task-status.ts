@@ -36,6 +36,7 @@ export interface End {
   readonly exit: ContainerExit | undefined;
   readonly stopped: boolean;
   readonly failure: string | undefined;
+  readonly isFinal?: boolean;
 }
 
 const texts = {
@@ -74,7 +75,13 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   const status: Progress =
     failure !== undefined
-      ? { state: failureState(last.state), message: last.message, err: failure, ...container }
+      ? {
+          state: failureState(last.state),
+          message: last.message,
+          err: failure,
+          ...container,
+          ...(end.isFinal && { isFinal: true }),
+        }
       : end.stopped
         ? { state: 'shutdown', message: 'shutdown', ...container }
         : { state: 'complete', message: 'finished', ...container, ...warning };

@@ -310,6 +310,8 @@ export interface TaskStatus {
   readonly at: number;
   readonly message: string;
   readonly err?: string;
+  /** A retry of this backup would only repeat its failure. */
+  readonly isFinal?: boolean;
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
 }

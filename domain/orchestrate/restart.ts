@@ -2,6 +2,7 @@ import { isGivenUp } from '../assign/node-state.ts';
 import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
+import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
@@ -142,7 +143,7 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
 /** Whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
 function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
-  if (task.isCancelled) return false;
+  if (task.isCancelled || hasFailedForGood(task)) return false;
   if ((task.displaced || task.owner) && !endedItself(task)) return true;
   if (Condition === 'none') return false;
   const node = builder.nodeOf(task);

@@ -1,5 +1,6 @@
 import { isGlobal, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isWanted } from '../task-state.ts';
@@ -56,7 +57,9 @@ function hasFailed(task: Task): boolean {
   if (attemptsOf(task) === 0 && restarts > 0) return true;
   return (
     isFailure(task.status.state) &&
-    (spec.RestartPolicy?.Condition === 'none' || restarts >= attemptsOf(task))
+    (spec.RestartPolicy?.Condition === 'none' ||
+      hasFailedForGood(task) ||
+      restarts >= attemptsOf(task))
   );
 }
 

@@ -1,4 +1,5 @@
 import { durationIn } from '../duration.ts';
+import type { Task } from '../model/objects.ts';
 import type { Labels, ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
@@ -14,14 +15,14 @@ export const backupLabels = {
 } as const;
 
 /**
- * `pause` and `stop` copy the files while their users are frozen or stopped. The others store a command's output: a file, or a tar
- * archive of the volume.
+ * `pause` and `stop` copy the files while their users are frozen or stopped, and `live` while they run. The others store a command's
+ * output: a file, or a tar archive of the volume.
  */
-export const backupMethods = ['pause', 'stop', 'dump', 'dump-tar'] as const;
+export const backupMethods = ['pause', 'stop', 'live', 'dump', 'dump-tar'] as const;
 export type BackupMethod = (typeof backupMethods)[number];
 
 export const copiesFiles = (method: string | undefined): boolean =>
-  method === 'pause' || method === 'stop';
+  method === 'pause' || method === 'stop' || method === 'live';
 
 export const defaultKeep = 'last=3,daily=7,weekly=4,monthly=6';
 export const keepForm = 'a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2';
@@ -67,6 +68,10 @@ export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined
   };
 }
 
+/** Only a backup's node can say so: any other could keep a service from being restarted elsewhere. */
+export const hasFailedForGood = ({ spec, status }: Pick<Task, 'spec' | 'status'>): boolean =>
+  status.isFinal === true && backupPlanOf(spec) !== undefined;
+
 /** The volumes that a backup job covers; none for other services. */
 export const volumesSavedBy = (spec: TaskSpec | undefined): readonly string[] =>
   backupPlanOf(spec)?.volumes.map(({ name }) => name) ?? [];
@@ -91,7 +96,7 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): boolean 
       'a backup must be a replicated job with one task, one named volume and one secret',
     );
   if (copiesFiles(plan.method) !== (plan.command.length === 0))
-    throw invalid('a backup needs either the method pause or stop, or a dump command');
+    throw invalid('a backup needs either the method pause, stop or live, or a dump command');
   if (![plan, ...plan.volumes].every(({ keep }) => keep.every(isKeepRule)))
     throw invalid(`the retention of a backup must be ${keepForm}`);
   if (plan.maxDowntimeMs === undefined)

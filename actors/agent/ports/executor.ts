@@ -56,6 +56,9 @@ export class EngineError extends Error {
   }
 }
 
+/** A backup's failure that a retry would only repeat. */
+export class FinalError extends Error {}
+
 export class NoContainer extends EngineError {
   constructor(of: string) {
     super(`No such container: ${of}`, false);
