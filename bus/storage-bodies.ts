@@ -85,6 +85,8 @@ const snapshots = v.object({
   volume,
   settings,
   timeoutMs: countWithin(1, limits.snapshotsTimeoutMs),
+  /** Also the inconsistent ones. */
+  all: v.exactOptional(v.boolean()),
 });
 export type SnapshotsRequest = Readonly<Omit<v.InferOutput<typeof snapshots>, 'ask'>>;
 
@@ -119,6 +121,7 @@ export const storageReplies = {
         history: cutLine(32),
         run: v.exactOptional(cutLine(64)),
         bytes: v.exactOptional(count),
+        isInconsistent: v.exactOptional(v.boolean()),
       }),
       limits.snapshotsListedMax,
     ),

@@ -99,22 +99,24 @@ export class StorageHandler {
 
   async #snapshots(
     storage: VolumeStorage,
-    { volume, settings, timeoutMs }: SnapshotsRequest,
+    { volume, settings, timeoutMs, all = false }: SnapshotsRequest,
   ): Promise<object> {
     const limit = timeoutOn(this.#ports.clock, timeoutMs);
-    const all = await this.#listing
+    const found = await this.#listing
       .run(() => storage.snapshots(volume, settings, limit), limit)
       .catch((error: unknown) => {
         const why = limit.aborted ? 'the backup repository does not respond' : errorText(error);
         throw new Fault('FailedPrecondition', why);
       });
-    const snapshots = all.slice(-limits.snapshotsListedMax).map((one) => {
-      const { id, at, history, bytes } = one;
+    const wanted = found.filter(({ isInconsistent }) => all || !isInconsistent);
+    const snapshots = wanted.slice(-limits.snapshotsListedMax).map((one) => {
+      const { id, at, history, bytes, isInconsistent } = one;
       return compact({
         id,
         at,
         history,
         bytes,
+        isInconsistent,
         method: tagOf(one, 'method') ?? '',
         run: tagOf(one, 'run'),
       });

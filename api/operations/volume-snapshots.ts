@@ -13,6 +13,7 @@ import {
   secretOfBackups,
 } from '../../domain/volumes/backup.ts';
 import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
+import { volumeMeant } from '../../domain/volumes/directories.ts';
 import { findNode, required } from '../resolve.ts';
 import { goTime } from '../view/meta.ts';
 import type { Handler } from './handler.ts';
@@ -32,11 +33,11 @@ function readerOf(view: View, volume: string, word: string): string {
 /** Reads the repository itself, so it needs no record of the volume. */
 export const listSnapshots: Handler<'volume.snapshots'> = async (
   { swarm },
-  { id: volume, secret = '', node = '' },
+  { id, secret = '', node = '', all = false },
   _caller,
   transport,
 ) => {
-  const view = await swarm.read();
+  const [view, volume] = [await swarm.read(), volumeMeant(id)];
   const home = view.get('home', volume);
   if (!isVolumeName(volume) || !(home || secret || backupJobOf(view, volume)))
     throw daemonFault(
@@ -48,13 +49,14 @@ export const listSnapshots: Handler<'volume.snapshots'> = async (
   requireStorageNode(view, nodeId, copiesLevel);
   const timeoutMs =
     transport === 'bus' ? limits.clientSnapshotsTimeoutMs : limits.snapshotsTimeoutMs;
-  const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs });
+  const found = await swarm.snapshots(nodeId, { volume, settings, timeoutMs, all });
+  const complete = found.filter(({ isInconsistent }) => !isInconsistent);
   const { dataId } = homesOf(home)[0] ?? {};
   // the next backup inherits the newest history
-  const isHeir = home && lastBackupOf(home) && !found.some(({ history }) => history === dataId);
-  const current = isHeir ? found.at(-1)?.history : dataId;
+  const isHeir = home && lastBackupOf(home) && !complete.some(({ history }) => history === dataId);
+  const current = isHeir ? complete.at(-1)?.history : dataId;
   return found.map(
-    ({ id, at, method, history, run, bytes }): VolumeSnapshot =>
+    ({ id, at, method, history, run, bytes, isInconsistent }): VolumeSnapshot =>
       compact({
         ID: id,
         Time: goTime(at),
@@ -63,6 +65,7 @@ export const listSnapshots: Handler<'volume.snapshots'> = async (
         Run: run,
         Current: history === current,
         Size: bytes,
+        Inconsistent: isInconsistent,
       }),
   );
 };

@@ -37,12 +37,16 @@ const volumeCopy = v.object({
   Size: v.exactOptional(v.number()),
   /** Names of services. */
   Users: v.array(v.string()),
+  /** Services that have used it, and were removed or no longer mount it. */
+  FormerUsers: v.exactOptional(v.array(v.string())),
   Error: v.exactOptional(v.string()),
 });
 
 const volume = v.object({
   /** Its name. */
   ID: v.string(),
+  /** For a directory or file that services bind-mount. */
+  Path: v.exactOptional(v.string()),
   /** Its homes, in the state `live` or `missing`, and leftover copies. */
   Copies: v.array(volumeCopy),
   /** An anonymous volume whose service was removed. */
@@ -87,6 +91,8 @@ const snapshot = v.object({
   Current: v.boolean(),
   /** Bytes; absent for snapshots of restic before 0.17. */
   Size: v.exactOptional(v.number()),
+  /** The first pass of a failed backup, which is restored only by its ID. */
+  Inconsistent: v.exactOptional(v.boolean()),
 });
 
 const node = takes(text, 'ID or hostname of a node');
@@ -175,7 +181,7 @@ export const volumeOperations = {
       id,
       secret,
       schedule: takes(text, 'a crontab pattern'),
-      method: takes(text, 'pause (the default for a new job), stop, dump or dump-tar'),
+      method: takes(text, 'pause (the default for a new job), stop, live, dump or dump-tar'),
       command: takes(text, 'the shell command that prints the dump'),
       service: takes(text, 'the service in whose container the dump runs'),
       keep: takes(text, 'the retention, such as daily=7,weekly=4'),
@@ -206,7 +212,12 @@ export const volumeOperations = {
     // it hands a secret to a node, which the permission to view volumes does not cover
     effect: 'read',
     http: { route: 'GET /natswarm/volumes/{id}/snapshots' },
-    request: { id, secret, node },
+    request: {
+      id,
+      secret,
+      node,
+      all: takes(flag, 'also the inconsistent first passes of failed backups'),
+    },
     response: v.array(snapshot),
   },
   'volume.notices': {
@@ -231,7 +242,13 @@ export const volumeOperations = {
       ),
     },
     response: v.array(
-      v.object({ task: v.string(), node: v.exactOptional(v.string()), reason: v.string() }),
+      v.object({
+        task: v.string(),
+        node: v.exactOptional(v.string()),
+        reason: v.string(),
+        /** The volumes that no node has yet. */
+        created: v.exactOptional(v.array(v.string())),
+      }),
     ),
   },
 } satisfies Definitions;

@@ -11,6 +11,8 @@ import { textDigest } from '../network/table-digest.ts';
  *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
  * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
  *   that is impossible (restic needs an exclusive lock for it), a receipt carries them: a tiny snapshot of the same run.
+ * - The first pass of a run is read while the volume's users run. That of the latest backup is kept as the parent of the next one. Those
+ *   of failed runs since are kept as a last resort, and are restored only by their ID.
  */
 
 /** As restic lists it. */
@@ -28,6 +30,8 @@ export interface Snapshot extends StoredSnapshot {
   readonly history: string;
   /** Everything that its run has stored, including a receipt and a first pass. */
   readonly parts: readonly string[];
+  /** It is only the first pass of a failed run. */
+  readonly isInconsistent?: true;
 }
 
 export const initialHistory = 'initial';
@@ -35,6 +39,8 @@ export const snapshotTags = {
   complete: 'complete',
   receipt: 'receipt',
   empty: 'empty',
+  firstPass: 'first-pass',
+  singleFile: 'single-file',
 } as const;
 
 /** The value of `name=value`; '' for a bare tag. */
@@ -70,6 +76,47 @@ export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly S
     history: heirs.get(identityOf(one)) ?? identityOf(one),
     ...(hasTag(one, snapshotTags.empty) && { bytes: 0 }),
   }));
+}
+
+export const firstPassOf = (
+  stored: readonly StoredSnapshot[],
+  { parts }: Snapshot,
+): StoredSnapshot | undefined =>
+  stored.find((one) => parts.includes(one.id) && hasTag(one, snapshotTags.firstPass));
+
+/** What runs that did not complete have stored, the oldest first. */
+function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
+  const completed = new Set(completeSnapshots(stored).flatMap(({ parts }) => parts));
+  return stored
+    .filter((one) => hasTag(one, 'run') && !completed.has(one.id))
+    .sort((a, b) => a.at - b.at);
+}
+
+/** The complete snapshots and the inconsistent ones, the oldest first. */
+export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
+  const inconsistent = remainsIn(stored)
+    .filter((one) => hasTag(one, snapshotTags.firstPass))
+    .map(
+      (one): Snapshot => ({
+        ...one,
+        history: identityOf(one),
+        parts: [one.id],
+        isInconsistent: true,
+      }),
+    );
+  return [...completeSnapshots(stored), ...inconsistent].sort((a, b) => a.at - b.at);
+}
+
+const inconsistentKept = 3;
+
+/** What to forget before a run, so that a backup which keeps failing does not fill the repository. */
+export function surplusRemains(
+  stored: readonly StoredSnapshot[],
+  dataId: string,
+): readonly string[] {
+  const own = remainsIn(stored).filter((one) => identityOf(one) === dataId);
+  const oldestKept = own.filter((one) => hasTag(one, snapshotTags.firstPass)).at(-inconsistentKept);
+  return own.filter(({ at }) => at < (oldestKept?.at ?? 0)).map(({ id }) => id);
 }
 
 /**
@@ -148,7 +195,7 @@ export function expiredSnapshots(
     ...own.filter(({ id }) => id === verified),
     ...groups.flatMap((group) => retained(group, keep)),
   ];
-  const needed = new Set(kept.map(({ id }) => id));
+  const needed = new Set([...kept, firstPassOf(stored, latest) ?? latest].map(({ id }) => id));
   const byId = new Map(stored.map((one) => [one.id, one]));
   for (const { id, parts } of kept)
     if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))

@@ -23,7 +23,7 @@ export interface VolumeStorage {
   usage(): Promise<DiskUsage>;
   /** Resolves soon, with an earlier size if necessary. The rest is current. */
   measure(volume: string): Promise<Observation>;
-  /** The complete backups of a volume, the oldest first. `settings` is the text of the secret. */
+  /** The backups of a volume, including inconsistent ones, the oldest first. `settings` is the text of the secret. */
   snapshots(volume: string, settings: string, scope: AbortSignal): Promise<readonly Snapshot[]>;
   /** Resolves with the port at which the peer can read. */
   offer(offer: VolumeOffer): Promise<number>;

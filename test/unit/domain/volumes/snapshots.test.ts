@@ -4,8 +4,10 @@ import {
   chooseSnapshot,
   completeSnapshots,
   expiredSnapshots,
+  listedSnapshots,
   nextHistory,
   type StoredSnapshot,
+  surplusRemains,
 } from '../../../../domain/volumes/snapshots.ts';
 import { range } from '../../../support/tier.ts';
 
@@ -148,4 +150,37 @@ test('a restore prefers the present data, and takes only what counts', () => {
   });
   expect(() => chooseSnapshot(snapshots, 'db', 'a')).toThrow('several');
   expect(() => chooseSnapshot(snapshots, 'db', 'c')).toThrow('no complete backup c');
+});
+
+describe('first passes', () => {
+  const stored = repository(
+    'a1 first-pass run=a',
+    'a2 complete run=a',
+    ...['b', 'c', 'd', 'e'].map((id) => `${id} first-pass`),
+    'e2 run=e',
+  );
+
+  test('those of failed runs are listed as inconsistent, and are no backups', () => {
+    const listed = listedSnapshots(stored).map(({ id, isInconsistent }) =>
+      isInconsistent ? `${id}?` : id,
+    );
+    expect(listed).toEqual(['a2', 'b?', 'c?', 'd?', 'e?']);
+    expect(chooseSnapshot(completeSnapshots(stored), 'db', '').id).toBe('a2');
+  });
+
+  test('a backup that keeps failing keeps three of them, and every good snapshot', () => {
+    expect(surplusRemains(stored, 'initial')).toEqual(['b']);
+    expect(surplusRemains(stored, 'other')).toEqual([]);
+  });
+
+  test('a good backup keeps only its own', () => {
+    const next = [
+      ...stored,
+      ...repository('f1 first-pass run=f', 'f2 run=f', 'f3 complete run=f').map((one) => ({
+        ...one,
+        at: one.at + 1e9,
+      })),
+    ];
+    expect(expiredSnapshots(next, 'f', ['last=2'])).toEqual(['a1', 'b', 'c', 'd', 'e', 'e2', 'f2']);
+  });
 });
