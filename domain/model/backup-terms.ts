@@ -12,6 +12,6 @@ export interface BackupTerms {
   readonly verified?: string;
   /** The retention of the volume's other job, which has the same snapshots. */
   readonly alsoKeep?: readonly string[];
-  /** A verification is about to read the repository, so nothing is removed from it. */
+  /** A verification or a restore is about to read the repository, so nothing is removed from it. */
   readonly skipsRetention?: true;
 }

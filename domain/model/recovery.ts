@@ -6,6 +6,8 @@ export interface Recovery extends Stored {
   readonly settings: RecoverySettings;
   /** Absent while it is disabled, ms. */
   readonly enabledAt?: number;
+  /** It was enabled by a version that tracks directories. */
+  readonly coversDirectories?: true;
   /** Names the repositories of the state and the images, so that swarms can share a bucket. */
   readonly repositoryId: string;
   /** The password of the state's repository. Only managers have it, and it is never rotated. */

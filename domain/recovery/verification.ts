@@ -4,7 +4,6 @@ import { limits } from '../limits.ts';
 import type { Node } from '../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { VerifyResult, VolumeHome } from '../model/volume-home.ts';
-import { isHere } from '../network/table.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import { compact } from '../spec/compact.ts';
@@ -12,8 +11,8 @@ import { never, type NextRun } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-import { activeBackupOf, lastBackupOf, scheduledJobOf } from '../volumes/backup.ts';
-import { homesOf, hostOfNode, putHome } from '../volumes/copies.ts';
+import { lastBackupOf, mayRemoveSnapshots, scheduledJobOf } from '../volumes/backup.ts';
+import { homesOf, hostOfNode, mayKnow, putHome } from '../volumes/copies.ts';
 import { constraintsAllow } from '../volumes/homes.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { conditionOf } from '../volumes/notices.ts';
@@ -87,12 +86,10 @@ export function followVerification(view: View, home: VolumeHome, now: number): r
   });
 }
 
-/** A backup that began before the request may still remove snapshots. */
-export function mayBeginVerification(view: View, { id, verification }: VolumeHome): boolean {
-  const backup = activeBackupOf(view, id);
-  const isRemoving = isHere(backup) && backup.desired !== 'ready' && !backup.backup?.skipsRetention;
-  return verification?.request !== undefined && !verification.request.jobId && !isRemoving;
-}
+export const mayBeginVerification = (view: View, { id, verification }: VolumeHome): boolean =>
+  verification?.request !== undefined &&
+  !verification.request.jobId &&
+  !mayRemoveSnapshots(view, id);
 
 /** The volume whose scheduled verification comes next, and when. They run one at a time. A failed one is repeated with the next backup. */
 export function nextVerification(
@@ -154,7 +151,8 @@ export function verifiersOf(
   const suits = (node: Node): number => Number(!use || constraintsAllow(use.slot, node));
   const freeOn = ({ id }: Node): number => spaces.get(id)?.free ?? 0;
   const nodes = [...view.list('node')].filter(
-    (node) => spaces.has(node.id) && nodeMatches(constraints, node),
+    (node) =>
+      spaces.has(node.id) && mayKnow(view, node.id, home.id) && nodeMatches(constraints, node),
   );
   const others = nodes
     .filter(

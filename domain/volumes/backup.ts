@@ -3,6 +3,7 @@ import { dataText } from '../model/dependency.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { BackupTerms } from '../model/backup-terms.ts';
 import { isManagedJob, recoveryOf } from '../model/recovery.ts';
+import { isHere } from '../network/table.ts';
 import { endedItself } from '../orchestrate/slot.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
@@ -10,7 +11,8 @@ import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
 import { never, scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { copyOn, type Home, homesOf } from './copies.ts';
+import { copyOn, type Home, homesOf, isNodeUp } from './copies.ts';
+import { isDirectory } from './directories.ts';
 import { historyBegun } from './lifecycle.ts';
 
 /** At most a user's own job, and the one that recovery manages while the former has no schedule. */
@@ -33,6 +35,34 @@ export const scheduledJobOf = (view: View, volume: string): Service | undefined 
 
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   scheduledJobOf(view, volume) ?? backupJobsOf(view, volume)[0];
+
+/** A swarm that had recovery before it tracked directories must not begin to upload them unasked: they may be very large. */
+export function awaitsConsent(view: View, name: string): boolean {
+  const { enabledAt, coversDirectories } = recoveryOf(view) ?? {};
+  return (
+    enabledAt !== undefined &&
+    !coversDirectories &&
+    isDirectory(name) &&
+    !scheduledJobOf(view, name)
+  );
+}
+export const consentAdvice = 'run "natswarm recovery enable" again to include directories';
+
+/** A restore holds no lock, so retention must keep out of its way. */
+const isRestoredFrom = (view: View, volume: string): boolean =>
+  [...view.list('home')].some(
+    ({ transfer }) => transfer?.source.kind === 'restore' && transfer.source.volume === volume,
+  );
+
+/** Whether a backup that began before the request of a reader may still remove the volume's snapshots. */
+export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
+  backupTasksOf(view, volume).some(
+    (task) =>
+      isHere(task) &&
+      task.desired !== 'ready' &&
+      isNodeUp(view, task.nodeId) &&
+      !task.backup?.skipsRetention,
+  );
 
 export const retentionIn = (
   job: Service | undefined,
@@ -100,7 +130,7 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
     (home.backup?.repository ?? repository) === repository;
   const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
   const isRead = volumesSavedBy(task.spec).some(
-    (name) => view.get('home', name)?.verification?.request,
+    (name) => view.get('home', name)?.verification?.request ?? isRestoredFrom(view, name),
   );
   const other = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
   return compact({

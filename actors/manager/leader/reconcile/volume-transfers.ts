@@ -8,7 +8,7 @@ import type {
 import { compact } from '../../../../domain/spec/compact.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { repositorySecret } from '../../../../domain/volumes/backup.ts';
+import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/volumes/backup.ts';
 import { homesOf, volumeOfCopy } from '../../../../domain/volumes/copies.ts';
 import {
   copyErased,
@@ -103,6 +103,7 @@ export class VolumeTransfers implements ClusterReconciler {
     if (step === 'activate' || (isFinal && !isMove)) return run({ do: 'activate' });
     if (source.kind === 'restore') {
       const { volume: from, snapshot, secret } = source;
+      if (mayRemoveSnapshots(view, from)) return { isDone: false };
       const dataId = from === volume ? homesOf(home)[0]?.dataId : undefined;
       const settings = repositorySecret(view, secret).text;
       return run(compact({ do: 'restore' as const, source: from, snapshot, settings, dataId }));
