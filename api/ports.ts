@@ -80,7 +80,7 @@ export interface LocalSwarm {
     pins: readonly PinnedImage[],
   ): Promise<readonly PushOfNode[]>;
   /** The volumes that each node has now. */
-  inventories(): Promise<Inventories>;
+  inventories(wanted?: readonly string[]): Promise<Inventories>;
   /** Of the nodes that report theirs now. */
   disks(): Promise<ReadonlyMap<string, EngineDisk>>;
   /** The backups of a volume, as that node reads them from the repository. */

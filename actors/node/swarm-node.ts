@@ -333,12 +333,12 @@ export class SwarmNode {
     nodeIds: readonly string[],
     pins: readonly PinnedImage[],
   ): Promise<readonly PushOfNode[]> {
-    const manager = await this.#awaitManager();
-    const view = manager.view();
+    const view = (await this.#awaitManager()).view();
     const found = await findImage(this.#reach, nodesWithImages(view), image, { pins });
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
-  readonly inventories = async () => inventoriesOf(this.#reach.bus, await this.read());
+  readonly inventories = async (wanted?: readonly string[]) =>
+    inventoriesOf(this.#reach.bus, await this.read(), wanted);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 

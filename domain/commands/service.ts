@@ -4,6 +4,7 @@ import {
   connectionsLevel,
   controllersLevel,
   copiesLevel,
+  directoriesLevel,
   homesLevel,
   jobsLevel,
   movesLevel,
@@ -39,6 +40,7 @@ import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceRemovalWarnings } from '../volumes/consequences.ts';
+import { checkDirectories } from '../volumes/directories.ts';
 import { startFirstWarnings } from '../volumes/warnings.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import {
@@ -70,7 +72,7 @@ function runFields(spec: ServiceSpec, before: Service | undefined, now: number) 
 }
 const forcing = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpdate;
 
-function checkFeatures(view: View, spec: ServiceSpec): void {
+function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   if (checkReleaseLabels(spec))
     requireFeature(view, releaseLevel, 'updates gated on a job or a URL check');
   const used = [
@@ -87,6 +89,11 @@ function checkFeatures(view: View, spec: ServiceSpec): void {
     );
   if (backupPlanOf(spec.TaskTemplate)?.method === 'pause')
     requireFeature(view, copiesLevel, 'backups with the method pause');
+  if (
+    checkDirectories(spec.Labels, spec.TaskTemplate.ContainerSpec.Mounts, before?.Labels) ||
+    backupPlanOf(spec.TaskTemplate)?.method === 'live'
+  )
+    requireFeature(view, directoriesLevel, 'tracked directories, and backups with the method live');
   if (checkEngineLabels(spec))
     requireFeature(view, copiesLevel, 'labels for security options, host ports and shared volumes');
   if (envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels).size > 0)
@@ -291,7 +298,7 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
   checkConnections(view, spec, service);
   const claims = claimRoutes(view, ctx, spec, service);
   checkDependencies(view, spec);
-  checkFeatures(view, spec);
+  checkFeatures(view, spec, service.spec);
   checkSchedule(spec, ctx.now, ctx.nextRun);
   checkUpdateWindows(spec, ctx.now, ctx.nextRun);
   checkVolumeSettings(view, ctx, spec, service.spec);

@@ -2,6 +2,7 @@ import {
   dependenciesLevel,
   controllersLevel,
   copiesLevel,
+  directoriesLevel,
   homesLevel,
   levelOf,
   networksLevel,
@@ -18,7 +19,7 @@ import { normalizedPlatform } from '../platform.ts';
 import { isProxyNetwork } from '../proxy/service.ts';
 import { drillRefusal, isDrill } from '../recovery/drill.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { hasClientLabel } from '../spec/client-label.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { hasEngineLabels, hostAddressesOf } from '../spec/engine-labels.ts';
@@ -32,6 +33,7 @@ import { needsOf } from './needs.ts';
 import type { LoadedNode } from './node-set.ts';
 import { recordErrorOf } from './record-error.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
+import { isDirectory } from '../volumes/directories.ts';
 
 /** A condition that a node must meet for a task. */
 export interface Filter {
@@ -185,6 +187,8 @@ const tooOldFor = (feature: string, level: number): Filter =>
 /** Older nodes would run these as ordinary containers. */
 function sidecarsAndBackups(spec: TaskSpec): readonly Filter[] {
   const method = backupPlanOf(spec)?.method;
+  if (method === 'live' || volumesSavedBy(spec).some(isDirectory))
+    return [tooOldFor('backups of directories, or with the method live', directoriesLevel)];
   if (method === 'pause') return [tooOldFor('backups with the method pause', copiesLevel)];
   return ownerNameOf(spec) || method ? [tooOldFor('sidecars and backups', homesLevel)] : [];
 }

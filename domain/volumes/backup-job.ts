@@ -3,6 +3,7 @@ import { backupLabels } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { repositorySecret } from './backup.ts';
+import { plainName } from './directories.ts';
 
 /** The specs of backup jobs. */
 
@@ -22,7 +23,7 @@ export function jobName(
   newId: () => string,
   taken: ReadonlySet<string> = new Set(),
 ): string {
-  const name = `${volume.replaceAll('.', '-').slice(0, 48)}-${purpose}`;
+  const name = `${plainName(volume).replaceAll('.', '-').slice(0, 48)}-${purpose}`;
   const isTaken = view.serviceByName(name) !== undefined || taken.has(name.toLowerCase());
   return isTaken ? `${name}-${newId().slice(0, 6)}` : name;
 }

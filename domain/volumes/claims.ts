@@ -23,6 +23,7 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import type { Home } from './copies.ts';
+import { directoryNamesOf } from './directories.ts';
 
 /** A slot's need for a local volume. */
 export interface VolumeClaim {
@@ -124,17 +125,23 @@ function isSourceSlot(view: View, { spec, serviceId, slot }: Claimant): boolean 
   return isFirst && sharesVolumes(spec.ContainerSpec?.Labels);
 }
 
+/** The service's present label applies to all of its tasks, like its policy. */
+const directoriesOf = (view: View, { serviceId, spec }: Claimant): readonly string[] =>
+  directoryNamesOf(view.service(serviceId)?.spec.Labels, listIn<Mount>(spec.ContainerSpec?.Mounts));
+
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
+  const directories = directoriesOf(view, task);
   const anonymous = anonymousHomesOf(view, task);
   const fromSources = sourceClaimsOf(view, task);
-  if (named.length + anonymous.length === 0) return fromSources;
+  if (named.length + directories.length + anonymous.length === 0) return fromSources;
   const policy = policyOfSlot(view, task);
   if (policy === 'any') return fromSources;
   const user = slotNameOf(task);
   const terms = isSourceSlot(view, task) ? { isPinned: true, owner: user } : { isPinned: false };
   return [
     ...named.map((name) => ({ name, user, isPinned: policy === 'pinned' })),
+    ...directories.map((name) => ({ name, user, isPinned: true })),
     ...anonymous.map(({ id }) => ({ name: id, user, ...terms })),
     ...fromSources,
   ];
@@ -202,6 +209,7 @@ export const presentUsers = (
 /** The slots that mount the volume under any policy. */
 export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
   [...view.list('service')].flatMap((service) => {
+    if (directoriesOf(view, firstSlotOf(service)).includes(name)) return [firstSlotOf(service)];
     const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
     const isTemplated = sources.some(isTemplate);
     if (!(isTemplated || sources.includes(name)) || backupPlanOf(service.spec.TaskTemplate))

@@ -4,6 +4,7 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
 import { copyOn, type Home, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
+import { isDirectory } from './directories.ts';
 import { bound } from './lifecycle.ts';
 
 /** Changes to records, which later steps of the same decision see. */
@@ -43,7 +44,13 @@ export class HomeDrafts {
     const others = isFull
       ? own.users.filter((other) => serviceOfUser(this.#view, other))
       : own.users;
-    this.set(bound(home, own, user, [...others, user].slice(0, limits.volumeUsersMax)));
+    // the same path on other nodes is no leftover of this directory
+    const copies = home.copies.filter(
+      (copy) => copy === own || copy.state !== 'found' || !isDirectory(name),
+    );
+    this.set(
+      bound({ ...home, copies }, own, user, [...others, user].slice(0, limits.volumeUsersMax)),
+    );
   }
 
   changes(): readonly Change[] {

@@ -5,7 +5,8 @@ import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
 import { backupTermsOf } from './backup.ts';
 import { slotNameOf, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home } from './copies.ts';
+import { copyOn, type Home, mayKnow } from './copies.ts';
+import { isDirectory } from './directories.ts';
 
 /** What the leader expects of a task's volumes. The task's node compares it with the disk. */
 export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'>;
@@ -26,7 +27,10 @@ export function expectationsOf(
 ): Expectations {
   const localVolumes = needs.flatMap((need) => {
     const copy = copyOn(need.home, nodeId);
-    if (copy?.confirmedAt === undefined || need.user !== slotNameOf(task)) return [];
+    if (need.user !== slotNameOf(task) || !mayKnow(view, nodeId, need.name)) return [];
+    // the node creates a new directory only if it is told of it
+    if (copy?.confirmedAt === undefined)
+      return isDirectory(need.name) ? { name: need.name, isRequired: false } : [];
     return compact({
       name: need.name,
       isRequired: isRequired(view, task, need, copy),

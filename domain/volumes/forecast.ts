@@ -12,6 +12,7 @@ import { Store } from '../store/store.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf, slotNameOf } from './claims.ts';
 import { hostOfNode } from './copies.ts';
+import { isDirectory } from './directories.ts';
 import { type Inventories, surveyDue, surveyed } from './tracking.ts';
 
 /** Where the stateful tasks of these services would run, by the scheduler's own rules. */
@@ -45,10 +46,11 @@ export function forecastPlacement(
   apply(surveyed(store, surveyDue(store, tasks()), inventories, now));
   apply(new Scheduler(store).pass(store, { now }).changes);
   return tasks().flatMap((task) => {
-    const volumes = localClaimsOf(store, task).map(
-      ({ name }) =>
-        `${task.localVolumes?.some((one) => one.name === name) ? 'existing' : 'new'} volume ${name}`,
-    );
+    const names = localClaimsOf(store, task).flatMap(({ name }) => (isDirectory(name) ? [] : name));
+    const isKnown = (name: string): boolean =>
+      task.localVolumes?.some((one) => one.name === name) === true;
+    const volumes = names.map((name) => `${isKnown(name) ? 'existing' : 'new'} volume ${name}`);
+    const created = names.filter((name) => !isKnown(name));
     const binds = (task.spec.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source = '' }) =>
       Type === 'bind' ? Source : [],
     );
@@ -58,7 +60,10 @@ export function forecastPlacement(
     return {
       task: slotNameOf(task),
       reason,
-      ...(task.nodeId !== '' && { node: hostOfNode(store, task.nodeId) }),
+      ...(task.nodeId !== '' && {
+        node: hostOfNode(store, task.nodeId),
+        ...(created.length > 0 && { created }),
+      }),
     };
   });
 }

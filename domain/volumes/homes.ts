@@ -29,6 +29,7 @@ import {
   isNodeUp,
   hostOfNode,
 } from './copies.ts';
+import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';
 import { homeProblem, waysToReplace } from './outage.ts';
 
@@ -85,15 +86,18 @@ function candidatesFor(
   if (shared.length > 0) return shared;
   const fitting = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
   if (!isPinned || live.length > 0) return fitting;
-  return doubtAbout(view, task, home, fitting) ?? (fitting.length > 0 ? fitting : found);
+  // the same path on a node that the service may not use is another directory
+  const isBinding = fitting.length === 0 && !isDirectory(home.id);
+  return doubtAbout(view, task, home, fitting) ?? (isBinding ? found : fitting);
 }
 
 function doubtAbout(
   view: View,
   task: Task,
-  { id, survey }: Home,
+  { id: name, survey }: Home,
   found: readonly VolumeCopy[],
 ): Wait | undefined {
+  const id = volumeWord(name);
   const adopt = `"natswarm volume adopt ${id} --node NODE"`;
   const replicas = view.service(task.serviceId)?.spec.Mode.Replicated?.Replicas ?? 1;
   if (found.length > Math.max(1, replicas / replicasPerNode(task)))
@@ -148,9 +152,9 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   const { id, transfer } = home;
   const live = copiesIn(home, 'live');
   if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
-    return { err: `waiting for the ${transfer.source.kind} of volume ${id}` };
+    return { err: `waiting for the ${transfer.source.kind} of volume ${volumeWord(id)}` };
   if (homesOf(home).some(({ isLost }) => isLost))
-    return { err: `volume ${id} was lost with its node: ${waysToReplace(view, id)}` };
+    return { err: `volume ${volumeWord(id)} was lost with its node: ${waysToReplace(view, id)}` };
   for (const { nodeId, users } of live) {
     if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(slotNameOf(task)))) continue;
     const others = tasksUsing(view, id, nodeId);

@@ -3,7 +3,8 @@ import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { listIn } from '../kinds/kind.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
+import { backupLabels, backupPlanOf } from '../spec/backup-labels.ts';
+import { compact } from '../spec/compact.ts';
 import { isTemplate } from '../spec/template/template.ts';
 import { anonymousVolumeName, keepsAnonymous } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
@@ -15,6 +16,7 @@ import {
   slotNameOf,
   stableName,
 } from './claims.ts';
+import { cleanPath, directoriesIn, directoryName, directoryOfMount } from './directories.ts';
 
 /** A slot's mount of a local volume. */
 export interface VolumeUse {
@@ -31,6 +33,8 @@ export function volumeUses(view: View): VolumeUses {
     const { TaskTemplate } = service.spec;
     if (isGlobal(service) || backupPlanOf(TaskTemplate)) continue;
     const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
+    for (const [name, mount] of directoryMountsOf(service))
+      entryIn(uses, name, () => []).push({ service, slot: firstSlotOf(service), mount });
     const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
     for (const slot of isPerSlot ? claimantsOf(service) : [firstSlotOf(service)]) {
       for (const mount of mounts) {
@@ -45,6 +49,18 @@ export function volumeUses(view: View): VolumeUses {
 
 export const mountsOf = ({ spec }: Pick<Service, 'spec'>): readonly Mount[] =>
   listIn<Mount>(spec.TaskTemplate?.ContainerSpec?.Mounts);
+
+/** Its bind mounts from listed directories, with the options that a mount of such a volume would have. */
+function directoryMountsOf(service: Service): readonly (readonly [string, Mount])[] {
+  const listed = directoriesIn(service.spec.Labels);
+  return mountsOf(service).flatMap((mount) => {
+    const { path, method } = directoryOfMount(listed, mount) ?? {};
+    if (path === undefined) return [];
+    const Subpath = cleanPath(mount.Source ?? '').slice(path.length + 1) || undefined;
+    const VolumeOptions = compact({ Subpath, Labels: method && { [backupLabels.method]: method } });
+    return [[directoryName(path), { ...mount, VolumeOptions }] as const];
+  });
+}
 
 /** The anonymous volumes that its slots keep. Those of the image are known only from tasks. */
 function keptMountsOf(view: View, service: Service): readonly Mount[] {

@@ -27,17 +27,22 @@ import {
   volumePolicyOf,
 } from './claims.ts';
 import { copyOn, type Home, homesOf, newCopy } from './copies.ts';
+import { directoriesLabel } from './directories.ts';
 import { HomeDrafts } from './drafts.ts';
 import { needsSurvey, stopsUsers, volumesAround } from './homes.ts';
 import { confirmed, discovered, diverged, forgotten } from './lifecycle.ts';
 
 /** Keeps the records of volumes in line with what tasks do. */
 
+export const hasDirectories = (view: View, serviceId: string): boolean =>
+  view.service(serviceId)?.spec.Labels?.[directoriesLabel] !== undefined;
+
 /** A cheap test for whether a task can matter to the records. */
 export const mayUseVolumes = (
   view: View,
-  { spec, status, serviceName, serviceLabels }: Task,
+  { spec, status, serviceId, serviceName, serviceLabels }: Task,
 ): boolean =>
+  hasDirectories(view, serviceId) ||
   localMountsOf(spec).length > 0 ||
   status?.container?.volumes !== undefined ||
   spec?.ContainerSpec?.Labels?.[engineLabels.volumesFrom] !== undefined ||

@@ -19,7 +19,8 @@ import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.
 import { isDown } from '../../../domain/network/table.ts';
 import { printableLine } from '../../../domain/printable.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { type Home, isNodeUp, volumeOfCopy } from '../../../domain/volumes/copies.ts';
+import { type Home, isNodeUp, mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
+import { isOfDirectory } from '../../../domain/volumes/directories.ts';
 import type { Reports } from '../../../domain/volumes/sizes.ts';
 import type { Inventories } from '../../../domain/volumes/tracking.ts';
 import { Queue } from '../../../lib/async.ts';
@@ -43,17 +44,29 @@ export async function askStorage<Ask extends StorageAsk>(
   throw daemonFault(code, printableLine(message.slice(0, limits.statusTextLengthMax)));
 }
 
-/** Asks all nodes which volumes they have. Nodes of earlier versions cannot tell, and are left out. Never rejects. */
-export async function inventoriesOf(bus: StorageBus, view: View): Promise<Inventories> {
+/**
+ * Asks all nodes which volumes they have. Nodes of earlier versions cannot tell, and are left out. Never rejects.
+ * @param wanted names of records. Nodes cannot list directories, so they are asked whether these have data
+ */
+export async function inventoriesOf(
+  bus: StorageBus,
+  view: View,
+  wanted: readonly string[] = [],
+): Promise<Inventories> {
   const nodes = [...view.list('node')].filter(
     ({ description }) => levelOf(description) >= homesLevel,
   );
   const turns = new Queue(limits.imageNodesAskedMax);
-  const ask = (node: Node) =>
-    askStorage(bus, node.id, { ask: 'list' }).then(
-      ({ volumes }) => new Map(volumes),
-      () => undefined,
-    );
+  const inventoryOf = async ({ id }: Node): Promise<ReadonlyMap<string, boolean>> => {
+    const found = new Map((await askStorage(bus, id, { ask: 'list' })).volumes);
+    const volumes = wanted.filter((name) => isOfDirectory(name) && mayKnow(view, id, name));
+    if (volumes.length === 0) return found;
+    const { contents = [] } = await askStorage(bus, id, { ask: 'measure', volumes });
+    for (const [i, name] of volumes.entries())
+      if (contents[i]?.isEmpty === false) found.set(name, false);
+    return found;
+  };
+  const ask = (node: Node) => inventoryOf(node).catch(() => undefined);
   return new Map(
     await Promise.all(
       nodes.map(
@@ -88,7 +101,9 @@ export async function observeCopies(
   copies: readonly (readonly [Home, VolumeCopy])[],
 ): Promise<(home: Home) => Reports> {
   const reports = new Map<string, Observation>();
-  const reachable = copies.filter(([, { nodeId }]) => isNodeUp(view, nodeId));
+  const reachable = copies.filter(
+    ([{ id }, { nodeId }]) => isNodeUp(view, nodeId) && mayKnow(view, nodeId, id),
+  );
   // the copies of a node that does not respond stay unknown
   await Promise.allSettled(
     [...groupBy(reachable, ([, { nodeId }]) => nodeId)].map(async ([nodeId, own]) => {

@@ -6,6 +6,7 @@ import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
 import { copiesIn } from '../../../../domain/volumes/copies.ts';
 import { measured } from '../../../../domain/volumes/sizes.ts';
 import {
+  hasDirectories,
   mayUseVolumes,
   planHomes,
   surveyDue,
@@ -39,6 +40,10 @@ export function volumeHomesOf(ports: StoragePorts): ClusterReconciler {
     name,
     observe(applied) {
       let isDue = false;
+      // a service lists a directory without a change of its tasks
+      for (const { kind, id, before, after } of applied)
+        if (kind === 'service' && before?.spec !== after?.spec && hasDirectories(view, id))
+          for (const task of view.tasksOfService(id)) ids.add(task.id);
       for (const { kind, id, after } of applied)
         if (kind !== 'task') isDue ||= ids.size > 0 && kind !== 'request' && kind !== 'actor';
         else if (after === undefined) ids.delete(id);
@@ -57,7 +62,7 @@ export function volumeHomesOf(ports: StoragePorts): ClusterReconciler {
       if (due.names.length === 0) return outcome;
       if (due.isUrgent || now() >= surveyedAt + surveyEveryMs) {
         surveyedAt = now();
-        const found = await inventoriesOf(bus, view);
+        const found = await inventoriesOf(bus, view, due.names);
         await commitPlan(ports, { part: name }, (state) => ({
           changes: surveyed(state, due, found, surveyedAt),
         }));
