@@ -9,6 +9,7 @@ import type { Context, View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { slotsMounting } from '../volumes/claims.ts';
 import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import type { FieldSchemas, FieldsOf } from '../read-fields.ts';
 import { type Command, type Decision, field, readBody } from './command.ts';
@@ -56,10 +57,10 @@ export function requireHome(view: View, name: string): VolumeHome {
       `volume ${name} not found: no task of ${user.serviceName} has started on it, or it is not tracked, as under natswarm.volumes=any`,
     );
   const hint = didYouMean(
-    name,
-    [...view.list('home')].map(({ id }) => id),
+    volumeWord(name),
+    [...view.list('home')].map(({ id }) => volumeWord(id)),
   );
-  throw daemonFault('NotFound', `volume ${name} not found${hint}`);
+  throw daemonFault('NotFound', `volume ${volumeWord(name)} not found${hint}`);
 }
 
 /** The volume's home: the one on `nodeId`, or the only one. */

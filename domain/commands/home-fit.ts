@@ -15,6 +15,8 @@ import {
   tasksUsing,
 } from '../volumes/claims.ts';
 import { copyOn, type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
+import { bindObstacle, pinningPaths, repinned } from '../volumes/pins.ts';
 import { refuse } from './home-checks.ts';
 
 /** Whether the users of a volume could run on the node to which its data is to go. */
@@ -47,14 +49,18 @@ export function requireFit(
   users: readonly Claimant[],
   nodeId: string,
   now: number,
+  movesPins = false,
 ): void {
   const nodes = loadedNodes(view);
   const host = nodes.host(nodeId);
   for (const { serviceId, slot } of users) {
-    const service = view.service(serviceId);
+    const stored = view.service(serviceId);
+    const service = stored && movesPins ? repinned(view, stored, nodeId) : stored;
     if (host === undefined || service === undefined || isGlobal(service)) continue;
     const task = { ...newTask(service, slot, now, {}), id: '', meta: service.meta };
     const refusal = explainRefusal(filtersOf(task, view), host);
+    const paths = repinned(view, service, nodeId) === service ? [] : pinningPaths(service);
+    if (paths.length > 0) throw refuse(bindObstacle(service, paths));
     if (refusal !== undefined)
       throw refuse(
         `${service.spec.Name} could not run on node ${hostOfNode(view, nodeId)}: ${refusal}`,
@@ -85,7 +91,10 @@ export function requireRehoming(
   const arriving = users.filter(
     (user) => !present.has(slotNameOf(user)) && !backupPlanOf(user.spec),
   );
-  requireFit(view, arriving, to, now);
+  // a lost node's volumes and directories are restored one after the other, and the directories take the pin along
+  const hasDirectory = (user: Claimant): boolean =>
+    claimsOf(view, user).some(({ name }) => isDirectory(name));
+  requireFit(view, arriving, to, now, arriving.some(hasDirectory));
   return [...new Set(users.flatMap((user) => volumesApart(view, user, home.id, to)))];
 }
 
@@ -95,12 +104,12 @@ function volumesApart(view: View, user: Claimant, name: string, to: string): rea
     const [other] = homes;
     const isThere = homes.some(({ nodeId }) => nodeId === to);
     if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
-    const needs = `${user.serviceName} also needs volume ${claim.name}, which is on node ${hostOfCopy(view, other)}`;
+    const needs = `${user.serviceName} also needs volume ${volumeWord(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
     const canRunThere =
       other.state === 'live' &&
       isNodeUp(view, other.nodeId) &&
       view.node(other.nodeId)?.spec.Availability === 'active';
-    if (canRunThere)
+    if (canRunThere && !isDirectory(claim.name))
       throw refuse(`${needs}: choose that node, and then move both with "natswarm volume move"`);
     return `${needs}: it waits until you restore or move that to node ${hostOfNode(view, to)} too`;
   });

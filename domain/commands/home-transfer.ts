@@ -1,5 +1,5 @@
 import { daemonFault } from '../errors.ts';
-import { copiesLevel, levelOf } from '../format/levels.ts';
+import { copiesLevel, directoriesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { isRestoring } from '../model/recovery.ts';
 import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
@@ -19,10 +19,15 @@ import {
   putHome,
   spareName,
 } from '../volumes/copies.ts';
+import { slotsMounting } from '../volumes/claims.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { staging } from '../volumes/lifecycle.ts';
+import { wayToMove } from '../volumes/outage.ts';
+import { bindObstacle } from '../volumes/pins.ts';
 import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { type Command, type Decision, command, field, textFields } from './command.ts';
+import { requireFeature } from './feature.ts';
 import {
   oneNode,
   onVolume,
@@ -57,7 +62,12 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
   const { state } = copyOn(home, to) ?? {};
   const isMove = source.kind === 'move';
   requireIdle(home);
-  requireStorageNode(view, to);
+  if (home.id.length < 2)
+    throw daemonFault('InvalidArgument', 'a volume name needs at least two characters');
+  const isOfDirectory =
+    isDirectory(home.id) || (source.kind === 'restore' && isDirectory(source.volume));
+  if (isOfDirectory) requireFeature(view, directoriesLevel, 'tracked directories');
+  requireStorageNode(view, to, isOfDirectory ? directoriesLevel : undefined);
   // the remains of a failed move wait for a source that may never return
   const isDisposable = state === 'partial' && copyOn(home, to)?.erasingAt === undefined;
   if (!isDisposable) requireUnpruned(view, home, to);
@@ -78,6 +88,17 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
   return putHome({ ...staged, transfer: { ...transfer, spare } });
 }
 
+function requireVolumes(view: View, homes: readonly Home[]): void {
+  const directories = homes.filter(({ id }) => isDirectory(id));
+  const [first] = directories;
+  if (first === undefined) return;
+  const service = view.service(slotsMounting(view, first.id)[0]?.serviceId ?? '');
+  const paths = directories.map(({ id }) => volumeWord(id));
+  throw refuse(
+    service ? bindObstacle(service, paths) : `a directory cannot be moved: ${wayToMove(first.id)}`,
+  );
+}
+
 /** Returns `{id}` of the transfer. */
 export const homeMove = onVolume(
   'home.move',
@@ -86,6 +107,7 @@ export const homeMove = onVolume(
     const { nodeId: from } = requireLiveCopy(view, name, body.from);
     requireStorageNode(view, from);
     const { homes, users } = groupOf(view, name, from);
+    requireVolumes(view, homes);
     const transfer = {
       id: ctx.newId(),
       to: targetIn(body),
@@ -111,7 +133,7 @@ function replaceData(
     throw refuse(`volume ${home.id} is split: choose one copy with "natswarm volume adopt" first`);
   if (old?.state === 'live' && !isDown(view.node(old.nodeId)) && !mayOverwrite)
     throw refuse(
-      `volume ${home.id} has data on node ${hostOfCopy(view, old)}: replace it with --overwrite, or use another volume`,
+      `volume ${volumeWord(home.id)} has data on node ${hostOfCopy(view, old)}: replace it with --overwrite, or use another volume`,
     );
   const id = ctx.newId();
   const to = targetIn(body) || (old?.nodeId ?? '');

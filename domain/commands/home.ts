@@ -18,6 +18,7 @@ import {
 import { homeAbsence } from '../volumes/erasure.ts';
 import { adopted, contendersOf, pruned, released, staging } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
+import { pinsFollowing } from '../volumes/pins.ts';
 import { field } from './command.ts';
 import {
   onVolume,
@@ -104,7 +105,11 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
   }
   const others = usersOf(view, home, contendersOf(home)).filter(({ nodeId }) => nodeId !== to);
   return {
-    changes: [putHome(adopted(home, newCopy(view, to, 'live'), ctx.now)), ...evictions(others)],
+    changes: [
+      putHome(adopted(home, newCopy(view, to, 'live'), ctx.now)),
+      ...evictions(others),
+      ...pinsFollowing(view, home.id, to, ctx.now),
+    ],
     result: { warnings },
   };
 });

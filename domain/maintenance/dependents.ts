@@ -7,8 +7,9 @@ import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { isOrphanedVolume } from '../volumes/claims.ts';
+import { isOrphanedVolume, slotsMounting } from '../volumes/claims.ts';
 import { homesOf, isHome, volumeOfCopy } from '../volumes/copies.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import { holdsData } from '../volumes/notices.ts';
 
@@ -50,7 +51,7 @@ export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
 /** The tracked volumes whose home it is. */
 export const volumesOn = (view: View, nodeId: string): readonly string[] =>
   [...view.list('home')]
-    .filter((home) => !isOrphanedVolume(view, home))
+    .filter((home) => !isOrphanedVolume(view, home) && !isDirectory(home.id))
     .filter((home) => homesOf(home).some((copy) => copy.nodeId === nodeId && copy.state === 'live'))
     .map(({ id }) => id);
 
@@ -83,8 +84,16 @@ export function unmovableData(
   const copies = [...view.list('home')].flatMap((home) =>
     home.copies
       .filter((copy) => copy.nodeId === nodeId && holdsData(copy) && copy.state !== 'moved')
-      .filter((copy) => !isHome(copy) || isOrphanedVolume(view, home))
-      .map(() => ({ name: home.id, reason: 'a leftover copy, whose data no other node has' })),
+      .filter(
+        (copy) =>
+          !isHome(copy) ||
+          isOrphanedVolume(view, home) ||
+          (isDirectory(home.id) && slotsMounting(view, home.id).length === 0),
+      )
+      .map(() => ({
+        name: volumeWord(home.id),
+        reason: 'a leftover copy, whose data no other node has',
+      })),
   );
   const known = new Set([
     ...mounts.map(({ name }) => name),

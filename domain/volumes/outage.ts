@@ -6,6 +6,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf } from './claims.ts';
 import { hostOfCopy, isAdoptable, isNodeUp, newCopy } from './copies.ts';
+import { isDirectory, volumeWord } from './directories.ts';
 
 /** As long as Swarm takes to give a node up, ms. */
 const preferWaitMs = 15_000;
@@ -21,11 +22,11 @@ export function awaitedUntil(node: Node | undefined): number {
 }
 
 /** Why a task cannot run where its volume is, and the ways out. */
-export function homeProblem(view: View, name: string, copy: VolumeCopy, refusal?: string): string {
-  const node = view.node(copy.nodeId);
+export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
+  const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = waysToReplace(view, name);
-  const move = `run "natswarm volume move ${name} --to NODE"`;
+  const replace = waysToReplace(view, id);
+  const move = wayToMove(id);
   if (node === undefined) {
     const hasRejoined = [...view.list('node')].some(
       (one) => one.description?.hostname === copy.hostname,
@@ -42,8 +43,13 @@ export function homeProblem(view: View, name: string, copy: VolumeCopy, refusal?
   return `${where}, which is ${Availability === 'drain' ? 'drained' : 'paused'}: activate it, or ${move}`;
 }
 
-export function waysToReplace(view: View, name: string): string {
-  const home = view.get('home', name);
+export const wayToMove = (id: string): string =>
+  isDirectory(id)
+    ? `copy the directory to another node, and run "natswarm volume adopt ${volumeWord(id)} --node NODE"`
+    : `run "natswarm volume move ${id} --to NODE"`;
+
+export function waysToReplace(view: View, id: string): string {
+  const [home, name] = [view.get('home', id), volumeWord(id)];
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
   const adopt = copy
     ? `use an older copy with "natswarm volume adopt ${name} --node ${hostOfCopy(view, copy)}", `

@@ -16,6 +16,7 @@ import { lastBackupOf } from './backup.ts';
 import { evictions, tasksUsing } from './claims.ts';
 import { copyOn, type Home, hostOfNode, isHome, newCopy, putHome } from './copies.ts';
 import { aborted, arrived, passed, seen, staging } from './lifecycle.ts';
+import { pinsFollowing } from './pins.ts';
 
 /** The steps of a move, an import, a restore or the adoption of a spare. Each is recorded before the next begins, so any leader can continue. */
 
@@ -103,7 +104,12 @@ export function advanceTransfer(
       return evictions(users);
   } else if (!homes.every((home) => reports.get(home.id)?.isDone))
     return homes.flatMap((home) => progressOf(home, reports.get(home.id), now));
-  return homes.map((home) => putHome(afterStep(view, home, reports.get(home.id), now)));
+  return homes.flatMap((home) => [
+    putHome(afterStep(view, home, reports.get(home.id), now)),
+    ...(step === lastStepOf(home.transfer)
+      ? pinsFollowing(view, home.id, home.transfer.to, now)
+      : []),
+  ]);
 }
 
 /** Only a measurement can tell whether such a volume has new data, or merely stands in for the missing one. */

@@ -1,0 +1,59 @@
+import { withSpec } from '../commands/service.ts';
+import type { Service } from '../model/objects.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import type { Change } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { listed } from '../troubles/trouble.ts';
+import { slotsMounting } from './claims.ts';
+import { holdsNoData, isDirectory } from './directories.ts';
+import { mountsOf } from './mounts.ts';
+
+/* `natswarm deploy` pins a service that mounts from its project directory with a constraint that the user never wrote. */
+
+const isPin = (constraint: string): boolean => constraint.startsWith('node.id==');
+const constraintsOf = ({ spec }: Service): readonly string[] =>
+  spec.TaskTemplate.Placement?.Constraints ?? [];
+
+/** The service as it is once a directory of it has its home on this node. */
+export function repinned(view: View, service: Service, nodeId: string): Service {
+  const node = view.node(nodeId);
+  const before = constraintsOf(service);
+  const isOutdated = (one: string): boolean =>
+    isPin(one) && node !== undefined && !nodeMatches(parseConstraints([one]), node);
+  if (!before.some(isOutdated)) return service;
+  const Constraints = before.map((one) => (isOutdated(one) ? `node.id==${nodeId}` : one));
+  const { TaskTemplate: task } = service.spec;
+  return {
+    ...service,
+    spec: {
+      ...service.spec,
+      TaskTemplate: { ...task, Placement: { ...task.Placement, Constraints } },
+    },
+  };
+}
+
+/** The pins of a directory's services follow it to its new home. */
+export const pinsFollowing = (
+  view: View,
+  name: string,
+  nodeId: string,
+  now: number,
+): readonly Change[] =>
+  (isDirectory(name) ? slotsMounting(view, name) : []).flatMap(({ serviceId }) => {
+    const service = view.service(serviceId) as Service;
+    const next = repinned(view, service, nodeId);
+    return next === service ? [] : withSpec(service, next.spec, now);
+  });
+
+/** Why a service with bind mounts cannot follow its volumes, with the remedy. */
+export function bindObstacle(service: Service, paths: readonly string[]): string {
+  return `${service.spec.Name} mounts ${listed(paths)} from its node, and a move takes only volumes along. Replace each such mount with a volume or a config, which a deploy over SSH does for a new service; or copy it to another manager, deploy from there with a placement constraint, and then move the volumes`;
+}
+
+/** The bind mounts for which a deploy has pinned the service, as far as its spec shows. */
+export const pinningPaths = (service: Service): readonly string[] =>
+  constraintsOf(service).some(isPin)
+    ? mountsOf(service).flatMap(({ Type, Source = '' }) =>
+        Type === 'bind' && !holdsNoData(Source) ? Source : [],
+      )
+    : [];
