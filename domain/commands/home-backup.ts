@@ -1,5 +1,5 @@
 import { daemonFault } from '../errors.ts';
-import { copiesLevel } from '../format/levels.ts';
+import { copiesLevel, directoriesLevel } from '../format/levels.ts';
 import type { Service } from '../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { Mount, ServiceSpec } from '../model/spec.ts';
@@ -11,8 +11,9 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { managedJobOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
-import { copyOn, homesOf, putHome } from '../volumes/copies.ts';
+import { awaitsConsent, managedJobOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
+import { copyOn, homesOf, mayKnow, putHome } from '../volumes/copies.ts';
+import { isDirectory } from '../volumes/directories.ts';
 import { volumeUses, writtenTogether } from '../volumes/mounts.ts';
 import { type Command, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';
@@ -34,17 +35,21 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   requireNoDrill(view);
   const { id: volume, newHistory: isNewHistory, ...settings } = body;
   const { nodeId } = requireLiveCopy(view, volume);
-  const history = isNewHistory ? [newHistory(view, volume, ctx.now)] : [];
+  // a run fails as a whole, so consent for one of its volumes at a time would never suffice
+  const historiesOf = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
+    isNewHistory ? volumesSavedBy(TaskTemplate).map((name) => newHistory(view, name, ctx.now)) : [];
   const job = ownJobOf(view, volume);
   const managed = managedJobOf(view, volume);
   if (managed && !job && !Object.values(settings).some(Boolean)) {
     const run = withSpec(managed, forced(managed.spec), ctx.now);
-    return { changes: [...history, run], result: { id: managed.id } };
+    return { changes: [...historiesOf(managed.spec), run], result: { id: managed.id } };
   }
   const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
   const spec = withSettings(view, base, body, job);
   if (body.maxDowntime || backupPlanOf(spec.TaskTemplate)?.method === 'pause')
     requireStorageNode(view, nodeId, copiesLevel);
+  if (isDirectory(volume) || body.method === 'live')
+    requireStorageNode(view, nodeId, directoriesLevel);
   if (job !== undefined) {
     const { changes } = serviceUpdate.decide(view, ctx, {
       id: job.id,
@@ -52,7 +57,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
       spec,
     });
     return {
-      changes: [...history, ...changes],
+      changes: [...historiesOf(spec), ...changes],
       result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
     };
   }
@@ -65,7 +70,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
     fields: { runVersion: 1, executedAt: ctx.now },
   };
   const runs = body.schedule ? [] : [run];
-  return { changes: [...history, ...changes, ...runs], result: { id } };
+  return { changes: [...historiesOf(spec), ...changes, ...runs], result: { id } };
 });
 
 function changeWarnings(before: ServiceSpec, after: ServiceSpec): readonly string[] {
@@ -117,7 +122,12 @@ function mountsFor(
     const free = [...view.list('home')]
       .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
       .flatMap(({ id }) => (id === volume || (ownJobOf(view, id) ?? job) === job ? id : []));
-    const included = free.filter((id) => !view.get('home', id)?.isExcluded);
+    const included = free.filter(
+      (id) =>
+        !view.get('home', id)?.isExcluded &&
+        mayKnow(view, nodeId, id) &&
+        (id === volume || !awaitsConsent(view, id)),
+    );
     const group = writtenTogether(included, volumeUses(view)).find((one) => one.includes(volume));
     const kept = present.filter((name) => free.includes(name));
     const keepOf = (name: string): string | undefined => {

@@ -1,5 +1,5 @@
 import { errorText } from '../errors.ts';
-import { copiesLevel } from '../format/levels.ts';
+import { copiesLevel, directoriesLevel, levelOf } from '../format/levels.ts';
 import {
   isRestoring,
   type Recovery,
@@ -17,7 +17,7 @@ import { invalid } from '../spec/faults.ts';
 import { never } from '../spec/schedule-labels.ts';
 import { type Change, patchNode, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { repositorySecret, secretOfBackups } from '../volumes/backup.ts';
+import { awaitsConsent, repositorySecret, secretOfBackups } from '../volumes/backup.ts';
 import { hostOfNode } from '../volumes/copies.ts';
 import { volumeUses } from '../volumes/mounts.ts';
 import { type Command, type CommandContext, command, field, textFields } from './command.ts';
@@ -79,7 +79,14 @@ export const recoveryEnable: Command = command(
     } as RecoverySettings;
     checkSettings(view, ctx, settings);
     const { now } = ctx;
-    const begins = before?.enabledAt === undefined || before.settings.secret !== settings.secret;
+    const covers = levelOf(view.cluster()) >= directoriesLevel && {
+      coversDirectories: true as const,
+    };
+    const gainsDirectories = [...view.list('home')].some(({ id }) => awaitsConsent(view, id));
+    const begins =
+      before?.enabledAt === undefined ||
+      before.settings.secret !== settings.secret ||
+      gainsDirectories;
     const fields = begins
       ? {
           settings,
@@ -88,12 +95,12 @@ export const recoveryEnable: Command = command(
           request: { at: now, mayStop: false },
         }
       : { settings, ...((before.nextRunAt ?? 0) > now && { nextRunAt: undefined }) };
-    if (before) return done(patchOf('recovery', recoveryId, fields));
+    if (before) return done(patchOf('recovery', recoveryId, { ...fields, ...covers }));
     const keys = { repositoryId: ctx.newId().slice(0, 12), stateKey: ctx.newUnlockKey() };
     return done({
       op: 'put',
       kind: 'recovery',
-      object: compact({ id: recoveryId, ...keys, ...fields }),
+      object: compact({ id: recoveryId, ...keys, ...fields, ...covers }),
     });
   },
 );

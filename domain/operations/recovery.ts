@@ -65,7 +65,15 @@ export const recoveryOperations = {
       /** A backup of everything was requested, and its jobs have not begun. */
       Requested: v.boolean(),
       Backups: v.array(backup),
-      NotCovered: v.array(v.object({ Name: v.string(), Reason: v.string() })),
+      NotCovered: v.array(
+        v.object({
+          Name: v.string(),
+          Reason: v.string(),
+          Remedy: optionalText,
+          /** A user has accepted that, or it is not an application's data. */
+          Excluded: v.exactOptional(v.boolean()),
+        }),
+      ),
       Warnings: v.array(v.string()),
     }),
   },

@@ -1,5 +1,6 @@
 import { withSpec } from '../commands/service.ts';
 import { durationIn } from '../duration.ts';
+import { directoriesLevel, levelOf } from '../format/levels.ts';
 import { groupBy } from '../maps.ts';
 import {
   isManagedJob,
@@ -19,7 +20,9 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
 import {
+  awaitsConsent,
   backupJobsOf,
+  consentAdvice,
   hasSchedule,
   managedJobOf,
   retentionIn,
@@ -27,6 +30,7 @@ import {
 } from '../volumes/backup.ts';
 import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, putHome } from '../volumes/copies.ts';
+import { isDirectory } from '../volumes/directories.ts';
 import { writtenTogether } from '../volumes/mounts.ts';
 import { repositoryProblem } from './repository.ts';
 import { excluded } from './volume-labels.ts';
@@ -34,7 +38,7 @@ import { VolumeLabels } from './volume-settings.ts';
 
 /** The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. */
 
-const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
+export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
   const { use, settings } = labels.of(home.id);
   return use ? settings.method === excluded : home.isExcluded === true;
 };
@@ -55,6 +59,15 @@ export function exemptionOf(
   const [copy] = homesOf(home);
   if (copy?.state === 'missing' && presentUsers(view, home.id, copy).length === 0)
     return 'it was deleted from its node';
+  if (awaitsConsent(view, home.id)) return consentAdvice;
+  const needsUpgrade = isDirectory(home.id) || labels.of(home.id).settings.method === 'live';
+  const node = view.node(copy?.nodeId ?? '');
+  if (
+    needsUpgrade &&
+    node &&
+    Math.min(levelOf(node.description), levelOf(view.cluster())) < directoriesLevel
+  )
+    return 'its node or a manager runs an older natswarm';
   const uses = labels.uses.get(home.id) ?? [];
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
   return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;

@@ -4,6 +4,7 @@ import type { VolumeHome } from '../model/volume-home.ts';
 import type { View } from '../store/view.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
 import { homesOf } from '../volumes/copies.ts';
+import { isDirectory } from '../volumes/directories.ts';
 import { latestTogether, restorable } from '../volumes/snapshots.ts';
 import { hasData } from './jobs.ts';
 import type { NewServer } from './node-map.ts';
@@ -21,6 +22,8 @@ export interface FoundSnapshot {
 export const lostVolumes = (view: View): readonly VolumeHome[] =>
   [...view.list('home')]
     .filter((home) => homesOf(home).length > 0 && !isOrphanedVolume(view, home))
+    // its label says that it is kept elsewhere, and no task waits for it
+    .filter((home) => !(home.isExcluded && isDirectory(home.id)))
     .filter((home) => hasData(home) || home.lastBackupAt !== undefined)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 

@@ -11,8 +11,10 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { isStateOverdue } from '../troubles/recovery.ts';
 import { backupTroubles } from '../troubles/volumes.ts';
 import { backupFailureOf, lastBackupOf, scheduledJobOf } from '../volumes/backup.ts';
+import { isOrphanedVolume } from '../volumes/claims.ts';
 import { homesOf } from '../volumes/copies.ts';
-import { exemptionOf, hasData } from './jobs.ts';
+import { volumeWord } from '../volumes/directories.ts';
+import { exemptionOf, hasData, isExcluded } from './jobs.ts';
 import { accessOf, fileWarning, repositoryProblem } from './repository.ts';
 import { type Gap, untrackedData } from './uncovered.ts';
 import { VolumeLabels } from './volume-settings.ts';
@@ -87,7 +89,7 @@ function volumeBackup(
   const { last } = home.verification ?? {};
   return compact({
     Kind: 'volume' as const,
-    Name: home.id,
+    Name: volumeWord(home.id),
     Method: backupPlanOf(job?.spec.TaskTemplate)?.method,
     Job: job?.spec.Name,
     Status: statusOf(compact({ at, error }), trouble !== undefined),
@@ -120,16 +122,25 @@ export function recoveryStatus(view: View, now: number, nextRun: NextRun): Recov
   for (const home of [...view.list('home')]
     .filter(hasData)
     .sort((a, b) => (a.id < b.id ? -1 : 1))) {
-    const { id: name, backup } = home;
-    const job = scheduledJobOf(view, name);
+    const { id, backup } = home;
+    const [name, job] = [volumeWord(id), scheduledJobOf(view, id)];
     const isOff = enabledAt === undefined ? 'it has no scheduled backup' : undefined;
     const reason = job ? undefined : (exemptionOf(view, home, labels) ?? isOff);
     if (reason === undefined) backups.push(volumeBackup(view, home, job, now));
-    else gaps.push({ name, reason });
+    else
+      gaps.push({
+        name,
+        reason,
+        isExcluded: isExcluded(home, labels) || isOrphanedVolume(view, home) || undefined,
+      });
     if (job && (backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
-      gaps.push({ name, reason: 'its backup is a dump, which you have to load yourself' });
+      gaps.push({
+        name,
+        reason: 'its backup is a dump, which you have to load yourself',
+        isExcluded: true,
+      });
     warnings.push(
-      ...labels.of(name).problems.map((problem) => `${name}: ${problem}`),
+      ...labels.of(id).problems.map((problem) => `${name}: ${problem}`),
       backup?.warning && `the last backup of volume ${name} is complete, but ${backup.warning}`,
     );
   }
@@ -144,10 +155,9 @@ export function recoveryStatus(view: View, now: number, nextRun: NextRun): Recov
     },
     Requested: request !== undefined,
     Backups: backups,
-    NotCovered: [...gaps, ...untrackedData(view)].map(({ name, reason }) => ({
-      Name: name,
-      Reason: reason,
-    })),
+    NotCovered: [...gaps, ...untrackedData(view)].map((gap) =>
+      compact({ Name: gap.name, Reason: gap.reason, Remedy: gap.remedy, Excluded: gap.isExcluded }),
+    ),
     Warnings: warnings.filter((text) => typeof text === 'string' && text !== ''),
   }) as RecoveryStatus;
 }

@@ -1,4 +1,5 @@
 import { authorityOf } from '../ca/signing.ts';
+import { stackOf } from '../clients/rights.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
@@ -6,24 +7,34 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { isNodeLocal, keepsAnonymous } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
 import { firstSlotOf, stableName, volumePolicyOf } from '../volumes/claims.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoriesLabel,
+  directoryOfMount,
+  holdsNoData,
+  isSystemPath,
+  isTrackable,
+} from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
+import { pinningPaths } from '../volumes/pins.ts';
 import { verifyPlanOf } from './verify-plan.ts';
+import { excluded, labelsOfMount, volumeBackupLabels } from './volume-labels.ts';
 
 export interface Gap {
   readonly name: string;
   readonly reason: string;
+  readonly remedy?: string | undefined;
+  /** A user has accepted that, or it is not an application's data. */
+  readonly isExcluded?: true | undefined;
 }
-
-/** Sockets, devices and the kernel's files hold no data. */
-const holdsNoData =
-  /^\/(?:(?:var\/)?run|dev|proc|sys)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/;
 
 /** Why no tracked volume holds the mount's data. */
 export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
   const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
   const { Name: driver, Options } = VolumeOptions?.DriverConfig ?? {};
   if (Type === 'bind') {
-    if (holdsNoData.test(Source)) return undefined;
+    if (holdsNoData(Source)) return undefined;
     return ReadOnly ? 'read-only bind mount, which new servers need too' : 'writable bind mount';
   }
   if (Type === 'cluster') return 'CSI volume';
@@ -42,23 +53,36 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
     : 'its name changes with the task or node';
 }
 
+function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
+  const { Type, Source = '', Target, ReadOnly } = mount;
+  const { Name, Labels } = service.spec;
+  const [name, reason] = [`${Source || Target} (${Name})`, reasonFor(view, service, mount)];
+  if (reason === undefined) return undefined;
+  const listed = directoryOfMount(directoriesIn(Labels), mount);
+  if ((listed?.method ?? labelsOfMount(mount)[volumeBackupLabels.method]) === excluded)
+    return { name, reason: `${reason}, excluded by its label`, isExcluded: true };
+  if (Type !== 'bind') return { name, reason };
+  if (isSystemPath(cleanPath(Source))) return { name, reason, isExcluded: ReadOnly || undefined };
+  if (volumePolicyOf(view, service) === 'any') return { name, reason };
+  if (listed) return undefined;
+  if (Source.includes(',') || !isTrackable(cleanPath(Source)))
+    return { name, reason, remedy: 'give it a shorter path, without a comma' };
+  const isPinned = pinningPaths(service).length > 0 && Labels[directoriesLabel] === undefined;
+  const redeploy = isPinned && stackOf(Labels) ? 'deploy its stack again, or ' : '';
+  return { name, reason, remedy: `${redeploy}list it in the service's label ${directoriesLabel}` };
+}
+
 /** The data that services have outside of tracked volumes, and what else a restore cannot bring back. */
 export function untrackedData(view: View): readonly Gap[] {
   const mounts = [...view.list('service')]
     .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))
-    .flatMap((service) =>
-      mountsOf(service).flatMap((mount) => {
-        const reason = reasonFor(view, service, mount);
-        return reason
-          ? { name: `${mount.Source || mount.Target} (${service.spec.Name})`, reason }
-          : [];
-      }),
-    );
+    .flatMap((service) => mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []));
   const secrets = [...view.list('secret')]
     .filter(({ spec }) => spec.Driver !== undefined)
     .map(({ spec }) => ({
       name: `secret ${spec.Name}`,
       reason: 'its content comes from a driver',
+      isExcluded: true as const,
     }));
   const cluster = view.cluster();
   const reason = 'an external CA holds it, so the state cannot be restored';

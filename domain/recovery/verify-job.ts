@@ -10,6 +10,7 @@ import type { Context, View } from '../store/view.ts';
 import { jobName, noImage, secretReference } from '../volumes/backup-job.ts';
 import { backupJobOf, secretOfBackups } from '../volumes/backup.ts';
 import { homesOf, spareName } from '../volumes/copies.ts';
+import { plainName } from '../volumes/directories.ts';
 import { mountsOf, type VolumeUse, type VolumeUses } from '../volumes/mounts.ts';
 import { latestTogether } from '../volumes/snapshots.ts';
 import { withVerification } from './verification.ts';
@@ -86,7 +87,8 @@ export function verificationBegun(
   const copies = snapshots.map(([volume, { id: snapshot }], i) => ({
     volume,
     snapshot,
-    scratch: spareName(volume, `${jobId.slice(0, 6)}${i}`),
+    // even that of a directory is a volume of the engine
+    scratch: spareName(plainName(volume), `${jobId.slice(0, 6)}${i}`),
   }));
   // no service starts on the file of a dump
   const { use, ...check } = (snapshots[0]?.[1].method !== 'dump' && checkOf(home, labels)) || {

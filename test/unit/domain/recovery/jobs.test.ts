@@ -236,7 +236,7 @@ describe('status', () => {
     world.run('service.remove', { id });
     world.plan();
     expect(world.status().NotCovered).toEqual([
-      { Name: 'a', Reason: expect.stringContaining('dump') },
+      { Name: 'a', Reason: expect.stringContaining('dump'), Excluded: true },
     ]);
   });
 
@@ -269,7 +269,7 @@ describe('status', () => {
       world.run('secret.renew', { spec: { Name: 'restic', Data: btoa(text) } });
     expect(renew(`# rotated\n${restic}RESTIC_PASSWORD=q`)).not.toHaveProperty('warnings');
     expect(world.status().Warnings).toEqual([]);
-    const { id, warnings } = renew(`${restic}AWS_ACCESS_KEY_ID=b`) as {
+    const { id, warnings } = renew(`${restic}RESTIC_PASSWORD=q\nAWS_ACCESS_KEY_ID=b`) as {
       id: string;
       warnings: string[];
     };
