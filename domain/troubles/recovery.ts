@@ -1,8 +1,13 @@
 import { isRecoveryOn, type Recovery, recoveryOf } from '../model/recovery.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
+import { accessOf, repositoryProblem, storageDigest } from '../recovery/repository.ts';
 import { outputMark } from '../recovery/verify-plan.ts';
 import type { View } from '../store/view.ts';
 import { backupJobOf } from '../volumes/backup.ts';
-import type { Trouble } from './trouble.ts';
+import { slotsMounting, volumePolicyOf } from '../volumes/claims.ts';
+import { homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
+import { listed, type Trouble } from './trouble.ts';
 
 /** The upload of new images may take long, ms. */
 const overdueMs = 3_600_000;
@@ -25,8 +30,8 @@ export function recoveryTroubles(view: View, now: number): readonly Trouble[] {
   const troubles = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
-    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${id}.`;
-    return failed(`The backup of volume ${id}`, 'has failed its test', why, at);
+    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${volumeWord(id)}.`;
+    return failed(`The backup of volume ${volumeWord(id)}`, 'has failed its test', why, at);
   });
   const recovery = recoveryOf(view);
   if (recovery === undefined || !isRecoveryOn(view)) return troubles;
@@ -42,5 +47,42 @@ export function recoveryTroubles(view: View, now: number): readonly Trouble[] {
   add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
   add('The backup of images', 'has failed', state?.error ? undefined : images?.error);
   add('The backup of images', 'has failed its test', images?.test?.error, images?.test?.at);
-  return troubles;
+  return [...troubles, ...lostCoverage(view), ...outdatedFile(view, recovery)];
+}
+
+/** A volume that has become split or untracked has no job, so no backup of it can fail. */
+const lostCoverage = (view: View): readonly Trouble[] =>
+  [...view.list('home')]
+    .filter(
+      ({ id, lastBackupAt, isExcluded }) => lastBackupAt && !isExcluded && !backupJobOf(view, id),
+    )
+    .flatMap((home) => {
+      const why = whyUncovered(view, home);
+      return why
+        ? failed(
+            `Volume ${volumeWord(home.id)}`,
+            'is no longer backed up',
+            `${why}, or exclude it from backups with its label.`,
+          )
+        : [];
+    });
+
+function whyUncovered(view: View, home: VolumeHome): string | undefined {
+  const hosts = homesOf(home).map((copy) => hostOfCopy(view, copy));
+  if (hosts.length > 1)
+    return `It is split: ${listed(hosts)} each have their own data. Give each of its users a volume of its own`;
+  const users = slotsMounting(view, home.id).flatMap(
+    ({ serviceId }) => view.service(serviceId) ?? [],
+  );
+  return users.length > 0 && users.every((service) => volumePolicyOf(view, service) === 'any')
+    ? 'Its services no longer track it. Set natswarm.volumes=pinned on a replicated service'
+    : undefined;
+}
+
+function outdatedFile(view: View, recovery: Recovery): readonly Trouble[] {
+  if (recovery.exported === undefined || repositoryProblem(view, recovery) !== undefined) return [];
+  if (recovery.exported === storageDigest(accessOf(view, recovery).settings)) return [];
+  const why =
+    'The storage location or credentials have changed, so a restore with it may fail. Run natswarm recovery enable --output FILE, and keep the file outside of the swarm.';
+  return [failed('The recovery file', 'is outdated', why)];
 }

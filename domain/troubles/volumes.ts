@@ -6,6 +6,7 @@ import type { View } from '../store/view.ts';
 import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
 import { copiesIn, homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { failureText } from './failure.ts';
 import { jobTroubles } from './jobs.ts';
@@ -14,7 +15,8 @@ import { patienceMs, type Trouble } from './trouble.ts';
 export const volumeTroubles = (view: View): readonly Trouble[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
-    const about = { name: `volume ${id}`, ids: [], missing: 0 };
+    const word = volumeWord(id);
+    const about = { name: `volume ${word}`, ids: [], missing: 0 };
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>
@@ -38,7 +40,7 @@ export const volumeTroubles = (view: View): readonly Trouble[] =>
         ...about,
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
-        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${id} --node ${host}", or discard it with "natswarm volume prune ${id}".`,
+        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${word} --node ${host}", or discard it with "natswarm volume prune ${word}".`,
       });
     }
     return found;

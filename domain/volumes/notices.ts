@@ -7,6 +7,8 @@ import { listed } from '../troubles/trouble.ts';
 import { lastBackupOf } from './backup.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
 import { copiesIn, type Home, hostOfCopy } from './copies.ts';
+import { isDirectory, volumeWord } from './directories.ts';
+import { wayToMove } from './outage.ts';
 
 /** A volume or backup job that has lost its node or its service. Unlike a trouble it raises no alert, because that is usually intended. */
 export interface Notice {
@@ -55,11 +57,11 @@ export function strandedVolume(
   copy: VolumeCopy,
   condition: NodeCondition,
 ): Notice {
-  const [{ id }, host] = [home, hostOfCopy(view, copy)];
+  const [id, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
   const restore =
     home.lastBackupAt === undefined ? '' : `, run "natswarm volume restore ${id} --to NODE"`;
   const replace = `${restore}, or give up the data with "natswarm volume release ${id}"`;
-  const move = `run "natswarm volume move ${id} --to NODE", or "docker node update --availability active ${host}"`;
+  const move = `${wayToMove(home.id)}, or "docker node update --availability active ${host}"`;
   const remedies: Readonly<Record<NodeCondition, string>> = {
     drained: move,
     paused: move,
@@ -136,11 +138,11 @@ export class Leftovers {
     const hosts = listed(copies.map((copy) => hostOfCopy(this.#view, copy)));
     return [
       {
-        name: `volume ${id}`,
+        name: `volume ${volumeWord(id)}`,
         what: `is kept on ${hosts} after the removal of ${listed(recordedUsers(home))} (${protectionOf(this.#view, home, first.nodeId)})`,
         remedy: anonymousOf
           ? `delete it with "natswarm volume prune ${id}"`
-          : `deploy again to use it, or delete it with "docker volume rm ${id}" on ${hosts}`,
+          : `deploy again to use it, or delete it${isDirectory(id) ? '' : ` with "docker volume rm ${id}"`} on ${hosts}`,
       },
     ];
   }

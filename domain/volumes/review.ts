@@ -3,6 +3,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import type { Trouble } from '../troubles/trouble.ts';
 import { copiesIn, type Home, hostOfCopy } from './copies.ts';
+import { volumeWord } from './directories.ts';
 import {
   bounded,
   conditionOf,
@@ -21,7 +22,9 @@ export function reviewVolumes(view: View, troubles: readonly Trouble[]): readonl
   const leftovers = new Leftovers(view);
   /** Troubles quote `homeProblem` for an unavailable volume, and for a task that waits for it. */
   const isReported = (by: readonly Trouble[], { id }: Home, copy: VolumeCopy): boolean =>
-    by.some(({ why }) => why.includes(`volume ${id} is on node ${hostOfCopy(view, copy)},`));
+    by.some(({ why }) =>
+      why.includes(`volume ${volumeWord(id)} is on node ${hostOfCopy(view, copy)},`),
+    );
 
   const stranded = homes.flatMap((home) =>
     copiesIn(home, 'live').flatMap((copy) => {

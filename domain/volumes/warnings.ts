@@ -2,8 +2,10 @@ import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../troubles/trouble.ts';
+import { awaitsConsent, consentAdvice } from './backup.ts';
 import { localMountsOf, presentUsers, volumePolicyOf } from './claims.ts';
 import { copiesIn, type Home, hostOfCopy, replacedSets } from './copies.ts';
+import { volumeWord } from './directories.ts';
 
 /** Warns of two writers on one volume during updates. */
 export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {
@@ -27,12 +29,15 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
   return [
     ...(live.length > 1
       ? [
-          `volume ${home.id} is split: ${listed(live.map((copy) => hostOfCopy(view, copy)))} each have their own data`,
+          `volume ${volumeWord(home.id)} is split: ${listed(live.map((copy) => hostOfCopy(view, copy)))} each have their own data`,
         ]
       : []),
     ...services.flatMap((service) => startFirstWarnings(view, service)),
     ...(home.backup?.warning
-      ? [`the last backup of volume ${home.id} is complete, but ${home.backup.warning}`]
+      ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${home.backup.warning}`]
+      : []),
+    ...(awaitsConsent(view, home.id) && services.length > 0
+      ? [`${volumeWord(home.id)} is not backed up: ${consentAdvice}`]
       : []),
     ...replacedWarnings(view, home),
   ];
@@ -43,6 +48,6 @@ function replacedWarnings(view: View, home: Home): readonly string[] {
   if (last === undefined) return [];
   const host = hostOfCopy(view, last);
   return [
-    `the replaced files of volume ${home.id} are kept on ${host}. Return to them with "natswarm volume adopt ${home.id} --node ${host} --copy ${last.volume}", or delete them with "natswarm volume prune ${home.id}"`,
+    `the replaced files of volume ${volumeWord(home.id)} are kept on ${host}. Return to them with "natswarm volume adopt ${volumeWord(home.id)} --node ${host} --copy ${last.volume}", or delete them with "natswarm volume prune ${volumeWord(home.id)}"`,
   ];
 }
