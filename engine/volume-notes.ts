@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { opendir, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { opendir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDataId } from '../domain/spec/volume-labels.ts';
 import { ifMissing } from '../lib/missing.ts';
@@ -9,10 +9,10 @@ import { ifMissing } from '../lib/missing.ts';
  * target of a symbolic link, which is written atomically and needs no free block.
  */
 
-type Mounted = { readonly Mountpoint: string };
+type Mounted = { readonly Mountpoint: string; readonly Notes?: string };
 
-export const besideData = ({ Mountpoint }: Mounted, name: string): string =>
-  join(dirname(Mountpoint), `natswarm-${name}`);
+export const besideData = ({ Mountpoint, Notes }: Mounted, name: string): string =>
+  join(Notes ?? dirname(Mountpoint), `natswarm-${name}`);
 
 const codeOf = (error: unknown): unknown => (error as NodeJS.ErrnoException).code;
 
@@ -27,9 +27,10 @@ export async function writeNote(
 ): Promise<void> {
   const path = besideData(volume, name);
   if (text === undefined) return rm(path, { force: true });
-  await rm(`${path}.new`, { force: true });
-  await symlink(text, `${path}.new`);
-  await rename(`${path}.new`, path);
+  // a measurement and a starting task may write the same note
+  const draft = `${path}.${newDataId()}`;
+  await symlink(text, draft);
+  await rename(draft, path);
 }
 
 export const newDataId = (): string => randomBytes(8).toString('hex');
@@ -44,7 +45,9 @@ export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
   return readNote(volume, 'id');
 }
 
+/** False for a file. */
 export async function isEmptyDir(path: string): Promise<boolean> {
+  if ((await stat(path)).isFile()) return false;
   // leaving the loop closes the directory
   for await (const _ of await opendir(path)) return false;
   return true;

@@ -1,15 +1,17 @@
 import { existsSync } from 'node:fs';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
+import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
 import { refusals } from '../../domain/volumes/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
-import { type EngineVolume, findVolume, removeVolume } from '../../engine/docker-volumes.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { listContainers, removeContainer } from '../../engine/engine-containers.ts';
+import { removeContainer } from '../../engine/engine-containers.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
 import { outputOf } from './programs.ts';
+import { containersUsing, findStore, removeStore } from './stores.ts';
 import { readNote, writeNote } from '../../engine/volume-notes.ts';
 
 /** How long containers that the leader has stopped may take to be gone, ms. */
@@ -19,7 +21,8 @@ export const volumeRefusal = (text: string): Fault => daemonFault('FailedPrecond
 
 /** The directory with a volume's files. */
 export function directoryOf(name: string, volume: EngineVolume | undefined): string {
-  if (volume === undefined) throw volumeRefusal(`volume ${name} does not exist on its node`);
+  if (volume === undefined)
+    throw volumeRefusal(`volume ${volumeWord(name)} does not exist on its node`);
   const { Driver, Mountpoint, Options } = volume;
   const { device, o = '' } = Options ?? {};
   if (Driver !== 'local' || (device !== undefined && !/\br?bind\b/.test(o)))
@@ -42,7 +45,7 @@ export function requirePlain(name: string, volume: EngineVolume | undefined): En
 }
 
 export const plainVolume = async (engine: EngineClient, name: string): Promise<EngineVolume> =>
-  requirePlain(name, await findVolume(engine, name));
+  requirePlain(name, await findStore(engine, name));
 
 export async function requireSpace(dir: string, bytes: number): Promise<void> {
   const { free } = await spaceOf(dir);
@@ -52,10 +55,6 @@ export async function requireSpace(dir: string, bytes: number): Promise<void> {
       `the target needs ${Math.ceil(needed / 1e6)} MB of free space, and has ${Math.floor(free / 1e6)} MB`,
     );
 }
-
-/** The containers that mount any of the volumes, running or not. */
-export const containersUsing = (engine: EngineClient, ...names: readonly string[]) =>
-  listContainers(engine, { all: true, filters: { volume: names } });
 
 export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
   !['created', 'exited', 'dead'].includes(State);
@@ -73,7 +72,9 @@ export async function untilUnused(
     scope.throwIfAborted();
     if (user === undefined) return;
     if (systemClock.now() >= end)
-      throw volumeRefusal(`container ${user.Names[0]?.slice(1)} is running on volume ${name}`);
+      throw volumeRefusal(
+        `container ${user.Names[0]?.slice(1)} is running on volume ${volumeWord(name)}`,
+      );
     await pause(systemClock, 100, scope);
   }
 }
@@ -82,7 +83,7 @@ type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnc
 
 /**
  * The only function that erases a copy (`domain/volumes/lifecycle.ts` decides when). It also removes the stopped containers of past
- * tasks that still refer to the volume.
+ * tasks that still refer to the volume. A tracked directory belongs to its user, and is only forgotten.
  */
 export async function eraseVolume(
   engine: EngineClient,
@@ -90,7 +91,7 @@ export async function eraseVolume(
   scope: AbortSignal,
   { dataId, mustBeUnchanged }: Expected = {},
 ): Promise<void> {
-  const volume = await findVolume(engine, name);
+  const volume = isDirectory(name) ? undefined : await findStore(engine, name);
   if (volume === undefined) return;
   // the engine deletes the files first, so one that is half erased still has its identity, or no files
   if (dataId && existsSync(volume.Mountpoint) && (await readNote(volume, 'id')) !== dataId)
@@ -105,7 +106,7 @@ export async function eraseVolume(
   for (const { Id } of containers) await removeContainer(engine, Id, scope);
   // an interrupted deletion must not pass for a change
   await writeNote(volume, 'sent', undefined);
-  await removeVolume(engine, name).catch((error: unknown) => {
+  await removeStore(engine, volume).catch((error: unknown) => {
     if (!(error instanceof EngineReply)) throw error;
     throw volumeRefusal(
       hasStatus(error, 409) ? error.message : `${refusals.partlyErased}: ${error.message}`,

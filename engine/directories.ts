@@ -1,0 +1,164 @@
+import { existsSync, type Stats } from 'node:fs';
+import { mkdir, readdir, readFile, readlink, realpath, stat, symlink } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import type Docker from 'dockerode';
+import { daemonFault } from '../domain/errors.ts';
+import { entryIn } from '../domain/maps.ts';
+import type { Labels } from '../domain/model/spec.ts';
+import {
+  directoriesLabel,
+  directoryOfSpare,
+  isSystemPath,
+  isWithin,
+  pathOfDirectory,
+} from '../domain/volumes/directories.ts';
+import { holdsNothing } from './holds-nothing.ts';
+import { ifMissing } from '../lib/missing.ts';
+import type { EngineVolume } from './docker-volumes.ts';
+import { readNote, writeNote } from './volume-notes.ts';
+
+/*
+ * Tracked directories and their spares, in the shape of the engine's volumes. Their notes are in the engine's data directory, so that
+ * nothing of natswarm lies among a user's files.
+ */
+
+/** The name of a bind-mounted file in its snapshots and spares. */
+export const singleFile = 'file';
+
+interface Engine {
+  readonly docker: Docker;
+}
+
+const engineRoots = new WeakMap<Docker, Promise<string>>();
+
+function engineRootOf({ docker }: Engine): Promise<string> {
+  const ask = async (): Promise<string> =>
+    ((await docker.info()) as { DockerRootDir: string }).DockerRootDir;
+  const root = entryIn(engineRoots, docker, ask);
+  root.catch(() => engineRoots.delete(docker));
+  return root;
+}
+
+const notesRootOf = async (engine: Engine): Promise<string> =>
+  join(await engineRootOf(engine), 'natswarm-directories');
+
+/** A daemon in a container sees neither the engine's files nor the node's. */
+export const seesDirectories = async (engine: Engine): Promise<boolean> =>
+  existsSync(join(await engineRootOf(engine), 'volumes'));
+
+/** Follows links as the engine does for a bind mount, also to a place that does not exist. */
+async function resolved(path: string): Promise<string> {
+  const real = await realpath(path).catch(ifMissing(undefined));
+  if (real !== undefined) return real;
+  const target = await readlink(path).catch(() => undefined);
+  const parent = await resolved(dirname(path));
+  return target === undefined ? join(parent, basename(path)) : resolved(resolve(parent, target));
+}
+
+/** Where the directory is, or would be. Rejects for one that must never be read or replaced. */
+export async function directoryAt(engine: Engine, name: string): Promise<EngineVolume> {
+  const path = pathOfDirectory(name) ?? '/';
+  const refusal = (why: string): Error => daemonFault('FailedPrecondition', `${path} ${why}`);
+  if (!(await seesDirectories(engine))) throw refusal('is hidden from the natswarm daemon');
+  const [real, engineRoot] = [await resolved(path), await engineRootOf(engine)];
+  if (
+    isSystemPath(path) ||
+    isSystemPath(real) ||
+    isWithin(engineRoot, real) ||
+    isWithin(real, engineRoot)
+  )
+    throw refusal(
+      `is a system directory, or leads to one: list it as ${path}=none in the label ${directoriesLabel}`,
+    );
+  const found = await stat(real).catch(ifMissing(undefined));
+  if (found && !found.isDirectory() && !found.isFile()) throw refusal('is a socket or a device');
+  const Notes = join(await notesRootOf(engine), name);
+  return { Name: name, Driver: 'local', Mountpoint: real, Labels: null, Options: null, Notes };
+}
+
+/** Inode numbers are used again at once. */
+const identityOf = ({ ino, birthtimeMs }: Stats): string => `${ino}-${birthtimeMs}`;
+
+/** Whether natswarm has seen data in it. */
+export const hadData = async (directory: EngineVolume): Promise<boolean> =>
+  (await readNote(directory, 'inode')) !== undefined;
+
+/**
+ * Undefined if it is absent, or if an empty one has taken the place of one with data: someone has created it again, or its disk is not
+ * mounted. An application may empty its own directory, and a user may copy the data to a new one.
+ */
+export async function findDirectory(
+  engine: Engine,
+  name: string,
+): Promise<EngineVolume | undefined> {
+  const directory = await directoryAt(engine, name);
+  const found = await stat(directory.Mountpoint).catch(ifMissing(undefined));
+  if (found === undefined) return undefined;
+  const [inode, known] = [identityOf(found), await readNote(directory, 'inode')];
+  if (inode === known) return directory;
+  const isEmpty = await holdsNothing(directory.Mountpoint);
+  if (isEmpty && known !== undefined) return undefined;
+  await mkdir(directory.Notes ?? '', { recursive: true, mode: 0o700 });
+  if (!isEmpty) await writeNote(directory, 'inode', inode);
+  return directory;
+}
+
+/** Call it for each task that is about to start. Data is noticed only within a minute, so an empty replacement may still have lost some. */
+export async function isReplacedSinceStart(directory: EngineVolume): Promise<boolean> {
+  const found = await stat(directory.Mountpoint).catch(ifMissing(undefined));
+  const [now, before] = [found && identityOf(found), await readNote(directory, 'started')];
+  await mkdir(directory.Notes ?? '', { recursive: true, mode: 0o700 });
+  await writeNote(directory, 'started', now);
+  return before !== undefined && before !== now && (!found || holdsNothing(directory.Mountpoint));
+}
+
+/** Whatever is at the path from now on is other data. */
+export async function forgetData(directory: EngineVolume): Promise<void> {
+  for (const note of ['id', 'inode', 'started']) await writeNote(directory, note, undefined);
+}
+
+export async function findSpare(engine: Engine, name: string): Promise<EngineVolume | undefined> {
+  const entry = join(await notesRootOf(engine), name);
+  const place = await readlink(entry).catch(() => entry);
+  const found = await stat(place).catch(ifMissing(undefined));
+  if (found === undefined) return undefined;
+  // others may be able to write to the directory above it
+  if (place !== entry && (found.uid !== process.geteuid?.() || (await realpath(place)) !== place))
+    throw daemonFault('FailedPrecondition', `${place} was replaced`);
+  const Mountpoint = join(place, '_data');
+  const labels = await readFile(join(place, 'labels'), 'utf8').catch(ifMissing('{}'));
+  return {
+    Name: name,
+    Driver: 'local',
+    Mountpoint,
+    Labels: JSON.parse(labels) as Labels,
+    Options: null,
+  };
+}
+
+/** Where to create a spare: with the notes, or beside a directory on another disk, which may be much larger. */
+export async function placeOfSpare(engine: Engine, name: string): Promise<string> {
+  const notesRoot = await notesRootOf(engine);
+  const entry = join(notesRoot, name);
+  const target = await resolved(directoryOfSpare(name) ?? '/');
+  for (const dir of [notesRoot, dirname(target)]) await mkdir(dir, { recursive: true });
+  const [ofNotes, ofParent, ofTarget = ofParent] = await Promise.all(
+    [notesRoot, dirname(target), target].map(
+      async (path) => (await stat(path).catch(ifMissing(undefined)))?.dev,
+    ),
+  );
+  if (ofTarget === ofNotes || ofTarget !== ofParent) return entry;
+  const place = join(
+    dirname(target),
+    `.${basename(target).slice(0, 200)}${name.slice(name.lastIndexOf('.'))}`,
+  );
+  if ((await readlink(entry).catch(() => undefined)) === undefined) await symlink(place, entry);
+  return place;
+}
+
+/** The names of the directories and spares that have notes, each with the path of its entry. */
+export async function notedDirectories(engine: Engine): Promise<ReadonlyMap<string, string>> {
+  const root = await notesRootOf(engine);
+  const names = await readdir(root).catch(ifMissing([]));
+  return new Map(names.map((name) => [name, join(root, name)]));
+}

@@ -1,0 +1,30 @@
+import { readFile } from 'node:fs/promises';
+
+export interface MountedFiles {
+  readonly point: string;
+  /** The same in every mount namespace that has this mount. */
+  readonly identity: string;
+}
+
+/** None if the process has ended, or may not be inspected. */
+export async function mountsOfProcess(pid: number | 'self'): Promise<readonly MountedFiles[]> {
+  const table = await readFile(`/proc/${pid}/mountinfo`, 'utf8').catch(() => '');
+  return table
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => {
+      const [device, root, point = ''] = line.split(' ').slice(2);
+      return {
+        point: point.replaceAll(/\\(\d{3})/g, (_, code: string) =>
+          String.fromCharCode(Number.parseInt(code, 8)),
+        ),
+        identity: `${device} ${root} ${point}`,
+      };
+    });
+}
+
+/** The file systems that are mounted inside a directory. */
+export async function mountsBelow(dir: string): Promise<readonly string[]> {
+  const points = new Set((await mountsOfProcess('self')).map(({ point }) => point));
+  return [...points].filter((point) => point.startsWith(`${dir}/`));
+}

@@ -1,0 +1,62 @@
+import type { Stats } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { isWithin } from '../../domain/volumes/directories.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { inspectContainer } from '../../engine/engine-containers.ts';
+import { mountsOfProcess } from '../mounts.ts';
+import { containersUsing, mountsOfStore } from './stores.ts';
+
+const statOf = (path: string): Promise<Stats | undefined> => stat(path).catch(() => undefined);
+
+/** Rejects if a backup of the directory would miss what its services write. */
+export async function requireSameFiles(
+  engine: EngineClient,
+  { Name, Mountpoint }: EngineVolume,
+): Promise<void> {
+  await requireSameMounts(Mountpoint);
+  for (const container of await containersUsing(engine, Name)) {
+    const { State } = (await inspectContainer(engine, container.Id).catch(() => undefined)) ?? {};
+    const pid = State?.Pid ?? 0;
+    // the engine may have other process IDs than the daemon
+    const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
+    for (const { Source, Destination, RW } of cgroups.includes(container.Id)
+      ? mountsOfStore(container, Name)
+      : [])
+      if (RW && (await writesElsewhere(pid, Source, Destination)))
+        throw new Error(
+          `container ${container.Names[0]?.slice(1)} has other files than the node, because ${Source} was replaced after it started. Save the container's files with "docker cp", and restart it`,
+        );
+  }
+}
+
+/** The daemon's unit has a mount namespace of its own, which later mounts reach only if the node's are shared. */
+async function requireSameMounts(dir: string): Promise<void> {
+  const own = new Set((await mountsOfProcess('self')).map(({ identity }) => identity));
+  const hidden = (await mountsOfProcess(1)).find(
+    ({ identity, point }) => !own.has(identity) && (isWithin(dir, point) || isWithin(point, dir)),
+  );
+  if (hidden)
+    throw new Error(
+      `natswarm cannot see the file system that was mounted on ${hidden.point} after it started: run "systemctl restart natswarm" on that node`,
+    );
+}
+
+async function writesElsewhere(pid: number, source: string, destination: string): Promise<boolean> {
+  const [outside, mounts] = await Promise.all([statOf(source), mountsOfProcess(pid)]);
+  const points = mounts.map(({ point }) => point);
+  // a process that has changed its root shows only the mounts below that
+  if (outside === undefined || !points.includes('/etc/hostname')) return false;
+  // the destination may lead through links, so any mount point counts
+  const inside = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
+  if (inside.some((one) => one?.dev === outside.dev && one.ino === outside.ino)) return false;
+  // editors replace a file. That loses nothing until the container writes to the old one
+  const files = inside.filter(
+    (one, i) =>
+      one?.isFile() && points[i]?.endsWith(destination.slice(destination.lastIndexOf('/'))),
+  );
+  return (
+    outside.isDirectory() ||
+    files.some((one) => (one?.mtimeMs ?? 0) > (outside.birthtimeMs || outside.mtimeMs))
+  );
+}

@@ -1,0 +1,55 @@
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { hasRoom } from '../../domain/recovery/verification.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
+import { besideData, isEmptyDir } from '../../engine/volume-notes.ts';
+import { pause, systemClock } from '../../lib/clock.ts';
+import { spaceOf } from '../disk-space.ts';
+import { outputOf, withPrograms } from './programs.ts';
+
+/* Temporary files of one backup or restore. They lie beside the volume's notes, where copies can be reflinks. */
+
+const watchMs = 250;
+
+export async function hasScratchRoom(dir: string, bytes: number, files = 0): Promise<boolean> {
+  const space = await spaceOf(dir);
+  // btrfs counts no inodes
+  const hasInodes = space.inodes === 0 || space.freeInodes - files > space.inodes / 20;
+  return hasInodes && hasRoom(space, bytes);
+}
+
+/** Undefined if the disk is nearly full. */
+export async function newScratch(volume: EngineVolume): Promise<string | undefined> {
+  const dir = join(besideData(volume, 'scratch'), randomUUID());
+  await mkdir(dirname(dir), { recursive: true, mode: 0o700 });
+  if (!(await hasScratchRoom(dirname(dir), 0))) return undefined;
+  await mkdir(dir);
+  return dir;
+}
+
+/** `rm` needs no memory for each file, and is not limited by the length of a path. */
+export const removeTree = (dir: string): Promise<unknown> =>
+  outputOf(['rm', '-rf', '--one-file-system', '--', dir], { scope: new AbortController().signal });
+
+export async function removeAllScratch(volume: EngineVolume): Promise<void> {
+  const dir = besideData(volume, 'scratch');
+  if (existsSync(dir) && !(await isEmptyDir(dir))) await removeTree(dir);
+}
+
+/** Fails the work if half of the disk's reserve is gone. The size of a cache is not known in advance, and reflinks grow with each write. */
+export function watchingSpace<T>(
+  dir: string | undefined,
+  scope: AbortSignal,
+  work: (scope: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const watch = async (own: AbortSignal): Promise<never> => {
+    for (; ; await pause(systemClock, watchMs, own)) {
+      own.throwIfAborted();
+      const { free, size } = await spaceOf(dir ?? '');
+      if (!hasRoom({ free: free * 2, size }, 0)) throw new Error('the node’s disk is nearly full');
+    }
+  };
+  return dir ? withPrograms(scope, (own) => Promise.race([work(own), watch(own)])) : work(scope);
+}

@@ -1,0 +1,95 @@
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { Labels } from '../../domain/model/spec.ts';
+import {
+  directoryOfSpare,
+  isDirectory,
+  isSystemPath,
+  isWithin,
+  pathOfDirectory,
+} from '../../domain/volumes/directories.ts';
+import {
+  directoryAt,
+  findDirectory,
+  findSpare,
+  notedDirectories,
+  placeOfSpare,
+} from '../../engine/directories.ts';
+import {
+  createVolume,
+  type EngineVolume,
+  findVolume,
+  listVolumes,
+  removeVolume,
+} from '../../engine/docker-volumes.ts';
+import type { EngineClient } from '../../engine/engine-client.ts';
+import { listContainers } from '../../engine/engine-containers.ts';
+import { removeTree } from './scratch.ts';
+
+/* A store is what holds the data of a record: a volume of the engine, a tracked directory, or the spare of either. */
+
+export function findStore(engine: EngineClient, name: string): Promise<EngineVolume | undefined> {
+  if (isDirectory(name)) return findDirectory(engine, name);
+  return directoryOfSpare(name) ? findSpare(engine, name) : findVolume(engine, name);
+}
+
+/** Leaves an existing store as it is. */
+export async function createStore(
+  engine: EngineClient,
+  name: string,
+  labels: Labels,
+): Promise<void> {
+  if (isDirectory(name)) {
+    const { Notes = '' } = await directoryAt(engine, name);
+    await mkdir(Notes, { recursive: true, mode: 0o700 });
+  } else if (directoryOfSpare(name) === undefined) await createVolume(engine, name, labels);
+  else if ((await findSpare(engine, name)) === undefined) {
+    const place = await placeOfSpare(engine, name);
+    await mkdir(place, { mode: 0o700 });
+    await mkdir(join(place, '_data'));
+    await writeFile(join(place, 'labels'), JSON.stringify(labels));
+  }
+}
+
+/** Never for a tracked directory, which belongs to its user. */
+export async function removeStore(engine: EngineClient, store: EngineVolume): Promise<unknown> {
+  if (directoryOfSpare(store.Name) === undefined) return removeVolume(engine, store.Name);
+  const entry = (await notedDirectories(engine)).get(store.Name) ?? '';
+  await removeTree(dirname(store.Mountpoint));
+  return rm(entry, { force: true });
+}
+
+/** Those that cannot be read are left out. */
+export async function listStores(engine: EngineClient): Promise<readonly EngineVolume[]> {
+  const names = [...(await notedDirectories(engine)).keys()];
+  const found = await Promise.all(
+    names.map((name) =>
+      (isDirectory(name) ? directoryAt : findSpare)(engine, name).catch(() => undefined),
+    ),
+  );
+  return [...(await listVolumes(engine)), ...found.filter((one) => one !== undefined)];
+}
+
+type Container = Awaited<ReturnType<typeof listContainers>>[number];
+
+/** A mount of a directory above it counts only if it can write. Agents that mount the whole node do not. */
+export function mountsOfStore({ Mounts }: Container, name: string): Container['Mounts'] {
+  const path = pathOfDirectory(name);
+  return Mounts.filter(({ Type, Name, Source, RW }) =>
+    path === undefined
+      ? Name === name
+      : Type === 'bind' &&
+        (isWithin(Source, path) || (RW && isWithin(path, Source) && !isSystemPath(Source))),
+  );
+}
+
+/** The containers that mount any of the stores, running or not. */
+export async function containersUsing(
+  engine: EngineClient,
+  ...names: readonly string[]
+): Promise<readonly Container[]> {
+  const filters = names.some(isDirectory) ? {} : { volume: names };
+  return (await listContainers(engine, { all: true, filters })).filter((container) =>
+    names.some((name) => mountsOfStore(container, name).length > 0),
+  );
+}
