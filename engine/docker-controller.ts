@@ -42,8 +42,9 @@ import {
   hasEnded,
 } from './docker-facts.ts';
 import type { Images } from './docker-images.ts';
-import { checkTaskVolumes, withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
+import { withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import type { LogLimits } from './log-limit.ts';
+import { checkTaskVolumes, creatingDirectories } from './task-volumes.ts';
 
 export interface Shared {
   readonly docker: Docker;
@@ -111,7 +112,6 @@ export class DockerController implements Controller {
       ? undefined
       : await this.#hooks.pinnedImage(task, { ...host, pull }, scope);
     const body = withOwner(withParts(bare, parts, host.confines), task);
-    this.#warnings = await checkTaskVolumes(this.#shared.docker, task, body.HostConfig.Mounts);
     if (pinned !== undefined) return createdOf(await this.#createPinned(body, pinned, scope));
     try {
       return createdOf(await this.#create(body, scope));
@@ -226,7 +226,17 @@ export class DockerController implements Controller {
 
   /** Resolves with the container's ID. */
   async #create(body: ContainerBody, scope: AbortSignal): Promise<string> {
+    const checked = await checkTaskVolumes(this.#shared.docker, this.#task, body.HostConfig.Mounts);
+    this.#warnings = [...new Set([...this.#warnings, ...checked.warnings])];
+    const id = await this.#createChecked(body, scope);
+    await checked.confirm(() => this.remove(scope));
+    return id;
+  }
+
+  async #createChecked(body: ContainerBody, scope: AbortSignal): Promise<string> {
     let { HostConfig } = body;
+    if (this.#task.localVolumes !== undefined)
+      HostConfig = { ...HostConfig, Mounts: creatingDirectories(this.#task, HostConfig.Mounts) };
     if (this.#task.volumesFrom !== undefined)
       HostConfig = { ...HostConfig, Mounts: withVolumesFrom(this.#task, HostConfig.Mounts) };
     if (keepsAnonymous(this.#task.serviceLabels))

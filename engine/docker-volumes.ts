@@ -1,13 +1,9 @@
 import type Docker from 'dockerode';
-import { existsSync } from 'node:fs';
-import { EngineError } from '../actors/agent/ports/executor.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { Labels, Mount } from '../domain/model/spec.ts';
-import { sameData } from '../domain/same-data.ts';
 import { anonymousVolumeName, isVolumeName } from '../domain/spec/volume-labels.ts';
 import { ifAbsent } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
-import { isEmptyDir, readNote } from './volume-notes.ts';
 import { cleanTarget, previousVolumes, takeOver } from './volume-takeover.ts';
 
 export interface EngineVolume {
@@ -16,6 +12,9 @@ export interface EngineVolume {
   readonly Mountpoint: string;
   readonly Labels: Labels | null;
   readonly Options: Labels | null;
+  readonly CreatedAt?: string;
+  /** For a tracked directory: where its notes are. */
+  readonly Notes?: string;
 }
 
 type Engine = Pick<EngineClient, 'docker'>;
@@ -38,40 +37,6 @@ export const createVolume = (
 
 export const removeVolume = (engine: EngineClient, name: string): Promise<unknown> =>
   engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch(ifAbsent);
-
-/** Any container that mounts a deleted volume makes the engine create an empty one, even `docker run` to look for the data. */
-async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
-  const isPlain = volume.Driver === 'local' && volume.Options?.['device'] === undefined;
-  if (dataId === undefined || !isPlain || !existsSync(volume.Mountpoint)) return false;
-  return (await readNote(volume, 'id')) !== dataId && isEmptyDir(volume.Mountpoint);
-}
-
-/** The engine silently creates a missing volume, and ignores the options for an existing one. Resolves with warnings about both. */
-export async function checkTaskVolumes(
-  docker: Docker,
-  { localVolumes = [] }: Task,
-  mounts: readonly Mount[] = [],
-): Promise<readonly string[]> {
-  const warnings: string[] = [];
-  for (const { name, isRequired, dataId } of localVolumes) {
-    const volume = await findVolume({ docker }, name);
-    if (volume && !(await isEmptyStandIn(volume, dataId))) continue;
-    if (isRequired)
-      throw new EngineError(
-        `volume ${name} is missing on its node: run "natswarm volume restore ${name} --overwrite", or start empty with "natswarm volume release ${name}"`,
-        false,
-      );
-    warnings.push(`volume ${name} was removed from its node, and has started empty`);
-  }
-  for (const { Source, VolumeOptions } of mounts) {
-    const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
-    const found =
-      Source && wanted && (driver || 'local') === 'local' && (await findVolume({ docker }, Source));
-    if (found && !sameData(wanted, found.Options ?? {}))
-      warnings.push(`volume ${Source} already exists with other options, which still apply`);
-  }
-  return warnings;
-}
 
 /** Adds the anonymous volumes of other services, at the paths where the container has no mount of its own. */
 export function withVolumesFrom(

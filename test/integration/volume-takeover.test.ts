@@ -1,4 +1,4 @@
-// Which anonymous volumes a task takes over, on a real engine.
+// Which volumes a task takes over, on a real engine.
 
 import { rmdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -8,6 +8,7 @@ import type { Mount } from '../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../domain/spec/volume-labels.ts';
 import { withKeptVolumes } from '../../engine/docker-volumes.ts';
 import { asBody, EngineClient } from '../../engine/engine-client.ts';
+import { checkTaskVolumes } from '../../engine/task-volumes.ts';
 import { type Engine, loadImages, SLEEP, startEngine } from '../support/engine.ts';
 
 let engine: Engine;
@@ -82,4 +83,24 @@ test('a volume that cannot be renamed is passed from task to task', async () => 
   expect(await listKept(task)).toBe('file');
   await engine.mustDocker('rm', '--volumes', first);
   expect(await listKept(task)).toBe('file');
+});
+
+test('a volume that is pruned between the check and the container’s creation does not start empty', async () => {
+  // the engine fills a new volume from the image
+  const mounts: readonly Mount[] = [{ Type: 'volume', Source: 'pruned', Target: '/bin' }];
+  const task = {
+    ...taskOf('pruned'),
+    localVolumes: [{ name: 'pruned', isRequired: true }],
+  } as Task;
+  const attempt = async (meanwhile: readonly string[]): Promise<void> => {
+    const { confirm } = await checkTaskVolumes(client.docker, task, mounts);
+    await engine.mustDocker(...meanwhile);
+    const container = client.docker.getContainer(await create(task, mounts));
+    await confirm(() => container.remove());
+    await container.remove();
+  };
+  await engine.mustDocker('volume', 'create', 'pruned');
+  await attempt(['volume', 'ls']);
+  await expect(attempt(['volume', 'rm', 'pruned'])).rejects.toThrow('volume pruned is missing');
+  await expect(attempt(['volume', 'ls'])).rejects.toThrow('volume pruned is missing');
 });

@@ -1,0 +1,120 @@
+import { existsSync } from 'node:fs';
+import type Docker from 'dockerode';
+import { EngineError } from '../actors/agent/ports/executor.ts';
+import type { Task } from '../domain/model/objects.ts';
+import type { Mount } from '../domain/model/spec.ts';
+import { sameData } from '../domain/same-data.ts';
+import {
+  cleanPath,
+  isDirectory,
+  isWithin,
+  pathOfDirectory,
+  volumeWord,
+} from '../domain/volumes/directories.ts';
+import {
+  directoryAt,
+  findDirectory,
+  forgetData,
+  hadData,
+  isReplacedSinceStart,
+} from './directories.ts';
+import { type EngineVolume, findVolume } from './docker-volumes.ts';
+import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
+
+/* The engine silently creates a missing volume, and ignores the options for an existing one. */
+
+export interface CheckedVolumes {
+  readonly warnings: readonly string[];
+  /** Call it when the container exists, which protects its volumes. If one was deleted since the check, it discards the container, and rejects. */
+  readonly confirm: (discard: () => Promise<void>) => Promise<void>;
+}
+
+function missing(name: string): EngineError {
+  const word = volumeWord(name);
+  return new EngineError(
+    `volume ${word} is missing on its node: run "natswarm volume restore ${word} --overwrite", or start empty with "natswarm volume release ${word}"`,
+    false,
+  );
+}
+
+/** Any container that mounts a deleted volume makes the engine create an empty one, even `docker run` to look for the data. */
+async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
+  const isPlain = volume.Driver === 'local' && volume.Options?.['device'] === undefined;
+  if (dataId === undefined || !isPlain || !existsSync(volume.Mountpoint)) return false;
+  return (await readNote(volume, 'id')) !== dataId && isEmptyDir(volume.Mountpoint);
+}
+
+/** The directory, if the data that it had is gone. One that natswarm must not touch is left to the engine. */
+async function lostDirectory(docker: Docker, name: string): Promise<EngineVolume | undefined> {
+  const directory = await directoryAt({ docker }, name).catch(() => undefined);
+  const isLost =
+    directory && !(await findDirectory({ docker }, name)) && (await hadData(directory));
+  return isLost ? directory : undefined;
+}
+
+const isReplaced = (docker: Docker, name: string): Promise<boolean> =>
+  directoryAt({ docker }, name)
+    .then(isReplacedSinceStart)
+    .catch(() => false);
+
+/** Rejects if data that the task requires is missing. */
+export async function checkTaskVolumes(
+  docker: Docker,
+  { localVolumes = [] }: Task,
+  mounts: readonly Mount[] = [],
+): Promise<CheckedVolumes> {
+  const warnings: string[] = [];
+  const identities = new Map<string, string>();
+  for (const { name, isRequired, dataId } of localVolumes) {
+    const lost = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
+    const volume = isDirectory(name) ? undefined : await findVolume({ docker }, name);
+    const isThere = isDirectory(name) ? !lost : volume && !(await isEmptyStandIn(volume, dataId));
+    if (!isThere && isRequired) throw missing(name);
+    if (!isThere || (isDirectory(name) && (await isReplaced(docker, name))))
+      warnings.push(`volume ${volumeWord(name)} was removed from its node, and has started empty`);
+    if (lost) await forgetData(lost);
+    const isLocal = isRequired && volume?.Driver === 'local';
+    const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
+    if (identity !== undefined) identities.set(name, identity);
+  }
+  for (const { Source, VolumeOptions } of mounts) {
+    const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
+    const found =
+      Source && wanted && (driver || 'local') === 'local' && (await findVolume({ docker }, Source));
+    if (found && !sameData(wanted, found.Options ?? {}))
+      warnings.push(`volume ${Source} already exists with other options, which still apply`);
+  }
+  const confirm = async (discard: () => Promise<void>): Promise<void> => {
+    for (const [name, identity] of identities) {
+      const volume = await findVolume({ docker }, name);
+      if (volume !== undefined && (await readNote(volume, 'id')) === identity) continue;
+      await discard();
+      // the engine has just created it, and has filled it from the image, so it would pass for data. One that a transfer has filled stays
+      if (volume && (await readNote(volume, 'transfer')) === undefined)
+        await docker
+          .getVolume(name)
+          .remove()
+          .catch(() => undefined);
+      throw missing(name);
+    }
+  };
+  return { warnings, confirm };
+}
+
+/** As in Compose, a tracked directory that is new is created. */
+export function creatingDirectories(
+  { localVolumes = [] }: Task,
+  mounts: readonly Mount[] = [],
+): readonly Mount[] {
+  const paths = localVolumes.flatMap(({ name }) => pathOfDirectory(name) ?? []);
+  return mounts.map((mount) =>
+    mount.Type === 'bind' && paths.some((path) => isWithin(cleanPath(mount.Source ?? ''), path))
+      ? {
+          ...mount,
+          BindOptions: { ...mount.BindOptions, CreateMountpoint: true } as NonNullable<
+            Mount['BindOptions']
+          >,
+        }
+      : mount,
+  );
+}
