@@ -7,7 +7,7 @@ import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
 import { imageRepository, stateRepository } from '../../domain/recovery/repository.ts';
 import { completeSnapshots, expiredSnapshots } from '../../domain/volumes/snapshots.ts';
 import { withPrograms, writeTo } from '../volumes/programs.ts';
-import { Repository } from '../volumes/restic.ts';
+import { isAbsentRepository, Repository } from '../volumes/restic.ts';
 
 /** The content of a snapshot that restic has read from its input. */
 export function readSnapshot(
@@ -33,7 +33,12 @@ export const savedImageTags: RecoveryStore['savedImageTags'] = async (access, sc
 export const saveState: RecoveryStore['saveState'] = async (access, state, scope) => {
   const { content, at, imageKeys, keep, mayCreate } = state;
   const repository = new Repository(...stateRepository(access));
-  await repository.open(scope, mayCreate);
+  await repository.open(scope, mayCreate).catch((error: unknown) => {
+    if (mayCreate || !isAbsentRepository(error)) throw error;
+    throw new Error(
+      `the repository with the earlier backups is absent. If it is gone for good, put another RESTIC_REPOSITORY into the secret, such as the same with /2 appended: ${errorText(error)}`,
+    );
+  });
   await repository.unlock(scope);
   const run = randomUUID();
   const tags = [`run=${run}`];

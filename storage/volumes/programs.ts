@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
+import { mountsBelow } from '../mounts.ts';
 import { type Exit, failureOf, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import { type Sandbox, sandboxed } from './sandbox.ts';
@@ -34,7 +35,16 @@ export function requireSuccess(name: string, exit: Exit, tolerated = 0): void {
 }
 
 const failure = (name: string, exit: Exit): Error =>
-  new Error(`${name} failed: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`);
+  new Error(`${name} failed: ${failureOf(exit).replaceAll(/\s+/g, ' ')}`, { cause: exit });
+
+/** The exit code with which a program has failed. */
+export const exitCodeIn = (error: unknown): unknown =>
+  ((error as Error).cause as Exit | undefined)?.code;
+
+export interface Limit {
+  readonly ms?: number | undefined;
+  readonly why?: string | Error | undefined;
+}
 
 /** Starts a program that ends with the scope, and with this process. */
 export function launch(
@@ -79,10 +89,10 @@ export const writeTo = (stream: Writable, data: Uint8Array): Promise<void> =>
 export async function withPrograms<T>(
   scope: AbortSignal,
   work: (scope: AbortSignal, extend: () => void) => Promise<T>,
-  { ms, why }: { readonly ms?: number | undefined; readonly why?: string } = {},
+  { ms, why }: Limit = {},
 ): Promise<T> {
   const end = new AbortController();
-  const expire = (): void => end.abort(new Error(why));
+  const expire = (): void => end.abort(why instanceof Error ? why : new Error(why));
   const timer = ms === undefined ? undefined : setTimeout(expire, Math.min(ms, 2 ** 31 - 1));
   try {
     return await work(firstToEnd([scope, end.signal]), () => timer?.refresh());
@@ -98,5 +108,10 @@ export const flushDisk = (dir: string, scope: AbortSignal): Promise<unknown> =>
   outputOf(['sync', '--file-system', dir], { scope });
 
 /** Files that vanish meanwhile make du fail, and are not counted. */
-export const diskUsage = async (cwd: string, scope: AbortSignal): Promise<number> =>
-  Number.parseInt(await outputOf(['du', '-sxB1'], { cwd, scope, tolerated: 1 }), 10) || 0;
+export async function diskUsage(path: string, scope: AbortSignal): Promise<number> {
+  // -x also omits the files of an overlay file system
+  const flags = (await mountsBelow(path)).length > 0 ? '-sxHB1' : '-sHB1';
+  return (
+    Number.parseInt(await outputOf(['du', flags, '--', path], { scope, tolerated: 1 }), 10) || 0
+  );
+}

@@ -39,3 +39,16 @@ export async function followRestore(
     if (bytes !== undefined) onProgress(Number(bytes));
   }
 }
+
+/** Reads the messages of `diff --json`. Rejects if they are incomplete. */
+export async function firstAddition({ stdout }: Launched): Promise<string | undefined> {
+  let first: string | undefined;
+  let isComplete = false;
+  for await (const line of createInterface({ input: stdout })) {
+    const { message_type: type, modifier, path } = JSON.parse(line) as Record<string, string>;
+    if (type === 'change' && modifier !== '-') first ??= path;
+    isComplete ||= type === 'statistics';
+  }
+  if (!isComplete) throw new Error('restic has not compared the snapshots');
+  return first;
+}

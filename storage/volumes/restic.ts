@@ -1,5 +1,3 @@
-import { existsSync, realpathSync } from 'node:fs';
-import { join } from 'node:path';
 import type { JobRun } from '../../actors/agent/ports/storage.ts';
 import { errorText } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
@@ -15,8 +13,17 @@ import {
   type StoredSnapshot,
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
-import { launch, type Launched, type LaunchOptions, readOutput, withPrograms } from './programs.ts';
-import { followRestore, readable, snapshotIdOf } from './restic-output.ts';
+import {
+  exitCodeIn,
+  launch,
+  type Launched,
+  type LaunchOptions,
+  readOutput,
+  withPrograms,
+} from './programs.ts';
+import { resticPath, systemFiles, withRoots } from './restic-files.ts';
+import { isHeldHere } from './restic-locks.ts';
+import { firstAddition, followRestore, readable, snapshotIdOf } from './restic-output.ts';
 import {
   type Access,
   attributeRefused,
@@ -29,32 +36,21 @@ import {
 const host = '--host=natswarm';
 /** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
 const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
-const unwritable = /Save\(.*(?:read-only file system|no space left on device).*\n/;
+/**
+ * Nor do retries help if the storage is full or forbids writes. SeaweedFS calls its quota an internal error, which restic's S3 client
+ * reports only after ten attempts. Other errors may pass.
+ */
+const unwritable =
+  /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|\b(?:403|507)\b).*\n/i;
 const silent = 'the backup repository does not respond';
 /** For a server that does not respond at all. */
 const listLimit = { ms: 120_000, why: silent } as const;
 const commitLimit = { ms: 600_000, why: silent } as const;
 /** restic's exit code for a snapshot without the files that it could not read. */
 const unreadable = 3;
-/** Passes the certificates as a file without leaving one on the node. A sandbox has no /dev/fd, but its own /tmp. */
-const withRoots = `[ -d /dev/fd ] || { echo "$ROOTS" >/tmp/roots.pem; exec "$0" --cacert=/tmp/roots.pem "$@"; }
-exec "$0" --cacert=/dev/fd/5 "$@" 5<<END\n$ROOTS\nEND`;
-/** For host names, user names and the system's CAs. */
-const systemFiles = [
-  'resolv.conf',
-  'hosts',
-  'nsswitch.conf',
-  'passwd',
-  'group',
-  'ssl/certs',
-  'ssl/cert.pem',
-  'ssl/ca-bundle.pem',
-  'pki/tls/certs',
-  'pki/ca-trust',
-  'ca-certificates',
-].map((name) => `/etc/${name}`);
-/** For commands that touch no volume. A lock is stale if its process cannot be signalled, whoever owns that. */
-const maintaining: Sandbox = { capabilities: [...touchingFiles, 'kill'] };
+/** For commands that touch no volume. */
+const maintaining: Sandbox = { capabilities: touchingFiles };
+const locksReadMax = 16;
 
 interface ListedSnapshot {
   readonly id: string;
@@ -71,7 +67,14 @@ export interface SaveOptions {
   readonly parent?: string | undefined;
   /** Fails after so long without progress. */
   readonly stallMs?: number;
-  readonly mayBeIncomplete?: boolean;
+  /** A file with the size and the modification time that it has in the parent is not read, even if it is another one. */
+  readonly trustsTimes?: boolean;
+}
+
+export interface Saved {
+  readonly id: string;
+  /** Why it lacks some files. */
+  readonly error: Error | undefined;
 }
 
 /** restic on another machine. */
@@ -89,6 +92,8 @@ export class Repository {
   readonly #roots: string;
   readonly #remote: RemoteRestic | undefined;
   #env: Labels;
+  /** A directory. Without one, restic requests each directory of a snapshot from the repository. */
+  cache: string | undefined;
 
   /** @param settings the text of the secret */
   constructor(settings: string, volume: string, remote?: RemoteRestic) {
@@ -115,13 +120,27 @@ export class Repository {
         }
         if (!mayCreate) throw failure;
         this.#env = this.#readings[0];
-        await this.#run(['init'], own, { giveUpOn: hopeless }).catch((error: unknown) => {
-          throw errorText(error).includes('already') ? failure : error;
-        });
+        await this.#create(failure);
         return [];
       },
       listLimit,
     );
+  }
+
+  /**
+   * It outlasts the scope of its caller, because restic neither opens nor creates a repository whose creation was interrupted.
+   * @param failure why the repository could not be opened
+   */
+  async #create(failure: unknown): Promise<void> {
+    const init = (own: AbortSignal) => this.#run(['init'], own, { giveUpOn: hopeless });
+    await withPrograms(new AbortController().signal, init, listLimit).catch((error: unknown) => {
+      const text = errorText(error);
+      if (!text.includes('already contains keys')) throw text.includes('already') ? failure : error;
+      const location = withoutCredentials(this.#env['RESTIC_REPOSITORY'] ?? '');
+      throw new Error(
+        `${location} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
+      );
+    });
   }
 
   async #snapshots(scope: AbortSignal, giveUpOn?: RegExp): Promise<readonly StoredSnapshot[]> {
@@ -138,21 +157,42 @@ export class Repository {
 
   /** Clears the locks of interrupted runs. */
   async unlock(scope: AbortSignal): Promise<void> {
-    await withPrograms(scope, (own) => this.#run(['unlock'], own), listLimit);
+    const clear = async (own: AbortSignal): Promise<void> => {
+      const ids = (await this.#run(['list', 'locks', '--no-lock'], own)).match(/^\w+$/gm) ?? [];
+      for (const id of ids.slice(0, locksReadMax)) {
+        // its holder may have removed it since
+        const lock = await this.#run(['cat', 'lock', '--no-lock', id], own).catch(() => '{}');
+        if (await isHeldHere(lock)) return;
+      }
+      if (ids.length > 0)
+        await this.#run(['unlock'], own, { sandbox: { ...maintaining, isAlone: true } });
+    };
+    await withPrograms(scope, clear, listLimit);
   }
 
   /** Resolves with the ID of a snapshot that does not count until `commit`. */
-  save(
-    { tags, source, parent, stallMs, mayBeIncomplete }: SaveOptions,
+  async save(options: SaveOptions, scope: AbortSignal): Promise<string> {
+    const { id, error } = await this.saveLive(options, scope);
+    if (error !== undefined) throw error;
+    return id;
+  }
+
+  /** The same for files that may vanish meanwhile. */
+  saveLive(
+    { tags, source, parent, stallMs, trustsTimes }: SaveOptions,
     scope: AbortSignal,
-  ): Promise<string> {
+  ): Promise<Saved> {
     const why = `the backup has made no progress for ${(stallMs ?? 0) / 1_000} s`;
     return withPrograms(
       scope,
       async (own, extend) => {
         const isDir = typeof source === 'string';
         const what = isDir
-          ? [parent ? `--parent=${parent}` : '--force', '--one-file-system', '.']
+          ? [
+              parent ? `--parent=${parent}` : '--force',
+              ...(trustsTimes ? ['--ignore-inode'] : []),
+              '.',
+            ]
           : ['--stdin', '--stdin-filename=dump'];
         const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
           scope: own,
@@ -163,14 +203,32 @@ export class Repository {
             ...this.#root('rw', isDir ? 'ro' : undefined),
           },
           ...(isDir && { cwd: source }),
-          ...(mayBeIncomplete && { tolerated: unreadable }),
         });
         const written = isDir || source(restic).then(() => restic.stdin.end());
-        const [id] = await Promise.all([snapshotIdOf(restic, extend), restic.done, written]);
-        if (id === '') throw new Error('restic has stored no snapshot');
-        return id;
+        const ended = restic.done.then(
+          () => undefined,
+          (error: Error) => (exitCodeIn(error) === unreadable ? error : Promise.reject(error)),
+        );
+        const [id, error] = await Promise.all([snapshotIdOf(restic, extend), ended, written]);
+        if (id === '') throw error ?? new Error('restic has stored no snapshot');
+        return { id, error };
       },
       { ms: stallMs, why },
+    );
+  }
+
+  /** The first path that is new in the later snapshot, or has another content. */
+  addedBetween(earlier: string, later: string, scope: AbortSignal): Promise<string | undefined> {
+    return withPrograms(
+      scope,
+      async (own) => {
+        const restic = this.#launch(['diff', '--json', '--no-lock', earlier, later], {
+          scope: own,
+        });
+        restic.stdin.end();
+        return (await Promise.all([firstAddition(restic), restic.done]))[0];
+      },
+      commitLimit,
     );
   }
 
@@ -209,7 +267,7 @@ export class Repository {
 
   /** Removes snapshots, and checks the repository. Resolves with a warning if they could not be removed. */
   async expire(ids: readonly string[], scope: AbortSignal): Promise<string | undefined> {
-    const failure = await this.#forget(ids, scope).then(
+    const failure = await this.forget(ids, scope).then(
       () => undefined,
       (error: unknown) => `expired snapshots were not removed: ${errorText(error)}`,
     );
@@ -218,7 +276,7 @@ export class Repository {
     return failure;
   }
 
-  async #forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
+  async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
     if (ids.length > 0)
       await this.#run(
         ['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)],
@@ -276,12 +334,13 @@ export class Repository {
   }
 
   /** What restic sees beside a volume. With SFTP that is everything, because the node's ssh configuration may name any file. */
-  #root(repository: Access, volume?: Access): Pick<Sandbox, 'root'> {
+  #root(repository: Access, volume?: Access): Pick<Sandbox, 'root' | 'hidesMounts'> {
     const { RESTIC_REPOSITORY: location = '', RESTIC_CACERT } = this.#env;
-    if (location.startsWith('sftp:')) return {};
+    if (location.startsWith('sftp:')) return { hidesMounts: volume !== undefined };
     const files = [...systemFiles, resticPath(), ...(RESTIC_CACERT ? [RESTIC_CACERT] : [])];
     const paths = files.map((file): [Access, string] => ['ro', file]);
     if (location.startsWith('/')) paths.push([repository, location]);
+    if (this.cache) paths.push(['rw', this.cache]);
     return { root: { ...(volume && { volume }), paths, isOnline: true } };
   }
 
@@ -305,7 +364,8 @@ export class Repository {
       ROOTS: this.#roots,
       RESTIC_PROGRESS_FPS: args[0] === '--quiet' ? '' : '2',
     };
-    const restic = (this.#remote?.launch ?? launch)([...program, '--no-cache', ...args], {
+    const cache = this.cache ? `--cache-dir=${this.cache}` : '--no-cache';
+    const restic = (this.#remote?.launch ?? launch)([...program, cache, ...args], {
       cwd: '/',
       sandbox: maintaining,
       ...options,
@@ -313,20 +373,13 @@ export class Repository {
       name: 'restic',
     });
     const done = restic.done.catch((error: unknown) => {
-      throw new Error(withoutCredentials(readable(errorText(error))));
+      // not the whole exit, whose output may have credentials
+      const cause = { code: exitCodeIn(error) };
+      throw new Error(withoutCredentials(readable(errorText(error))), { cause });
     });
     done.catch(() => undefined);
     return { ...restic, done };
   }
-}
-
-/** Without links, which may lead out of a sandbox. */
-function resticPath(): string {
-  const found = (process.env['PATH'] ?? '')
-    .split(':')
-    .map((dir) => join(dir, 'restic'))
-    .find(existsSync);
-  return found === undefined ? 'restic' : realpathSync(found);
 }
 
 /** The content of a snapshot that has only tags. restic refuses to store nothing. */

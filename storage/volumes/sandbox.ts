@@ -13,6 +13,13 @@ export interface Sandbox {
   readonly copiesAttributes?: boolean;
   /** Without one, the program sees the node's file system. */
   readonly root?: Root;
+  /** It can neither see nor signal other processes. That is always so in a root that is offline. */
+  readonly isAlone?: boolean;
+  /**
+   * It does not see what is mounted below its working directory. That is always so in a root. Options such as `--one-file-system` would
+   * also omit btrfs subvolumes, and the files of an overlay file system.
+   */
+  readonly hidesMounts?: boolean;
 }
 
 /** Has the system's programs, an empty /tmp, and what is listed here. */
@@ -85,6 +92,8 @@ shift
 mount -o remount,ro /sys
 exec unshare --root=/sys --wd=${volumePath} "$@"`;
 
+const hideScript = 'mount --no-canonicalize --bind . "$PWD"; cd "$PWD"; exec "$@"';
+
 /** The search delays a copy during which services are stopped. A volume that is too large for it counts as having such attributes. */
 const attributeSearchS = 1;
 const dropScript = 'exec setpriv --no-new-privs --inh-caps=-all --bounding-set="$kept" -- "$@"';
@@ -95,12 +104,15 @@ if { timeout ${attributeSearchS} tar -cvvvf /dev/null --one-file-system --xattrs
 /** The command line that runs `command` in the sandbox. */
 export function sandboxed(
   command: readonly string[],
-  { capabilities, copiesAttributes, root }: Sandbox,
+  { capabilities, copiesAttributes, root, isAlone, hidesMounts }: Sandbox,
 ): readonly string[] {
   const kept = ['-all', ...capabilities].join(',+');
   const script = `kept=${kept}${copiesAttributes ? searchScript : ''}\n${dropScript}`;
   const dropped = ['sh', '-c', script, 'sandbox', ...command];
-  if (root === undefined) return dropped;
+  if (root === undefined && hidesMounts)
+    return ['unshare', '--mount', 'sh', '-ec', hideScript, 'sandbox', ...dropped];
+  if (root === undefined)
+    return isAlone ? ['unshare', '--pid', '--kill-child', ...dropped] : dropped;
   const { volume, paths = [], isOnline } = root;
   const namespaces = ['--mount', ...(isOnline ? [] : ['--net', '--pid', '--kill-child'])];
   const shown = [...(volume ? [volume, '.'] : []), ...paths.flat()];
