@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import type {
-  ContainerExit,
-  ContainerRun,
-  Controller,
-  FoundContainer,
+import {
+  type ContainerExit,
+  type ContainerRun,
+  type Controller,
+  FinalError,
+  type FoundContainer,
 } from '../../actors/agent/ports/executor.ts';
 import { assert } from '../../domain/assert.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
@@ -15,9 +16,10 @@ import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { Queue } from '../../lib/async.ts';
 import { launchDump } from './dump.ts';
-import { containersUsing, untilUnused } from './engine-volumes.ts';
+import { untilUnused } from './engine-volumes.ts';
 import type { Freezer } from './freezer.ts';
-import { withPrograms } from './programs.ts';
+import { type Limit, withPrograms } from './programs.ts';
+import { containersUsing } from './stores.ts';
 import { VolumeBackup } from './volume-backup.ts';
 
 export const noContainer: ContainerStatus = { id: '', pid: 0, exitCode: 0 };
@@ -35,9 +37,9 @@ export interface BackupHost {
 }
 
 /**
- * Runs a backup as a task. `prepare` opens the repositories and makes a first pass, `start` reads the volumes, and `wait` commits the
- * snapshots and applies the retention. So a service is frozen or stopped only while the task is `starting`. An interrupted backup
- * fails, and the job's restart policy repeats it.
+ * Runs a backup as a task. `prepare` opens the repositories and makes a first pass, `start` takes the last changes, and `wait` uploads
+ * them, commits the snapshots and applies the retention. So a service is frozen or stopped only while the task is `starting`. An
+ * interrupted backup fails, and the job's restart policy repeats it.
  */
 export class BackupController implements Controller {
   readonly #of: StorageTask & BackupHost;
@@ -62,64 +64,108 @@ export class BackupController implements Controller {
       settings: await readFile(secret?.source ?? '', 'utf8'),
       run: runIdOf(volumesSavedBy(task.spec), randomUUID()),
     };
-    const prepare = (): Promise<unknown> =>
-      each(volumes, scope, async (volume, own) => {
+    const prepare = async (): Promise<void> => {
+      await each(volumes, scope, async (volume, own) => {
         const terms = termsFor(task, volume.name);
         const backup = await VolumeBackup.open(engine, { ...common, ...volume, terms }, own);
         this.#backups.push(backup);
-        if (copiesFiles(method)) await backup.saveLive(own);
+        await backup.prepare(own);
       });
-    this.#backups.length = 0;
-    await (method === 'pause' ? livePasses.run(prepare, scope) : prepare());
+      if (copiesFiles(method)) await this.#rehearse(scope);
+    };
+    await this.remove();
+    await this.#tidying(method === 'pause' ? livePasses.run(prepare, scope) : prepare());
     return noContainer;
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    const { engine, task, freezer } = this.#of;
-    const { method, volumes, maxDowntimeMs = 0 } = this.#plan;
-    const [first] = this.#backups;
-    assert(first !== undefined, 'the backup was not prepared');
-    if (method === 'pause') {
-      const names = volumes.map(({ name }) => name);
-      await freezer.during(names, maxDowntimeMs, scope, (frozen) =>
-        each(this.#backups, frozen, (backup, own) => backup.saveFiles(own)),
-      );
-      // the containers still have their dirty pages, so the next run must not take these files for unchanged
-      await each(this.#backups, scope, (backup, own) => backup.markChanged(own));
-    } else if (method === 'stop') {
-      const why = `the backup needs more than the maximum downtime of ${maxDowntimeMs / 1_000} s`;
-      const limit = { ms: maxDowntimeMs || undefined, why };
-      await withPrograms(scope, (own) => this.#saveStopped(first, own), limit);
-    } else
-      await withPrograms(scope, async (own) =>
-        first.saveDump(await launchDump(engine, this.#plan, task.serviceId, own), own),
-      );
+    await this.#tidying(this.#read(scope));
     return { container: noContainer, ports: [] };
   }
 
   async wait(scope: AbortSignal): Promise<ContainerExit> {
     assert(this.#backups.length > 0, 'the backup was not started');
-    // nothing expires before all volumes have their snapshot of this run
-    const retentions = await each(this.#backups, scope, (backup, own) => backup.commit(own));
-    const warnings = await each(retentions, scope, (retain, own) => retain(own));
-    const warning = [...new Set(warnings.flat())].join('; ');
-    return { container: noContainer, ...(warning && { warning }) };
+    try {
+      // nothing expires before all volumes have their snapshot of this run
+      const retentions = await each(this.#backups, scope, (backup, own) => backup.commit(own));
+      const warnings = await each(retentions, scope, (retain, own) => retain(own));
+      const warning = [...new Set(warnings.flat())].join('; ');
+      return { container: noContainer, ...(warning && { warning }) };
+    } finally {
+      await this.#removeScratch();
+    }
   }
 
   /** Each program has ended with the scope of its call. After a move, the next node would take its lock for a live one. */
   async shutdown(scope: AbortSignal): Promise<undefined> {
     const unlock = (own: AbortSignal) =>
       Promise.allSettled(this.#backups.map((one) => one.unlock(own)));
+    await this.#removeScratch();
     await withPrograms(scope, unlock, { ms: unlockLimitMs });
   }
 
-  async remove(): Promise<void> {}
+  async remove(): Promise<void> {
+    await this.#removeScratch();
+    this.#backups.length = 0;
+  }
 
-  async #saveStopped(backup: VolumeBackup, scope: AbortSignal): Promise<void> {
+  /** The next start of the daemon removes what is left. */
+  #removeScratch(): Promise<unknown> {
+    return Promise.allSettled(this.#backups.map((backup) => backup.removeScratch()));
+  }
+
+  /** The failure is reported at once, because stopped services resume only then. */
+  #tidying(work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => {
+      this.#removeScratch().catch(() => undefined);
+      throw error;
+    });
+  }
+
+  /** Takes the changes while the users still run. That leaves little for the downtime, and shows how long it would last. */
+  async #rehearse(scope: AbortSignal): Promise<void> {
+    const limit = this.#limit('would need');
+    const since = performance.now();
+    await this.#take(scope, false);
+    // the first round had all changes since the first pass began
+    if (limit.ms !== undefined && performance.now() - since > limit.ms / 2)
+      await withPrograms(scope, (own) => this.#take(own, false), limit);
+  }
+
+  /** A retry would only repeat the downtime. */
+  #limit(verb: string): Limit {
+    const { method, maxDowntimeMs = 0 } = this.#plan;
+    const what = method === 'pause' ? 'a freeze of more than' : 'more than the maximum downtime of';
+    const why = new FinalError(
+      `the backup ${verb} ${what} ${maxDowntimeMs / 1_000} s to copy the files that keep changing. Use a dump (the method dump-tar) for a database, the method live for plain files, or raise the maximum downtime`,
+    );
+    return { ms: (method !== 'live' && maxDowntimeMs) || undefined, why };
+  }
+
+  async #take(scope: AbortSignal, isStill: boolean): Promise<void> {
+    await each(this.#backups, scope, (backup, own) => backup.take(own, isStill));
+  }
+
+  async #read(scope: AbortSignal): Promise<void> {
+    const { engine, task, freezer } = this.#of;
+    const { method, volumes } = this.#plan;
+    const [first] = this.#backups;
+    assert(first !== undefined, 'the backup was not prepared');
+    const [names, limit] = [volumes.map(({ name }) => name), this.#limit('needs')];
+    if (method === 'pause')
+      await freezer.during(names, limit, scope, (own) => this.#take(own, true));
+    else if (method === 'stop') await withPrograms(scope, (own) => this.#takeStopped(own), limit);
+    else if (method !== 'live')
+      await withPrograms(scope, async (own) =>
+        first.saveDump(await launchDump(engine, this.#plan, task.serviceId, own), own),
+      );
+  }
+
+  async #takeStopped(scope: AbortSignal): Promise<void> {
     const [{ engine }, { volume }] = [this.#of, this.#plan];
     await untilUnused(engine, volume, stopTimeoutMs, scope);
     const since = Date.now();
-    await backup.saveFiles(scope);
+    await this.#take(scope, true);
     for (const { Id } of await containersUsing(engine, volume)) {
       const { Name, State } = await inspectContainer(engine, Id);
       if (State.Running || Date.parse(State.StartedAt) >= since)

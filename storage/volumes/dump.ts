@@ -8,9 +8,10 @@ import { execIn } from '../../engine/engine-containers.ts';
 import { within } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { gunzipped, isEmptyGzip, listArchive, Trailer } from './archive.ts';
-import { containersUsing, isActiveContainer } from './engine-volumes.ts';
+import { isActiveContainer } from './engine-volumes.ts';
 import { eachFile, readListing } from './layout.ts';
 import { type Launched, requireSuccess, writeTo } from './programs.ts';
+import { containersUsing } from './stores.ts';
 
 /** Runs the dump command of a backup, and checks that its output can be restored. */
 

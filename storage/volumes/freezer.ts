@@ -7,8 +7,8 @@ import { exitCodes, startWatchdog } from '../../engine/freeze-watchdog.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { failureOf } from '../../lib/process.ts';
-import { containersUsing } from './engine-volumes.ts';
-import { withPrograms } from './programs.ts';
+import { type Limit, withPrograms } from './programs.ts';
+import { containersUsing, mountsOfStore } from './stores.ts';
 
 /** How long a freeze waits for containers to become healthy, ms. */
 const startLimitMs = 300_000;
@@ -33,18 +33,14 @@ export class Freezer {
     if (frozen.length > 0) this.#frozen.write([]);
   }
 
-  /**
-   * Runs the work while nothing can write to the volumes. Rejects if that was not so until its end.
-   * @param limitMs 0 for none
-   */
+  /** Runs the work while nothing can write to the volumes. Rejects if that was not so until its end. */
   async during<T>(
     volumes: readonly string[],
-    limitMs: number,
+    { ms: limitMs = 0, why }: Limit,
     scope: AbortSignal,
     work: (scope: AbortSignal) => Promise<T>,
   ): Promise<T> {
     await this.#untilStarted(volumes, scope);
-    const why = `the backup needs a freeze of more than ${limitMs / 1_000} s. Use a dump (the method dump-tar), which needs no freeze, or raise the maximum downtime`;
     return this.#turns.run(async () => {
       const writers = await this.#writersOf(volumes);
       const ids = writers.flatMap(({ Id, State }) => (State === 'running' ? Id : []));
@@ -64,7 +60,7 @@ export class Freezer {
       const exit = await child.ended;
       if (exit.signal === null) this.#frozen.write([]);
       else await this.thaw();
-      if (exit.code === exitCodes.expired) throw new Error(why);
+      if (exit.code === exitCodes.expired) throw why;
       if (exit.code !== exitCodes.released)
         throw new Error(`the freeze was interrupted: ${failureOf(exit)}`);
       if (outcome.status === 'rejected') throw outcome.reason;
@@ -85,8 +81,8 @@ export class Freezer {
   }
 
   async #writersOf(volumes: readonly string[]): ReturnType<typeof containersUsing> {
-    return (await containersUsing(this.#engine, ...volumes)).filter(({ Mounts }) =>
-      Mounts.some(({ Name = '', RW }) => RW && volumes.includes(Name)),
+    return (await containersUsing(this.#engine, ...volumes)).filter((container) =>
+      volumes.some((name) => mountsOfStore(container, name).some(({ RW }) => RW)),
     );
   }
 

@@ -7,6 +7,8 @@ import type { EngineClient } from '../../engine/engine-client.ts';
 import { Queue } from '../../lib/async.ts';
 import { BackupController, type BackupHost } from './backup-controller.ts';
 import { Freezer } from './freezer.ts';
+import { removeAllScratch } from './scratch.ts';
+import { listStores } from './stores.ts';
 import { removeScratchVolumes, VerifyController } from './verify-controller.ts';
 
 const livePassesMax = 2;
@@ -34,8 +36,16 @@ export class StorageTasks {
 
   /** Undoes what the tasks of a killed daemon have left. */
   cleanUp(scope: AbortSignal): Promise<unknown> {
-    const work = [this.#host.freezer.thaw(), removeScratchVolumes(this.#engine, scope)];
+    const work = [
+      this.#host.freezer.thaw(),
+      removeScratchVolumes(this.#engine, scope),
+      this.#removeScratch(),
+    ];
     this.#cleaned = Promise.allSettled(work);
     return Promise.all(work);
+  }
+
+  async #removeScratch(): Promise<void> {
+    for (const store of await listStores(this.#engine)) await removeAllScratch(store);
   }
 }

@@ -1,28 +1,39 @@
+import { mkdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
 import type { BackupTerms } from '../../domain/model/backup-terms.ts';
 import { type BackupPlan, copiesFiles } from '../../domain/spec/backup-labels.ts';
+import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
 import {
   completeSnapshots,
   expiredSnapshots,
+  firstPassOf,
   hasTag,
   initialHistory,
   nextHistory,
   type Snapshot,
-  snapshotTags,
+  surplusRemains,
   tagOf,
 } from '../../domain/volumes/snapshots.ts';
-import { findVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { dataIdOf, isEmptyDir } from '../../engine/volume-notes.ts';
+import { dataIdOf } from '../../engine/volume-notes.ts';
+import { mountsBelow } from '../mounts.ts';
+import {
+  type Capture,
+  type Captured,
+  type CaptureSource,
+  DirectoryCapture,
+  fileCapture,
+  liveCapture,
+} from './captures.ts';
 import { copyDump, copyTarDump, type Dump } from './dump.ts';
 import { directoryOf } from './engine-volumes.ts';
 import { layoutOf, layoutTag, ownerOf } from './layout.ts';
-import { diskUsage, flushDisk, type Launched, outputOf } from './programs.ts';
-import { isAbsentRepository, placeholder, Repository } from './restic.ts';
-import { touchingVolume } from './sandbox.ts';
-
-/** How long restic may make no progress while the volume's users run, and while they are frozen or stopped, ms. */
-const stallMs = { running: 600_000, stopped: 60_000 } as const;
+import { diskUsage, type Launched } from './programs.ts';
+import { isAbsentRepository, Repository } from './restic.ts';
+import { requireSameFiles } from './same-files.ts';
+import { newScratch, removeTree, watchingSpace } from './scratch.ts';
+import { findStore } from './stores.ts';
 
 export interface BackupRequest {
   readonly name: string;
@@ -35,11 +46,7 @@ export interface BackupRequest {
   readonly run: string;
 }
 
-interface Opened extends BackupRequest {
-  readonly repository: Repository;
-  readonly dir: string;
-  /** They name the run and its history. */
-  readonly tags: readonly string[];
+interface Opened extends BackupRequest, CaptureSource {
   /** The newest backup of the same history. */
   readonly previous: Snapshot | undefined;
 }
@@ -47,13 +54,18 @@ interface Opened extends BackupRequest {
 /** One run's backup of one volume. Its snapshot counts only after `commit`. */
 export class VolumeBackup {
   readonly #of: Opened;
-  #firstPass: string | undefined;
-  /** Files that have changed since then are read again. */
-  #since = Date.now();
-  #saved = { id: '', tags: [] as readonly string[], warning: undefined as string | undefined };
+  /** Absent for a dump. */
+  readonly #capture: Capture | undefined;
+  #dump: Captured | undefined;
+  /** The owner and mode of the root while the users were frozen or stopped. */
+  #root: string | undefined;
 
-  private constructor(opened: Opened) {
+  private constructor(opened: Opened, isFile: boolean) {
     this.#of = opened;
+    if (!copiesFiles(opened.method)) return;
+    if (isFile) this.#capture = fileCapture(opened);
+    else
+      this.#capture = opened.method === 'live' ? liveCapture(opened) : new DirectoryCapture(opened);
   }
 
   static async open(
@@ -62,8 +74,9 @@ export class VolumeBackup {
     scope: AbortSignal,
   ): Promise<VolumeBackup> {
     const { name, terms, settings, run } = request;
-    const volume = await findVolume(engine, name);
+    const volume = await findStore(engine, name);
     const dir = directoryOf(name, volume);
+    if (volume && isDirectory(name)) await requireSameFiles(engine, volume);
     const dataId = (volume && (await dataIdOf(volume))) ?? initialHistory;
     const repository = new Repository(settings, name);
     const isUsed = terms?.isRepositoryUsed ?? false;
@@ -71,54 +84,49 @@ export class VolumeBackup {
       if (!isUsed) throw error;
       const text = errorText(error);
       const advice = isAbsentRepository(error)
-        ? `. If it is gone for good, create it again with "natswarm volume backup ${name} --new-history"`
+        ? `. If it is gone for good, create it again with "natswarm volume backup ${volumeWord(name)} --new-history"`
         : '';
       throw new Error(`cannot open the repository with the earlier backups: ${text}${advice}`);
     });
-    const { tags, previous } = nextHistory(completeSnapshots(stored), name, dataId, terms);
+    const { tags, previous } = nextHistory(
+      completeSnapshots(stored),
+      volumeWord(name),
+      dataId,
+      terms,
+    );
     await repository.unlock(scope);
-    return new VolumeBackup({
-      ...request,
-      repository,
-      dir,
-      tags: [`run=${run}`, ...tags],
-      previous,
-    });
+    const remains = terms?.skipsRetention ? [] : surplusRemains(stored, dataId);
+    // an append-only server keeps them
+    await repository.forget(remains, scope).catch(() => undefined);
+    const isFile = (await stat(dir)).isFile();
+    const scratch = volume && (await newScratch(volume).catch(() => undefined));
+    if (scratch) await mkdir((repository.cache = join(scratch, 'cache')));
+    // restic's own choice could be the first pass of a failed run, or the snapshot of a stage, whose files have other inodes
+    const parent =
+      previous && copiesFiles(tagOf(previous, 'method'))
+        ? (firstPassOf(stored, previous) ?? previous).id
+        : undefined;
+    const own = { repository, dir, tags: [`run=${run}`, ...tags], previous, parent, scratch };
+    return new VolumeBackup({ ...request, ...own }, isFile);
   }
 
   unlock(scope: AbortSignal): Promise<void> {
     return this.#of.repository.unlock(scope);
   }
 
-  /** Uploads the files while their users run, so that little is left to do afterwards. */
-  async saveLive(scope: AbortSignal): Promise<void> {
-    const { repository, dir, tags, previous } = this.#of;
-    this.#since = Date.now();
-    // only the first write to a clean page of a mapped file changes the file's times
-    await flushDisk(dir, scope);
-    if (await isEmptyDir(dir)) return;
-    // restic's own choice could be the first pass of a failed run
-    const parent = previous && copiesFiles(tagOf(previous, 'method')) ? previous.id : undefined;
-    const options = { tags, source: dir, parent, stallMs: stallMs.running, mayBeIncomplete: true };
-    this.#firstPass = await repository.save(options, scope);
+  async removeScratch(): Promise<void> {
+    const { repository, scratch } = this.#of;
+    repository.cache = undefined;
+    if (scratch) await removeTree(scratch);
   }
 
-  /** Nothing may write to the volume meanwhile. */
-  async saveFiles(scope: AbortSignal): Promise<void> {
-    const { repository, dir, tags } = this.#of;
-    const isEmpty = await isEmptyDir(dir);
-    if (this.#firstPass) await this.markChanged(scope);
-    const source = isEmpty ? placeholder : dir;
-    const options = { tags, source, parent: this.#firstPass, stallMs: stallMs.stopped };
-    const id = await repository.save(options, scope);
-    this.#saved = { id, tags: isEmpty ? [snapshotTags.empty] : [], warning: undefined };
+  prepare(scope: AbortSignal): Promise<void> {
+    return watchingSpace(this.#of.scratch, scope, async (own) => this.#capture?.prepare(own));
   }
 
-  /** Makes restic's next pass read the files that were written since the first one began. Their times need not show further writes. */
-  async markChanged(scope: AbortSignal): Promise<void> {
-    const since = `@${Math.floor(this.#since / 1_000) - 1}`;
-    const find = `find . -xdev -type f -newerct ${since} -exec touch -ac {} +`.split(' ');
-    await outputOf(find, { cwd: this.#of.dir, scope, sandbox: touchingVolume, tolerated: 1 });
+  async take(scope: AbortSignal, isStill: boolean): Promise<void> {
+    if (isStill) this.#root = await ownerOf(this.#of.dir);
+    await watchingSpace(this.#of.scratch, scope, async (own) => this.#capture?.take(own, isStill));
   }
 
   async saveDump(dump: Dump, scope: AbortSignal): Promise<void> {
@@ -139,22 +147,33 @@ export class VolumeBackup {
     };
     const source = method === 'dump' ? ({ stdin }: Launched) => copyDump(dump, stdin) : copyArchive;
     const id = await repository.save({ tags, source }, scope);
-    this.#saved = { id, tags: more, warning };
+    this.#dump = { id, tags: more, warning };
   }
 
   /** Makes the snapshot count. The returned function applies the retention, and resolves with the backup's warnings. */
   async commit(scope: AbortSignal): Promise<(scope: AbortSignal) => Promise<readonly string[]>> {
-    const { repository, dir, tags, method, keep, terms, run } = this.#of;
-    const { id, warning } = this.#saved;
+    const { repository, dir, tags, method, keep, terms, run, scratch } = this.#of;
+    const saved = await watchingSpace(
+      scratch,
+      scope,
+      async (own) => this.#capture?.finish(own) ?? (this.#dump as Captured),
+    );
     const size = copiesFiles(method) ? [`size=${await diskUsage(dir, scope)}`] : [];
-    const more = [`method=${method}`, `root=${await ownerOf(dir)}`, ...size, ...this.#saved.tags];
-    const stored = await repository.commit(id, tags, more, scope);
+    const more = [
+      `method=${method}`,
+      `root=${this.#root ?? (await ownerOf(dir))}`,
+      ...size,
+      ...saved.tags,
+    ];
+    const stored = await repository.commit(saved.id, tags, more, scope);
+    const [mounted] = copiesFiles(method) ? await mountsBelow(dir) : [];
+    const omission = mounted && `it omits ${mounted}, which is another file system`;
     return async (later) => {
       const expired = terms?.skipsRetention
         ? []
         : expiredSnapshots(stored, run, [...keep, ...(terms?.alsoKeep ?? [])], terms?.verified);
-      const failure = await repository.expire(expired, later);
-      return [warning, failure].filter((text) => text !== undefined);
+      const failure = await watchingSpace(scratch, later, (own) => repository.expire(expired, own));
+      return [saved.warning, omission, failure].filter((text) => text !== undefined);
     };
   }
 }
