@@ -1,3 +1,4 @@
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type {
   ByteStream,
@@ -12,8 +13,11 @@ import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
-import { completeSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
-import { type EngineVolume, findVolume, listVolumes } from '../../engine/docker-volumes.ts';
+import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
+import { listedSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
+import { directoryAt, hadData } from '../../engine/directories.ts';
+import { mountsBelow } from '../mounts.ts';
+import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { engineRootDir } from '../../engine/engine-facts.ts';
 import { Queue, within } from '../../lib/async.ts';
@@ -41,6 +45,7 @@ import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
 import { withAttributeRetry } from './sandbox.ts';
 import { Spares } from './spares.ts';
+import { findStore } from './stores.ts';
 
 const measureWaitMs = 1_000;
 /** A volume is measured during at most this share of the time. */
@@ -113,7 +118,8 @@ export class LocalVolumes implements VolumeStorage {
 
   async measure(name: string): Promise<Observation> {
     await this.#spares.recover();
-    const volume = await findVolume(this.#engine, name);
+    if (isDirectory(name) && !(await this.#isMeasurable(name))) return { size: 'unknown' };
+    const volume = await findStore(this.#engine, name);
     if (volume === undefined) this.#sizes.delete(name);
     if (volume === undefined || !isNodeLocal(volume.Driver, volume.Options))
       return { size: volume ? 'shared' : 'missing' };
@@ -125,6 +131,12 @@ export class LocalVolumes implements VolumeStorage {
       .then(isEmptyDir)
       .catch(() => undefined);
     return { size, dataId, isEmpty };
+  }
+
+  /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */
+  async #isMeasurable(name: string): Promise<boolean> {
+    const directory = await directoryAt(this.#engine, name).catch(() => undefined);
+    return directory !== undefined && (existsSync(directory.Mountpoint) || hadData(directory));
   }
 
   async #size(name: string, dir: () => Promise<string>): Promise<Observation['size']> {
@@ -163,13 +175,14 @@ export class LocalVolumes implements VolumeStorage {
     settings: string,
     scope: AbortSignal,
   ): Promise<readonly Snapshot[]> {
-    return completeSnapshots(await new Repository(settings, volume).open(scope));
+    return listedSnapshots(await new Repository(settings, volume).open(scope));
   }
 
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
     if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#forever);
     if (use !== 'import') {
-      const dir = directoryOf(volume, await findVolume(this.#engine, volume));
+      const dir = directoryOf(volume, await findStore(this.#engine, volume));
+      if (statSync(dir).isFile()) throw volumeRefusal(`${dir} is a file: copy it from its node`);
       return archiveOf(dir, use === 'snapshot');
     }
     const stream = this.#imports.get(volume);
@@ -186,7 +199,8 @@ export class LocalVolumes implements VolumeStorage {
     await this.#spares.recover();
     this.sender.withdraw(name);
     this.#sizes.delete(name);
-    const presentDir = (await findVolume(this.#engine, to.volume))?.Mountpoint;
+    const presentDir =
+      job.do === 'remove' ? undefined : (await findStore(this.#engine, to.volume))?.Mountpoint;
     switch (job.do) {
       case 'inspect':
         return this.#inspect(name, scope);
@@ -239,13 +253,16 @@ export class LocalVolumes implements VolumeStorage {
     const engine = this.#engine;
     await requireSpace(join(await engineRootDir(engine, scope), 'volumes'), job.bytes);
     if (job.isMove) await requireRsync('target', scope);
-    const target = await findVolume(engine, to.volume);
+    const target = await findStore(engine, to.volume);
     if (target) requirePlain(to.volume, target);
     const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
     if (!isEmpty && !job.mayOverwrite)
       throw volumeRefusal(
-        `the target already has data in volume ${to.volume}: replace it with --overwrite`,
+        `the target already has data in volume ${volumeWord(to.volume)}: replace it with --overwrite`,
       );
+    // it would move into the spare, and be erased with that
+    const [mounted] = target?.Notes ? await mountsBelow(target.Mountpoint) : [];
+    if (mounted) throw volumeRefusal(`${mounted} is another file system: unmount it first`);
     if (job.isMove) await untilUnused(engine, to.volume, 0, scope);
     if (target) await writeNote(target, 'transfer', undefined);
     await eraseVolume(engine, to.spare, scope);

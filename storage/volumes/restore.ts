@@ -3,10 +3,12 @@ import type { JobResult, JobRun } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { isDataId } from '../../domain/spec/volume-labels.ts';
 import { ArchiveMatcher } from '../../domain/volumes/archive-layout.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import {
   chooseSnapshot,
   completeSnapshots,
   hasTag,
+  listedSnapshots,
   type Snapshot,
   snapshotTags,
   tagOf,
@@ -18,6 +20,7 @@ import { besideData, writeNote, isEmptyDir } from '../../engine/volume-notes.ts'
 import { arrange, eachFile, type Layout, layoutIn, layoutOf, setOwner } from './layout.ts';
 import { withPrograms, writeTo } from './programs.ts';
 import { Repository } from './restic.ts';
+import { newScratch, removeTree } from './scratch.ts';
 
 export interface Restore extends JobRun {
   readonly job: Extract<VolumeJob, { do: 'restore' }>;
@@ -32,10 +35,11 @@ const atRoot: Layout = { from: '', into: '', top: '', owners: [] };
 
 /** Fills an empty spare with a snapshot. */
 export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
-  const { job, volume, spare, scope, hasProtectedAttributes } = restore;
+  const { job, volume, spare, scope } = restore;
   const repository = new Repository(job.settings, job.source);
-  const snapshots = completeSnapshots(await repository.open(scope));
-  const snapshot = chooseSnapshot(snapshots, job.source, job.snapshot, job.dataId);
+  const stored = await repository.open(scope);
+  const snapshots = job.snapshot ? listedSnapshots(stored) : completeSnapshots(stored);
+  const snapshot = chooseSnapshot(snapshots, volumeWord(job.source), job.snapshot, job.dataId);
   const method = tagOf(snapshot, 'method');
   if (method === 'dump' && volume === job.source)
     throw new Error(
@@ -45,12 +49,34 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   let result: JobResult = {};
   if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
   else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
-  else await repository.restore(snapshot.id, spare.Mountpoint, restore, hasProtectedAttributes);
-  await setOwner(spare.Mountpoint, tagOf(snapshot, 'root'));
+  else await restoreFiles(repository, snapshot, restore);
+  const isFile = hasTag(snapshot, snapshotTags.singleFile);
+  await (isFile
+    ? writeNote(spare, 'file', 'true')
+    : setOwner(spare.Mountpoint, tagOf(snapshot, 'root')));
+  if (snapshot.isInconsistent)
+    result = {
+      warning:
+        'the snapshot is the first pass of a failed backup, so its files may be inconsistent with each other. Check the data',
+    };
   // the file of a dump is not the data that it was made of
   if (method !== 'dump' && isDataId(snapshot.history))
     await writeNote(spare, 'id', snapshot.history);
   return result;
+}
+
+async function restoreFiles(
+  repository: Repository,
+  { id }: Snapshot,
+  restore: Restore,
+): Promise<void> {
+  const { spare, hasProtectedAttributes } = restore;
+  const cache = (repository.cache = await newScratch(spare));
+  try {
+    await repository.restore(id, spare.Mountpoint, restore, hasProtectedAttributes);
+  } finally {
+    if (cache) await removeTree(cache);
+  }
 }
 
 function emptinessIn(snapshots: readonly Snapshot[]): JobResult {

@@ -1,15 +1,12 @@
 import { existsSync } from 'node:fs';
-import { mkdir, rename, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { lstat, mkdir, rename, rmdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import type { JobResult } from '../../actors/agent/ports/storage.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { compact } from '../../domain/spec/compact.ts';
-import {
-  createVolume,
-  type EngineVolume,
-  findVolume,
-  listVolumes,
-} from '../../engine/docker-volumes.ts';
+import { isDirectory } from '../../domain/volumes/directories.ts';
+import { directoryAt, singleFile } from '../../engine/directories.ts';
+import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import {
@@ -31,6 +28,7 @@ import {
 } from '../../engine/volume-notes.ts';
 import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { restoringFiles } from './sandbox.ts';
+import { createStore, findStore, listStores } from './stores.ts';
 
 /** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
 const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
@@ -61,12 +59,12 @@ export class Spares {
   /** Leaves an existing spare as it is. */
   async create(name: string, of: string, labels: Labels): Promise<EngineVolume> {
     const Labels = { [spareLabels.of]: of, [spareLabels.labels]: JSON.stringify(labels) };
-    await createVolume(this.#engine, name, Labels);
+    await createStore(this.#engine, name, Labels);
     return this.get(name, of);
   }
 
   async get(name: string, of: string): Promise<EngineVolume> {
-    const spare = await findVolume(this.#engine, name);
+    const spare = await findStore(this.#engine, name);
     if (spare?.Labels?.[spareLabels.of] === of) return spare;
     throw volumeRefusal(`volume ${name}, which holds the incoming data, was removed`);
   }
@@ -87,7 +85,9 @@ export class Spares {
   }
 
   async #recover(): Promise<void> {
-    const spares = await listVolumes(this.#engine, spareLabels.of);
+    const spares = (await listStores(this.#engine)).filter(
+      ({ Labels }) => Labels?.[spareLabels.of],
+    );
     // one that fails here fails again when the leader repeats its request
     await Promise.allSettled(spares.map((spare) => this.#complete(spare)));
   }
@@ -104,7 +104,7 @@ export class Spares {
       if ((await readNote(spare, 'intent')) === undefined)
         await this.#begin(name, spare, of, transferId, scope);
     }
-    const spare = await findVolume(this.#engine, name);
+    const spare = await findStore(this.#engine, name);
     if (spare) await this.#complete(spare);
     return compact({
       dataId: await dataIdOf(await plainVolume(this.#engine, of)),
@@ -115,7 +115,7 @@ export class Spares {
   }
 
   async isExchanged(of: string, transferId: string): Promise<boolean> {
-    const target = await findVolume(this.#engine, of);
+    const target = await findStore(this.#engine, of);
     return target !== undefined && (await readNote(target, 'transfer')) === transferId;
   }
 
@@ -126,8 +126,9 @@ export class Spares {
     transferId: string,
     scope: AbortSignal,
   ): Promise<void> {
-    const target = await findVolume(this.#engine, of);
+    const target = await findStore(this.#engine, of);
     if (target) requirePlain(of, target);
+    if (isDirectory(of)) await requireSameKind(spare, target);
     await untilUnused(this.#engine, of, stopTimeoutMs, scope);
     await untilUnused(this.#engine, name, 0, scope);
     if (target && (await isOnOtherDisk(spare, target))) {
@@ -150,20 +151,24 @@ export class Spares {
     if (text === undefined) return;
     const { transferId, incomingId, outgoingId, sent } = JSON.parse(text) as Intent;
     const of = spare.Labels?.[spareLabels.of] ?? '';
-    await createVolume(this.#engine, of, labelsIn(spare));
-    const target = await plainVolume(this.#engine, of);
+    await createStore(this.#engine, of, labelsIn(spare));
+    const target = await (isDirectory(of)
+      ? directoryAt(this.#engine, of)
+      : plainVolume(this.#engine, of));
     const incoming = besideData(spare, `incoming-${transferId}`);
+    const isFile = isDirectory(of) && (await holdsFile(spare));
+    for (const note of ['inode', 'started']) await writeNote(target, note, undefined);
     if ((await readNote(target, 'transfer')) !== transferId) {
       if (!existsSync(incoming)) await rename(spare.Mountpoint, incoming);
-      const outgoing = besideData(spare, 'outgoing');
-      if (!existsSync(spare.Mountpoint) && !(await renamed(target.Mountpoint, spare.Mountpoint))) {
-        await this.#mirror(target.Mountpoint, outgoing);
-        await rename(outgoing, spare.Mountpoint);
-      }
-      if (existsSync(target.Mountpoint)) await this.#mirror(incoming, target.Mountpoint);
+      await (isFile
+        ? this.#swapFile(spare, target, incoming)
+        : this.#displace(spare, target, incoming));
       await writeNote(target, 'transfer', transferId);
     }
-    if (!existsSync(target.Mountpoint)) await rename(incoming, target.Mountpoint);
+    // a deploy may have created an empty directory since
+    const isVacant = !existsSync(target.Mountpoint) || (await isEmptyDir(target.Mountpoint));
+    if (isVacant && existsSync(incoming) && !(await renamed(incoming, target.Mountpoint)))
+      await this.#mirror(incoming, target.Mountpoint);
     await writeNote(target, 'id', incomingId);
     await writeNote(spare, 'id', outgoingId);
     await writeNote(spare, 'sent', sent);
@@ -172,11 +177,46 @@ export class Spares {
     await writeNote(spare, 'intent', undefined);
   }
 
+  /** Moves the target's files to the spare. A target that cannot be renamed gets the incoming ones in place. */
+  async #displace(
+    spare: EngineVolume,
+    { Mountpoint: target }: EngineVolume,
+    incoming: string,
+  ): Promise<void> {
+    const outgoing = besideData(spare, 'outgoing');
+    if (!existsSync(spare.Mountpoint)) {
+      await mkdir(target, { recursive: true });
+      if (!(await renamed(target, spare.Mountpoint))) {
+        await this.#mirror(target, outgoing);
+        await rename(outgoing, spare.Mountpoint);
+      }
+    }
+    if (existsSync(target)) await this.#mirror(incoming, target);
+  }
+
+  async #swapFile(
+    spare: EngineVolume,
+    { Mountpoint: target }: EngineVolume,
+    incoming: string,
+  ): Promise<void> {
+    const copy = (from: string, to: string): Promise<unknown> =>
+      outputOf(['cp', '-aT', '--remove-destination', '--', from, to], { scope: this.#forever });
+    const [outgoing, file] = [besideData(spare, 'outgoing'), join(incoming, singleFile)];
+    // Compose creates a directory in place of a missing file
+    if (existsSync(target) && (await isEmptyDir(target))) await rmdir(target);
+    if (!existsSync(spare.Mountpoint)) {
+      await mkdir(outgoing, { recursive: true });
+      if (existsSync(target)) await copy(target, join(outgoing, singleFile));
+      await rename(outgoing, spare.Mountpoint);
+    }
+    await copy(file, target);
+  }
+
   /** For a target on a file system of its own. */
   async #mirror(from: string, to: string): Promise<void> {
     const scope = this.#forever;
     await mkdir(to, { recursive: true });
-    await outputOf(['rsync', '-aHAXSIx', '--numeric-ids', '--delete', './', `${to}/`], {
+    await outputOf(['rsync', '-aHAXSI', '--numeric-ids', '--delete', './', `${to}/`], {
       cwd: from,
       scope,
       sandbox: {
@@ -187,6 +227,24 @@ export class Spares {
     });
     await flushDisk(to, scope);
   }
+}
+
+const holdsFile = async (spare: EngineVolume): Promise<boolean> =>
+  (await readNote(spare, 'file')) !== undefined;
+
+/** A file replaces a file or an empty directory, and a directory only a directory. */
+async function requireSameKind(
+  spare: EngineVolume,
+  target: EngineVolume | undefined,
+): Promise<void> {
+  const isFile = await holdsFile(spare);
+  const incoming = await lstat(join(spare.Mountpoint, singleFile)).catch(() => undefined);
+  if (isFile && !incoming?.isFile()) throw volumeRefusal('the snapshot lacks its file');
+  if (target === undefined || (await isEmptyDir(target.Mountpoint))) return;
+  if ((await stat(target.Mountpoint)).isFile() !== isFile)
+    throw volumeRefusal(
+      `${target.Mountpoint} is not a ${isFile ? 'file' : 'directory'}: move it away first`,
+    );
 }
 
 const labelsIn = ({ Labels }: EngineVolume): Labels =>

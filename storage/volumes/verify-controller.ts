@@ -15,6 +15,7 @@ import {
   type VerifyPlan,
   verifySecretFile,
 } from '../../domain/recovery/verify-plan.ts';
+import { singleFile } from '../../engine/directories.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import {
   createVolume,
@@ -29,11 +30,13 @@ import {
   logTailOf,
   removeContainer,
 } from '../../engine/engine-containers.ts';
+import { readNote } from '../../engine/volume-notes.ts';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { tailWith } from '../../lib/process.ts';
 import { noContainer } from './backup-controller.ts';
-import { containersUsing, plainVolume } from './engine-volumes.ts';
+import { plainVolume } from './engine-volumes.ts';
 import { withPrograms } from './programs.ts';
+import { containersUsing } from './stores.ts';
 import { restoreSnapshot } from './restore.ts';
 import { withAttributeRetry } from './sandbox.ts';
 
@@ -75,6 +78,8 @@ function isHarmless({ Type, Source = '' }: Mount): boolean {
 export class VerifyController implements Controller {
   readonly #of: StorageTask;
   readonly #plan: VerifyPlan;
+  /** The scratch volumes that hold a bind-mounted file. */
+  readonly #files = new Set<string>();
 
   constructor(parts: StorageTask, plan: VerifyPlan) {
     this.#of = parts;
@@ -138,6 +143,7 @@ export class VerifyController implements Controller {
         scope,
         onProgress: () => undefined,
       });
+      if (await readNote(spare, 'file')) this.#files.add(scratch);
     }).catch((error: unknown) => {
       throw new Error(
         `snapshot ${snapshot.slice(0, 8)} of ${source} does not restore: ${errorText(error)}`,
@@ -149,11 +155,18 @@ export class VerifyController implements Controller {
   async #startService(parts: ContainerParts, scope: AbortSignal): Promise<string> {
     const { task, hooks, containerOf } = this.#of;
     const { ContainerSpec: container } = task.spec;
+    const Mounts = (container.Mounts ?? [])
+      .filter(isHarmless)
+      .map((mount) =>
+        this.#files.has(mount.Source ?? '')
+          ? { ...mount, VolumeOptions: { NoCopy: true, Subpath: singleFile } }
+          : mount,
+      );
     const spec = {
       ...task.spec,
       Networks: [{ Target: 'none' }],
       LogDriver: { Name: 'json-file', Options: { 'max-size': '1m' } },
-      ContainerSpec: { ...container, Mounts: (container.Mounts ?? []).filter(isHarmless) },
+      ContainerSpec: { ...container, Mounts },
     };
     const controller = containerOf(
       { ...task, spec },
