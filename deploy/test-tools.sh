@@ -22,6 +22,7 @@ has_tool() {
     ntfy) [ -x "$NATSWARM_BIN/ntfy" ] ;;
     smtp) /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null ;;
     musl) have musl-gcc ;;
+    xfs) have mkfs.xfs ;;
     ssh) have ssh && have sshd && have sudo ;;
     python) have python3 ;;
     debian) false ;; # bare-root.sh has its own cache
@@ -60,6 +61,7 @@ install_tool() (
     ntfy) unpack_from_suite ntfy ;;
     smtp) from_apt python3-aiosmtpd ;;
     musl) from_apt musl-tools ;;
+    xfs) from_apt xfsprogs ;;
     python) from_apt python3 ;;
     ssh) with_no_service_start from_apt openssh-client openssh-server sudo ;;
     pebble | openssl | sqlite3) from_apt "$1" ;;

@@ -3,7 +3,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { BackupNode } from '../support/backup-node.ts';
+import { BackupNode, steps } from '../support/backup-node.ts';
 import { run, signal, SLEEP, until } from '../support/engine.ts';
 import { freeze, hasEnded, processesOf, thaw } from '../support/hosts/processes.ts';
 
@@ -34,6 +34,7 @@ beforeAll(async () => {
 });
 // a failed job would be retried during the next test
 afterEach(async () => {
+  node.release();
   const services = await node.daemon.mustDocker('service', 'ls', '--quiet');
   await node.daemon.docker('service', 'rm', ...services.split('\n'));
   await until(async () => (await node.engine.mustDocker('ps', '-q')) === '', 20_000, 'no task');
@@ -101,42 +102,24 @@ interface HeldBackup {
   readonly release: () => void;
 }
 
-/** Starts a backup and stops restic in the second pass, so that the freeze lasts. */
+/** Starts a backup and holds it in its freeze. */
 async function holdBackup(
   name: string,
   container: string,
   maxDowntime?: string,
 ): Promise<HeldBackup> {
+  const held = node.hold(steps.frozen);
   const result = backUp(name, maxDowntime).catch(String);
-  const seen = new Set<number>();
-  let held = 0;
-  const isHeld = async (): Promise<boolean> => {
-    const pid = processesLike(/^\S*restic --no-cache backup/).find((one) => !seen.has(one));
-    if (pid === undefined) return false;
-    seen.add(pid);
-    signal(pid, 'SIGSTOP');
-    if (await isPaused(container)) held = pid;
-    else signal(pid, 'SIGCONT');
-    return held > 0;
-  };
-  await until(isHeld, 20_000, 'the second pass');
-  return { result, release: () => signal(held, 'SIGCONT') };
+  await held();
+  expect(await isPaused(container)).toBe(true);
+  return { result, release: () => node.release() };
 }
 
 const untilThawed = (container: string): Promise<void> =>
   until(async () => !(await isPaused(container)), 10_000, 'the thaw');
 
-/** How long the container's first freeze has lasted, by the engine's events. */
-async function frozenSeconds(container: string): Promise<number> {
-  const times = await node.engine.mustDocker(
-    ...'events --since=1 --filter=event=pause --filter=event=unpause'.split(' '),
-    `--until=${Date.now() / 1_000}`,
-    `--filter=container=${container}`,
-    '--format={{.TimeNano}}',
-  );
-  const [paused = NaN, unpaused = NaN] = times.split('\n').map(Number);
-  return (unpaused - paused) / 1e9;
-}
+const frozenSeconds = async (container: string): Promise<number> =>
+  (await node.frozenSeconds(container))[0] ?? Number.NaN;
 
 describe('what is stored', () => {
   test('writes through a mapping are in the backup, up to the freeze', async () => {
@@ -170,7 +153,7 @@ describe('what is stored', () => {
     expect([0, 1]).toContain(left - (await storedCount('right')));
   });
 
-  test('the first pass of a cancelled backup cannot be restored, and the freeze ends', async () => {
+  test('the first pass of a cancelled backup is no backup, and the freeze ends', async () => {
     const container = await serve(['cancelled']);
     const { result } = await holdBackup('cancelled', container);
     const stored = await node.restic('cancelled', 'restic --no-cache --no-lock list snapshots');
@@ -296,7 +279,7 @@ describe('the end of a freeze', () => {
     try {
       await untilThawed(container);
       release();
-      await until(() => processesLike(/^\S*restic /).length === 0, 10_000, 'restic to exit');
+      await until(() => processesLike(/unshare /).length === 0, 10_000, 'the copy to end');
     } finally {
       thaw(pid);
     }

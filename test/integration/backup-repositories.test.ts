@@ -81,9 +81,76 @@ test('a backup counts beside another reader’s lock, and a later one tidies up'
     'its end',
   );
   expect(await node.volume('backup', 'locked')).not.toContain('Warning');
+  const stored = JSON.parse(
+    await node.restic('locked', 'restic snapshots --no-cache --json --host natswarm'),
+  ) as readonly { readonly tags: readonly string[] }[];
+  // only the last run is left, with the first pass that the next one compares with
   expect(
-    JSON.parse(await node.restic('locked', 'restic snapshots --no-cache --json --host natswarm')),
-  ).toHaveLength(1);
+    new Set(stored.flatMap(({ tags }) => tags.filter((tag) => tag.startsWith('run=')))).size,
+  ).toBe(1);
+  expect(stored.filter(({ tags }) => !tags.includes('first-pass')).length).toBeLessThan(2);
+});
+
+test('a stale lock is cleared, and the process that has its number now gets no signal', async () => {
+  await node.serve('stale', 'echo one >table');
+  await node.volume('backup', 'stale', '--secret=restic', '--stop', '--keep=last=1');
+  const repository = `${node.repositories}/stale`;
+  // restic locks the repository, and is killed. Its number then goes to a process that SIGHUP would end
+  const script = `cd ${node.engine.dir}; mkfifo input; exec 3<>input
+    restic backup --no-cache --stdin <input & locker=$!
+    until [ -n "$(ls ${repository}/locks | grep -v tmp)" ]; do sleep 0.1; done
+    kill -KILL $locker; wait
+    until echo $((locker - 1)) >/proc/sys/kernel/ns_last_pid; sleep 600 >/dev/null 2>&1 & [ $! = $locker ]; do kill $!; done
+    echo $locker`;
+  const env = { RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: 'x' };
+  const bystander = Number(
+    (await run([...node.engine.enter, 'bash', '-c', script], { env })).stdout,
+  );
+  try {
+    expect(await node.volume('backup', 'stale')).not.toContain('Warning');
+    expect(await shellIn(repository, 'ls locks')).toBe('');
+    expect((await run([...node.engine.enter, 'cat', `/proc/${bystander}/stat`])).stdout).toContain(
+      '(sleep) S',
+    );
+  } finally {
+    await run([...node.engine.enter, 'kill', `${bystander}`]);
+  }
+});
+
+test('a server at its quota fails the backup at once, with its error', async () => {
+  await shellIn(node.engine.dir, `mkdir ${node.repositories}.quota`);
+  await plainServer('quota', '--max-size=200000', `--path=${node.repositories}.quota`);
+  await node.serve('quota', 'head -c 1000000 /dev/urandom >table');
+  await expect(node.volume('backup', 'quota', '--secret=quota')).rejects.toThrow(
+    'Insufficient Storage',
+  );
+});
+
+test('consent to a new history covers all volumes of the run', async () => {
+  const mounts = ['left', 'right'].map((name) => `--mount=src=${name},dst=/${name}`);
+  await node.daemon.mustDocker(
+    ...'service create --no-resolve-image --stop-grace-period=0s --name=pair'.split(' '),
+    ...mounts,
+    SLEEP,
+  );
+  expect(await node.volume('backup', 'left', '--secret=restic')).toContain('Backed up left, right');
+  await shellIn(node.repositories, 'rm -r left right');
+  expect(await node.volume('backup', 'left', '--new-history')).toContain('Backed up left, right');
+  await expect(node.volume('restore', 'q', '--source=left', '--to=one')).rejects.toThrow(
+    'at least two characters',
+  );
+});
+
+test('a repository whose creation was interrupted is named, and the advice leads out', async () => {
+  await node.serve('half', 'echo one >table');
+  await node.restic('half', 'restic --no-cache init');
+  await shellIn(node.repositories, 'rm half/config');
+  await expect(node.volume('backup', 'half', '--secret=restic')).rejects.toThrow(
+    '/half has a key, but no config file',
+  );
+  await shellIn(node.repositories, 'rm -r half');
+  await node.volume('backup', 'half');
+  expect(await node.snapshots('half')).toHaveLength(1);
 });
 
 test('a repository that is gone is not created again without consent', async () => {
@@ -155,8 +222,9 @@ test('a repository that was made with a misread password still opens', async () 
 /** Starts a backup whose server freezes as soon as the service is told to stop. */
 async function hangingBackup(
   name: string,
+  hasRoom: boolean,
   ...args: string[]
-): Promise<{ result: Promise<string> }> {
+): Promise<{ result: Promise<string>; server: ChildProcess }> {
   const server = await plainServer(name);
   const script = `trap 'touch stopping; until [ -e frozen ]; do sleep 0.1; done; exit' TERM; cd /data; touch table; sleep 1000 & wait`;
   await node.daemon.mustDocker(
@@ -165,29 +233,40 @@ async function hangingBackup(
     ),
     script,
   );
+  if (!hasRoom) await node.denyScratch(name);
   const result = node.volume('backup', name, `--secret=${name}`, '--stop', ...args).catch(String);
   await until(async () => (await node.shell(name, 'ls')).includes('stopping'), 30_000, 'the stop');
   expect(await shellIn(node.repositories, `ls ${name}/snapshots`)).not.toBe('');
+  const container = await node.container(name);
   server.kill('SIGSTOP');
   await node.shell(name, 'touch frozen');
-  await until(async () => (await node.container(name)) === '', 10_000, 'its end');
-  return { result };
+  await until(async () => (await node.container(name)) !== container, 10_000, 'its end');
+  return { result, server };
 }
 
-test('a service resumes when the repository has hung for 60 s', async () => {
-  const { result } = await hangingBackup('stalled');
+test('a service resumes while the repository hangs, and the backup has the moment of its stop', async () => {
+  const { result, server } = await hangingBackup('distant', true);
+  await node.untilRunning('distant');
+  await node.shell('distant', 'touch later');
+  server.kill('SIGCONT');
+  expect(await result).toContain('Backed up');
+  expect(await node.restored('distant', 'ls')).toBe('frozen\nstopping\ntable');
+});
+
+test('without room for a local copy, a service resumes when the repository has hung for 60 s', async () => {
+  const { result } = await hangingBackup('stalled', false);
   await node.untilRunning('stalled', 75_000);
   expect(await result).toContain('no progress for 60 s');
 });
 
 test('a service resumes at --max-downtime', async () => {
-  const { result } = await hangingBackup('limited', '--max-downtime=8s');
+  const { result } = await hangingBackup('limited', false, '--max-downtime=8s');
   await node.untilRunning('limited');
   expect(await result).toContain('maximum downtime of 8 s');
 });
 
 test('a service resumes when the backup is cancelled, which is not retried', async () => {
-  const { result } = await hangingBackup('cancelled');
+  const { result } = await hangingBackup('cancelled', false);
   await node.volume('cancel', 'cancelled');
   await node.untilRunning('cancelled');
   expect(await result).toContain('was cancelled');

@@ -55,20 +55,24 @@ test('restic runs with few capabilities, sees only the volume and its repository
   const before = await node.shell('rich', richListing);
   const confined = async (command: RegExp, work: Promise<unknown>): Promise<unknown> => {
     const { mounts, ...rest } = await confinementOf(command, work, node.daemon.pid);
-    return { ...rest, mounts: mounts.filter((line) => !/^\/etc\/.* ro$|\/restic ro$/.test(line)) };
+    const own = mounts.filter((line) => !/^\/etc\/.* ro$|\/restic ro$/.test(line));
+    return {
+      ...rest,
+      mounts: own.map((line) => line.replace(/.*natswarm-scratch\S*/, 'its cache')),
+    };
   };
   const seen = { mayGainPrivileges: false, hasNetwork: true };
   const backup = node.volume('backup', 'rich', '--secret=restic', '--stop');
-  expect(await confined(/^\S*restic --no-cache backup/, backup)).toEqual({
+  expect(await confined(/^\S*restic \S+ backup/, backup)).toEqual({
     ...seen,
     capabilities: 'dac_override fowner',
-    mounts: ['/natswarm-volume ro', `${node.repositories}/rich rw`],
+    mounts: ['/natswarm-volume ro', `${node.repositories}/rich rw`, 'its cache rw'],
   });
   const restore = node.restored('rich', ':');
   expect(await confined(/^\S*restic .* restore .*--no-lock/, restore)).toEqual({
     ...seen,
     capabilities: 'chown dac_override fowner fsetid mknod setfcap',
-    mounts: ['/natswarm-volume rw', `${node.repositories}/rich ro`],
+    mounts: ['/natswarm-volume rw', `${node.repositories}/rich ro`, 'its cache rw'],
   });
   expect(await node.shell('rich', richListing)).toBe(before);
 });

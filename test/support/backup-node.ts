@@ -1,11 +1,24 @@
 // One manager with a service for each volume, for tests of backups with the real restic.
 
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalVolume, VolumeSnapshot } from '../../domain/model/api-volume.ts';
 import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
-import { type Engine, loadImages, SLEEP, startEngine, until } from './engine.ts';
+import { type Engine, loadImages, run, SLEEP, startEngine, until } from './engine.ts';
 import { said } from './swarm-hosts.ts';
 import { shellIn } from './volumes.ts';
+
+/** Each program of a backup starts in a sandbox, so this can hold a backup at any step. */
+const holdingScript = (dir: string): string => `#!/bin/sh
+while [ -e ${dir}/hold ] && . ${dir}/hold; do touch ${dir}/held; sleep 0.05; done 2>/dev/null
+exec /usr/bin/unshare "$@"`;
+
+/** Conditions for `hold`. */
+export const steps = {
+  frozen: 'grep -qs id /run/natswarm/frozen.json',
+  afterFirstPass: 'case "$*" in *"touch -ac"*) ;; *) false ;; esac',
+  copying: 'case "$*" in *reflink=auto*) ;; *) false ;; esac',
+} as const;
 
 export class BackupNode {
   readonly engine: Engine;
@@ -22,7 +35,11 @@ export class BackupNode {
   static async start(entry = builtEntry): Promise<BackupNode> {
     const engine = await startEngine({ name: 'backup', hostname: 'one' });
     await loadImages(engine);
-    const options = { entry, enter: () => engine.enter, runDir: '/run/natswarm' };
+    const bin = join(engine.dir, 'bin');
+    mkdirSync(bin);
+    writeFileSync(join(bin, 'unshare'), holdingScript(engine.dir), { mode: 0o755 });
+    const env = { PATH: `${bin}:${process.env['PATH']}:/usr/sbin:/sbin` };
+    const options = { entry, enter: () => engine.enter, runDir: '/run/natswarm', env };
     const node = new BackupNode(engine, await startDaemon(engine, options));
     await node.initSwarm();
     return node;
@@ -44,12 +61,45 @@ export class BackupNode {
   }
 
   /** A pinned service with the volume of its name at /data, which the script fills. */
-  async serve(name: string, script = ':'): Promise<void> {
+  async serve(name: string, script = ''): Promise<void> {
     const flags = `--name=${name} --label=natswarm.volumes=pinned --mount=src=${name},dst=/data`;
     const create = `service create --detach --no-resolve-image --stop-grace-period=0s ${flags}`;
     await this.daemon.mustDocker(...create.split(' '), SLEEP);
     await this.untilRunning(name);
-    await this.shell(name, script);
+    if (script) await this.shell(name, script);
+  }
+
+  /** Holds backups before the first program for which the shell condition is true. Returns a function that waits for that. */
+  hold(condition: string): () => Promise<void> {
+    const held = join(this.engine.dir, 'held');
+    rmSync(held, { force: true });
+    writeFileSync(join(this.engine.dir, 'hold'), condition);
+    return () => until(() => existsSync(held), 120_000, 'the step to hold');
+  }
+
+  release(): void {
+    rmSync(join(this.engine.dir, 'hold'), { force: true });
+  }
+
+  /** Leaves no room for scratch files beside the volume, until the node stops. */
+  async denyScratch(name: string): Promise<void> {
+    const dir = join(this.engine.dataRoot, 'volumes', name, 'natswarm-scratch');
+    const script = `mount -m -t tmpfs -o size=4k full ${dir} && head -c 4096 /dev/zero >${dir}/filler`;
+    const result = await run([...this.engine.enter, 'sh', '-c', script]);
+    if (result.code !== 0) throw new Error(said(result));
+  }
+
+  /** How long each freeze of the container has lasted, by the engine's events. */
+  async frozenSeconds(container: string): Promise<readonly number[]> {
+    const times = await this.engine.mustDocker(
+      ...'events --since=1 --filter=event=pause --filter=event=unpause'.split(' '),
+      `--until=${Date.now() / 1_000}`,
+      `--filter=container=${container}`,
+      '--format={{.TimeNano}}',
+    );
+    return [...times.matchAll(/(\d+)\n(\d+)/g)].map(
+      ([, paused, unpaused]) => (Number(unpaused) - Number(paused)) / 1e9,
+    );
   }
 
   /** The ID of the service's running container; '' for none. */

@@ -42,12 +42,16 @@ export class Bucket {
     await mkdir(dir);
     const [program, ...args] = [
       ...fabric.enter,
+      // its sockets have fixed names in /tmp, where another server would find them
+      ...'unshare --mount sh -ec'.split(' '),
+      'mount --bind "$0" /tmp; cd /tmp; exec "$@"',
+      dir,
       ...`setpriv --pdeathsig=KILL ${tools}/seaweedfs/bin/weed server -s3 -metricsPort=9324`.split(
         ' ',
       ),
       ...'-master.volumeSizeLimitMB=512 -volume.max=50 -master.telemetry=false'.split(' '),
       `-ip=${fabric.gateway}`,
-      `-dir=${dir}`,
+      '-dir=/tmp',
     ];
     this.#server = spawn(program, args, {
       cwd: dir,
@@ -63,6 +67,34 @@ export class Bucket {
 
   async stop(): Promise<void> {
     if (this.#server?.kill('SIGKILL') === true) await once(this.#server, 'exit');
+  }
+
+  /** Of all repositories but the state's, which has a key of its own. */
+  async changePassword(from: string, to: string): Promise<void> {
+    const names = (await this.listing()).flatMap(
+      (one) => /<Key>(?!_state)([^/]+)\/config</.exec(one)?.[1] ?? [],
+    );
+    const script =
+      'echo "$0" | restic --no-cache --repo "$RESTIC_REPOSITORY/$1" key passwd --new-password-file /dev/stdin';
+    const env = Object.entries({ ...this.settings, RESTIC_PASSWORD: from }).map((entry) =>
+      entry.join('='),
+    );
+    for (const name of names)
+      await must([...this.#hosts.fabric.enter, 'env', ...env, 'sh', '-c', script, to, name]);
+  }
+
+  /** Puts the bucket over its quota. */
+  async exhaust(): Promise<void> {
+    const { enter, gateway } = this.#hosts.fabric;
+    const commands =
+      's3.bucket.quota -name=backups -op=set -sizeMB=1\nlock\ns3.bucket.quota.enforce -apply\nunlock';
+    await must([
+      ...enter,
+      'sh',
+      '-c',
+      `echo "$0" | ${tools}/seaweedfs/bin/weed shell -master=${gateway}:9333`,
+      commands,
+    ]);
   }
 
   /** Each object's name, time and checksum. */
@@ -267,25 +299,41 @@ export class Shop {
     return visit({ ...target, method, path: `/cgi-bin/shop?${n}` }, 60_000);
   }
 
-  /** The build contexts hold this machine's programs and their libraries. */
   async #writeProject(): Promise<void> {
     const { laptop } = this.#hosts;
-    const bin = `${postgres()}/bin`;
-    const base = `FROM ${SLEEP}\nADD root.tar /\nENV PATH=${bin}:/usr/bin:/bin`;
-    const files = {
-      'compose.yaml': JSON.stringify(project),
-      'db/start': startDatabase,
-      'db/Dockerfile': `${base} PGDATA=/var/lib/postgresql/data\nCOPY start /\nRUN echo postgres:x:999:999::/:/bin/sh >>/etc/passwd\nSTOPSIGNAL INT\nCMD ["/start"]`,
-      'web/shop': application,
-      'web/Dockerfile': `${base}\nCOPY shop /www/cgi-bin/\nCMD ["/bin/start-web"]`,
-    };
-    for (const [path, text] of Object.entries(files)) await laptop.write(path, text);
-    await must([
-      ...BASH,
-      `set -e; cd ${laptop.home}/project; chmod +x db/start web/shop; chown -R --reference=. .
-      programs() { echo "$@" $(ldd "$@" | grep -o '/lib[^ ]*[.]so[^ ]*' | sort -u); }
-      tar -chf db/root.tar --exclude=bitcode ${postgres()}/lib /usr/share/postgresql /usr/share/zoneinfo/UTC $(programs ${bin}/{postgres,initdb,pg_isready})
-      tar -chf web/root.tar $(programs ${bin}/psql /usr/bin/sqlite3)`,
-    ]);
+    await laptop.write('compose.yaml', JSON.stringify(project));
+    await laptop.write('web/shop', application);
+    await laptop.write(
+      'web/Dockerfile',
+      `${baseImage()}\nCOPY shop /www/cgi-bin/\nCMD ["/bin/start-web"]`,
+    );
+    await pack(laptop, 'web', `$(programs ${postgres()}/bin/psql /usr/bin/sqlite3)`);
+    await postgresImage(laptop);
   }
+}
+
+const baseImage = (): string =>
+  `FROM ${SLEEP}\nADD root.tar /\nENV PATH=${postgres()}/bin:/usr/bin:/bin`;
+
+/** A build context holds this machine's programs and their libraries. */
+const pack = (laptop: Laptop, dir: string, files: string): Promise<unknown> =>
+  must([
+    ...BASH,
+    `set -e; cd ${laptop.home}/project; chmod +x ${dir}/*; chown -R --reference=. .
+    programs() { echo "$@" $(ldd "$@" | grep -o '/lib[^ ]*[.]so[^ ]*' | sort -u); }
+    tar -chf ${dir}/root.tar --exclude=bitcode ${files}`,
+  ]);
+
+/** Writes the build context `db`. */
+export async function postgresImage(laptop: Laptop): Promise<void> {
+  await laptop.write('db/start', startDatabase);
+  await laptop.write(
+    'db/Dockerfile',
+    `${baseImage()} PGDATA=/var/lib/postgresql/data\nCOPY start /\nRUN echo postgres:x:999:999::/:/bin/sh >>/etc/passwd\nSTOPSIGNAL INT\nCMD ["/start"]`,
+  );
+  await pack(
+    laptop,
+    'db',
+    `${postgres()}/lib /usr/share/postgresql /usr/share/zoneinfo/UTC $(programs ${postgres()}/bin/{postgres,initdb,pg_isready,psql})`,
+  );
 }
