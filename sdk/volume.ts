@@ -5,6 +5,7 @@ import {
   type VolumeSnapshot,
 } from '../domain/model/api-volume.ts';
 import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import { volumeMeant } from '../domain/volumes/directories.ts';
 import { callOf, type OptionsOf, type Requester, sleep } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
@@ -14,7 +15,7 @@ export type BackupOptions = OptionsOf<'volume.backup'>;
 const pollMs = 500;
 
 /**
- * A handle to a local volume, identified by name (see docs/volumes.md). Specify nodes by ID or hostname. An aborted call stops waiting;
+ * A handle to a local volume, identified by name, or to a tracked directory, by its path (see docs/volumes.md). Specify nodes by ID or hostname. An aborted call stops waiting;
  * use `cancel` to stop the transfer.
  */
 export class Volume {
@@ -77,7 +78,7 @@ export class Volume {
     options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
     const { ID } = await this.#call('volume.adopt', { ...options, id: this.name, node });
-    if (ID !== this.name) await this.#follow(ID, options);
+    if (ID !== volumeMeant(this.name)) await this.#follow(ID, options);
   }
 
   async release(options: OptionsOf<'volume.release'> = {}): Promise<void> {

@@ -6,7 +6,9 @@ import { homesLevel } from '../../domain/format/levels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import { troubles } from '../../domain/troubles/troubles.ts';
+import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
 import { forecastPlacement } from '../../domain/volumes/forecast.ts';
+import { mountsOf } from '../../domain/volumes/mounts.ts';
 import { reviewVolumes } from '../../domain/volumes/review.ts';
 import { type Caller, type Deps, okObjects } from '../call.ts';
 import { findNode, required } from '../resolve.ts';
@@ -15,14 +17,15 @@ import { forward, type Handlers } from './handler.ts';
 import { listSnapshots } from './volume-snapshots.ts';
 
 type Asked = { readonly id: string } & {
-  readonly [Name in 'node' | 'to' | 'from' | 'copy']?: string | undefined;
+  readonly [Name in 'node' | 'to' | 'from' | 'copy' | 'source']?: string | undefined;
 };
 
 /** Sends the command `home.VERB` with the IDs of the nodes that the request names. */
 const change =
   (verb: string) =>
   async (deps: Deps, asked: Asked, caller: Caller): Promise<{ readonly ID: string }> => {
-    const { id, copy = '' } = asked;
+    const { copy = '' } = asked;
+    const id = volumeMeant(asked.id);
     const view = await deps.swarm.read();
     const word = asked.node ?? asked.to;
     requireKnownVolume(view, verb, id, word);
@@ -34,10 +37,12 @@ const change =
       const home = view.get('home', id) ?? { id, copies: [] };
       const { volume = id } = copyToAdopt(view, home, node, copy) ?? {};
       requireStorageNode(view, node);
-      if (!(await deps.swarm.inventories()).get(node)?.has(volume))
+      // a directory may be empty, or have yet to be created
+      if (!isDirectory(volume) && !(await deps.swarm.inventories([volume])).get(node)?.has(volume))
         throw daemonFault('FailedPrecondition', `node ${word} does not report a volume ${volume}`);
     }
-    const body = { ...asked, node, to: undefined, from };
+    const source = asked.source && volumeMeant(asked.source);
+    const body = { ...asked, id, source, node, to: undefined, from };
     return { ID: id, ...(await forward(`home.${verb}`)<object>(deps, body, caller)) };
   };
 
@@ -51,7 +56,7 @@ export const volumeHandlers: Handlers = {
   },
   async 'volume.get'({ swarm }, { id }) {
     const view = await swarm.read();
-    return localVolumeView(view, requireHome(view, id));
+    return localVolumeView(view, requireHome(view, volumeMeant(id)));
   },
   'volume.move': change('move'),
   'volume.restore': change('restore'),
@@ -72,7 +77,9 @@ export const volumeHandlers: Handlers = {
       convertServiceSpec(spec, { apiVersion: '', newName: () => '' }),
     );
     for (const spec of specs) checkServiceSpec(spec);
-    const inventories = await swarm.inventories();
+    const inventories = await swarm.inventories(
+      specs.flatMap((spec) => directoryNamesOf(spec.Labels, mountsOf({ spec }))),
+    );
     return forecastPlacement(await swarm.read(), specs, inventories, wallNow());
   },
 };

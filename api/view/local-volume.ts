@@ -1,5 +1,5 @@
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
-import type { VolumeHome } from '../../domain/model/volume-home.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
 import { testOf } from '../../domain/recovery/status.ts';
 import { verifierOf } from '../../domain/recovery/verification.ts';
 import { compact } from '../../domain/spec/compact.ts';
@@ -7,6 +7,7 @@ import type { View } from '../../domain/store/view.ts';
 import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
 import { hostOfCopy, hostOfNode, isHome, isNodeUp } from '../../domain/volumes/copies.ts';
+import { pathOfDirectory } from '../../domain/volumes/directories.ts';
 import { awaitsSource } from '../../domain/volumes/erasure.ts';
 import { volumeWarnings } from '../../domain/volumes/warnings.ts';
 import { goTime } from './meta.ts';
@@ -19,6 +20,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,
+    Path: pathOfDirectory(id),
     Copies: shown.map((copy) =>
       compact({
         NodeID: copy.nodeId,
@@ -29,7 +31,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
           copy.isPruned && !awaitsSource(view, home, copy) ? ('deleting' as const) : copy.state,
         Lost: isHome(copy) ? copy.isLost : undefined,
         Size: copy.bytes,
-        Users: [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))],
+        ...usersOf(view, id, copy),
         Error: copy.error,
       }),
     ),
@@ -55,6 +57,18 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
       compact({ ID: lastTransfer.id, Error: lastTransfer.error, Warning: lastTransfer.warning }),
     Warnings: volumeWarnings(view, home),
   });
+}
+
+function usersOf(
+  view: View,
+  id: string,
+  copy: VolumeCopy,
+): Pick<LocalVolumeCopy, 'Users' | 'FormerUsers'> {
+  const Users = [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))];
+  const former = copy.users
+    .map((user) => user.slice(0, user.lastIndexOf('.')))
+    .filter((name) => !Users.includes(name));
+  return { Users, ...(former.length > 0 && { FormerUsers: [...new Set(former)] }) };
 }
 
 export const listedHomes = (view: View): readonly VolumeHome[] =>

@@ -4,11 +4,13 @@ import { passedVerification } from '../../domain/model/api-volume.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { TaskSpec } from '../../domain/model/spec.ts';
 import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../columns.ts';
 import type { VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
-function methodIn({ pause, stop, dump, dumpTar }: VolumeOptions): string | undefined {
+function methodIn({ pause, stop, live, dump, dumpTar }: VolumeOptions): string | undefined {
+  if (live) return 'live';
   if (pause) return 'pause';
   return stop ? 'stop' : ((dump && 'dump') ?? (dumpTar && 'dump-tar'));
 }
@@ -33,8 +35,10 @@ export async function backUp(
   const verb = method === 'pause' ? 'freezing' : 'stopping';
   const phases: Readonly<Record<string, string>> = {
     preparing: copiesFiles(method) ? 'copying while its services run' : 'opening the repository',
-    starting: copiesFiles(method) ? `${verb} its services and copying the changes` : 'backing up',
-    running: 'removing expired backups',
+    starting: ['pause', 'stop'].includes(method ?? '')
+      ? `${verb} its services and copying the changes`
+      : 'backing up',
+    running: 'storing the snapshot, and removing expired ones',
   };
   const path = filtered('/tasks', { service: [id] });
   return client.interruptible('backup', name, () =>
@@ -56,7 +60,7 @@ export async function backUp(
           throw new Error(`the backup of ${name} failed: ${Err}`);
         if (State === 'complete') {
           if (Err) client.warn(Err);
-          return `Backed up ${volumes.map((volume) => volume.name).join(', ')}.`;
+          return `Backed up ${volumes.map((volume) => volumeWord(volume.name)).join(', ')}.`;
         }
         if (Err ?? phases[State]) client.progress(`${name}: ${Err ?? phases[State]}`);
         return undefined;
@@ -68,14 +72,14 @@ export async function backUp(
 export async function listSnapshots(
   client: VolumeClient,
   name: string,
-  { secret, node, format }: VolumeOptions,
+  { secret, node, format, all }: VolumeOptions,
 ): Promise<string> {
-  const snapshots = await client.call('volume.snapshots', { id: name, secret, node });
+  const snapshots = await client.call('volume.snapshots', { id: name, secret, node, all });
   if (format === 'json') return JSON.stringify(snapshots);
-  const rows = snapshots.map(({ ID, Time, Method, Size, History, Current }) => [
+  const rows = snapshots.map(({ ID, Time, Method, Size, History, Current, Inconsistent }) => [
     ID.slice(0, 8),
     Time.slice(0, 19).replace('T', ' '),
-    Method,
+    Inconsistent ? 'INCONSISTENT' : Method,
     Size === undefined ? '?' : bytes(Size),
     History + (Current ? ' (current)' : ''),
   ]);

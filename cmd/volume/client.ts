@@ -7,6 +7,7 @@ import {
   type LocalVolume,
   type LocalVolumeCopy,
 } from '../../domain/model/api-volume.ts';
+import { volumeMeant } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { askJson, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
@@ -34,7 +35,15 @@ export class VolumeClient {
 
   constructor(host: DaemonHost) {
     this.host = host;
-    this.call = operationsOf(host);
+    const call = operationsOf(host);
+    // the path of a directory cannot be a part of a route
+    this.call = (name, request) =>
+      call(
+        name,
+        name.startsWith('volume.') && 'id' in request
+          ? { ...request, id: volumeMeant(String(request.id)) }
+          : request,
+      );
   }
 
   get<T>(path: string): Promise<T> {

@@ -81,6 +81,12 @@ function addBackupCommand(add: Add): void {
     )
     .addOption(
       new Option(
+        '--live',
+        'copy the files without a freeze; for uploads, not for databases',
+      ).conflicts(['pause', 'stop', 'dump', 'dumpTar']),
+    )
+    .addOption(
+      new Option(
         '--dump <COMMAND>',
         'store the output of a command in the service’s container',
       ).conflicts('dumpTar'),
@@ -109,6 +115,7 @@ function addRestoreCommands(add: Add): void {
     )
     .option('--node <NODE>', 'the node for the copy (default: another node with enough space)');
   add('snapshots', '<VOLUME>', 'list the backups in a volume’s repository')
+    .option('-a, --all', 'include the inconsistent first passes of failed backups')
     .option(...secret)
     .option(
       '--node <NODE>',

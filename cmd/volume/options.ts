@@ -9,6 +9,7 @@ export interface VolumeOptions {
   readonly newHistory?: boolean;
   readonly force?: boolean;
   readonly overwrite?: boolean;
+  readonly all?: boolean;
   readonly live?: boolean;
   readonly secret?: string;
   readonly source?: string;

@@ -1,5 +1,6 @@
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import { isDirectory, volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
@@ -24,12 +25,12 @@ export async function prune(
     // acknowledges data that a slot has left in a copy which others still use
     for (const { NodeID } of name === '' ? [] : volumes.flatMap(liveCopies))
       if (node === undefined && copy === undefined)
-        await client.send('volume.prune', { id: name, node: NodeID, copy: name });
+        await client.send('volume.prune', { id: name, node: NodeID, copy: volumeMeant(name) });
     const others = name === '' && volumes.some(({ Copies }) => Copies.some(isLeftover));
     return `Nothing to delete.${others ? ' Other leftover copies are deleted only by "natswarm volume prune VOLUME".' : ''}`;
   }
   const rows = chosen.map((one) => [
-    one.Volume ?? one.ID,
+    one.Volume ?? volumeWord(one.ID),
     one.Hostname,
     sizeOfCopy(one),
     one.State,
@@ -39,7 +40,9 @@ export async function prune(
     return 'Nothing was deleted.';
   const lines: string[] = [];
   for (const one of chosen)
-    lines.push(`${one.Volume ?? one.ID} on ${one.Hostname}: ${await pruneCopy(client, one)}`);
+    lines.push(
+      `${one.Volume ?? volumeWord(one.ID)} on ${one.Hostname}: ${await pruneCopy(client, one)}`,
+    );
   return lines.join('\n');
 }
 
@@ -68,7 +71,8 @@ async function pruneCopy(
     () => client.volume(ID),
     ({ Copies }) => {
       const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
-      if (copy === undefined) return 'deleted';
+      if (copy === undefined)
+        return isDirectory(Volume ?? ID) ? 'forgotten; delete the directory yourself' : 'deleted';
       if (copy.State !== 'deleting') return refused(copy.Error ?? 'it is in use');
       return copy.Available ? undefined : 'will be checked and deleted when the node is back';
     },

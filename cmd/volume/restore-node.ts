@@ -1,5 +1,6 @@
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import { connected } from '../../domain/volumes/mounts.ts';
 import { latestTogether, restorable } from '../../domain/volumes/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
@@ -55,7 +56,7 @@ async function restoreGroup(
 ): Promise<readonly string[]> {
   const failures: string[] = [];
   const fail = ({ ID }: LocalVolume, error: unknown): never[] => {
-    failures.push(`${ID} was not restored: ${errorText(error)}`);
+    failures.push(`${volumeWord(ID)} was not restored: ${errorText(error)}`);
     return [];
   };
   const lists = await Promise.all(
@@ -70,11 +71,13 @@ async function restoreGroup(
     try {
       const request = { id: volume.ID, snapshot: snapshot.ID, secret, overwrite };
       const [home] = liveCopies(
-        await client.follow(volume.ID, await begin(client, volume, request, targets)),
+        await client.follow(volumeWord(volume.ID), await begin(client, volume, request, targets)),
       );
       targets = [home?.NodeID ?? ''];
       const time = snapshot.Time.slice(0, 19).replace('T', ' ');
-      process.stdout.write(`Restored ${volume.ID} on ${home?.Hostname}, as of ${time} UTC.\n`);
+      process.stdout.write(
+        `Restored ${volumeWord(volume.ID)} on ${home?.Hostname}, as of ${time} UTC.\n`,
+      );
     } catch (error) {
       fail(volume, error);
     }
@@ -102,8 +105,8 @@ async function snapshotsOf(
   if (snapshots.length > 0) return snapshots;
   throw new Error(
     listed.length > 0
-      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${ID} --to NODE", and load it after "natswarm volume release ${ID}"`
-      : `it has no backup. Start empty with "natswarm volume release ${ID}"`,
+      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${ID} --to NODE", and load it after "natswarm volume release ${volumeWord(ID)}"`
+      : `it has no backup. Start empty with "natswarm volume release ${volumeWord(ID)}"`,
   );
 }
 

@@ -1,15 +1,15 @@
-import type { IncomingMessage } from 'node:http';
-import { Readable } from 'node:stream';
-import { buffer, json } from 'node:stream/consumers';
+import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { bytes, duration } from '../../dashboard/model/words.ts';
+import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/model/api-volume.ts';
-import { findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
+import { volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
+import { findHost } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { isConfirmed } from '../confirm.ts';
+import { counting, importArchive, openArchive } from './archive.ts';
 import { backUp, listSnapshots, verify } from './backup.ts';
-import { type Accepted, isLeftover, liveCopies, sizeOfCopy, VolumeClient } from './client.ts';
+import { isLeftover, liveCopies, sizeOfCopy, VolumeClient } from './client.ts';
 import { moveVolumes } from './move.ts';
 import type { VolumeOptions } from './options.ts';
 import { restoreNode } from './restore-node.ts';
@@ -51,7 +51,7 @@ const commands = {
   },
   async adopt(client, name, { node, copy }) {
     const id = await client.send('volume.adopt', { id: name, node, copy });
-    if (id !== name) await client.follow(name, id);
+    if (id !== volumeMeant(name)) await client.follow(name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
@@ -75,7 +75,12 @@ export const runVolumeCommand = async (
   verb: VolumeCommand,
   name: string,
   options: VolumeOptions,
-): ReturnType<Run> => commands[verb](new VolumeClient(await findHost(options.host)), name, options);
+): ReturnType<Run> =>
+  commands[verb](
+    new VolumeClient(await findHost(options.host)),
+    name.startsWith('.') ? resolve(name) : name,
+    options,
+  );
 
 const hostsOf = ({ Copies }: LocalVolume): string =>
   Copies.filter((copy) => !isLeftover(copy))
@@ -87,8 +92,8 @@ const hostsOf = ({ Copies }: LocalVolume): string =>
 
 function outcome(verb: string, volume: LocalVolume): string {
   const hasKept = volume.Copies.some(({ State }) => State === 'replaced');
-  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${volume.ID}".`;
-  return `${verb} ${volume.ID} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
+  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${volumeWord(volume.ID)}".`;
+  return `${verb} ${volumeWord(volume.ID)} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
 }
 
 async function list(
@@ -96,12 +101,14 @@ async function list(
   prefix: string,
   { format }: VolumeOptions,
 ): Promise<string> {
-  const volumes = (await client.list()).filter(({ ID }) => ID.startsWith(prefix));
+  const volumes = (await client.list()).filter(({ ID }) =>
+    [ID, volumeWord(ID)].some((name) => name.startsWith(prefix)),
+  );
   if (format === 'json') return JSON.stringify(volumes);
   const rows = volumes.map((volume) => {
     const { ID, Copies, Transfer, LastBackupAt } = volume;
     return [
-      ID,
+      volumeWord(ID),
       hostsOf(volume) + (Transfer ? ` → ${Transfer.To}` : ''),
       liveCopies(volume).map(sizeOfCopy).join(', '),
       [...new Set(Copies.flatMap(({ Users }) => Users))].join(', '),
@@ -117,7 +124,9 @@ async function list(
     volumes
       .flatMap(({ ID, Warnings, BackupError }) => [
         ...Warnings,
-        ...(BackupError ? [`the backup of volume ${ID} has failed: ${BackupError}`] : []),
+        ...(BackupError
+          ? [`the backup of volume ${volumeWord(ID)} has failed: ${BackupError}`]
+          : []),
       ])
       .map((text) => `Warning: ${text}`),
   );
@@ -125,34 +134,6 @@ async function list(
     ...columns([['NAME', 'NODE', 'SIZE', 'USED BY', 'LAST BACKUP', 'LEFTOVER COPIES'], ...rows]),
     ...warnings,
   ].join('\n');
-}
-
-async function openArchive(
-  client: VolumeClient,
-  name: string,
-  query: Record<string, string>,
-  upload?: Readable,
-): Promise<IncomingMessage> {
-  const path = `/natswarm/volumes/${encodeURIComponent(name)}/archive?${new URLSearchParams(query).toString()}`;
-  const response = await openRequest(client.host, { method: upload ? 'PUT' : 'GET', path, upload });
-  if (response.statusCode !== 200) throw new Error(messageIn(await buffer(response)));
-  return response;
-}
-
-/** Passes a stream through, and reports its length every few seconds. */
-async function* counting(
-  client: VolumeClient,
-  name: string,
-  stream: AsyncIterable<Buffer>,
-): AsyncGenerator<Buffer> {
-  let [length, saidAt] = [0, Date.now()];
-  for await (const chunk of stream) {
-    yield chunk;
-    length += chunk.length;
-    if (Date.now() - saidAt < 2_000) continue;
-    saidAt = Date.now();
-    client.progress(`${name}: copying ${bytes(length)}`);
-  }
 }
 
 async function exportVolume(
@@ -172,11 +153,8 @@ async function exportVolume(
 async function importVolume(
   client: VolumeClient,
   name: string,
-  { to: node = '', overwrite = false }: VolumeOptions,
+  options: VolumeOptions,
 ): Promise<string> {
   if (process.stdin.isTTY) throw new Error('pass an uncompressed tar archive on standard input');
-  const upload = Readable.from(counting(client, name, process.stdin));
-  const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
-  const id = client.accepted((await json(response)) as Accepted);
-  return outcome('Imported', await client.follow(name, id));
+  return outcome('Imported', await importArchive(client, name, process.stdin, options));
 }

@@ -1,0 +1,48 @@
+import type { IncomingMessage } from 'node:http';
+import { Readable } from 'node:stream';
+import { buffer, json } from 'node:stream/consumers';
+import { messageIn, openRequest } from '../../client/ask-daemon.ts';
+import { bytes } from '../../dashboard/model/words.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import { volumeMeant } from '../../domain/volumes/directories.ts';
+import type { Accepted, VolumeClient } from './client.ts';
+import type { VolumeOptions } from './options.ts';
+
+export async function openArchive(
+  client: VolumeClient,
+  name: string,
+  query: Record<string, string>,
+  upload?: Readable,
+): Promise<IncomingMessage> {
+  const path = `/natswarm/volumes/${encodeURIComponent(volumeMeant(name))}/archive?${new URLSearchParams(query).toString()}`;
+  const response = await openRequest(client.host, { method: upload ? 'PUT' : 'GET', path, upload });
+  if (response.statusCode !== 200) throw new Error(messageIn(await buffer(response)));
+  return response;
+}
+
+/** Passes a stream through, and reports its length every few seconds. */
+export async function* counting(
+  client: VolumeClient,
+  name: string,
+  stream: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer> {
+  let [length, saidAt] = [0, Date.now()];
+  for await (const chunk of stream) {
+    yield chunk;
+    length += chunk.length;
+    if (Date.now() - saidAt < 2_000) continue;
+    saidAt = Date.now();
+    client.progress(`${name}: copying ${bytes(length)}`);
+  }
+}
+
+export async function importArchive(
+  client: VolumeClient,
+  name: string,
+  archive: AsyncIterable<Buffer>,
+  { to: node = '', overwrite = false }: VolumeOptions,
+): Promise<LocalVolume> {
+  const upload = Readable.from(counting(client, name, archive));
+  const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
+  return client.follow(name, client.accepted((await json(response)) as Accepted));
+}
