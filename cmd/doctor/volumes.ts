@@ -5,13 +5,19 @@ import type { Finding } from './finding.ts';
 
 const timeoutMs = 10_000;
 
-/** Returns the volumes and backup jobs that have lost their node or service, and the warnings of all volumes. */
+/** Returns the volumes and backup jobs that have lost their node or service, the data that recovery misses, and the warnings of all volumes. */
 export async function volumeFindings(host: DaemonHost): Promise<readonly Finding[]> {
   const call = operationsOf(host, timeoutSignal(timeoutMs));
-  const [notices = [], volumes = []] = await Promise.all([
+  const [notices = [], volumes = [], recovery] = await Promise.all([
     call('volume.notices', {}).catch(unlessTooOld),
     call('volume.list', {}).catch(unlessTooOld),
+    call('recovery.status', {}).catch(unlessTooOld),
   ]);
+  // a swarm without recovery may have other backups
+  const gaps =
+    recovery?.Enabled && !recovery.Drill
+      ? recovery.NotCovered.filter(({ Excluded }) => !Excluded)
+      : [];
   const verdict = 'warning';
   return [
     ...notices.map(
@@ -23,9 +29,18 @@ export async function volumeFindings(host: DaemonHost): Promise<readonly Finding
         todo: Remedy,
       }),
     ),
-    ...volumes.flatMap(({ ID, Warnings }) =>
+    ...gaps.map(
+      ({ Name, Reason, Remedy }): Finding => ({
+        id: 'not-backed-up',
+        of: Name,
+        verdict,
+        said: `is not backed up: ${Reason}`,
+        ...(Remedy && { todo: Remedy }),
+      }),
+    ),
+    ...volumes.flatMap(({ ID, Path = ID, Warnings }) =>
       Warnings.map(
-        (said): Finding => ({ id: 'volume-warning', of: `volume ${ID}`, verdict, said }),
+        (said): Finding => ({ id: 'volume-warning', of: `volume ${Path}`, verdict, said }),
       ),
     ),
   ];

@@ -34,6 +34,7 @@ export function addRecoveryCommands(program: Command): void {
     'status',
     'show each backup, and what is not covered; exit with 1 if one is overdue or failed',
   )
+    .option('--strict', 'also exit with 1 if data is neither covered nor excluded')
     .addOption(formatOption())
     .action((options: RecoveryOptions) => reporting(async () => (await load()).status(options)));
   daemonCommand(recovery, 'backup', 'back up everything now')

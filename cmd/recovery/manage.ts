@@ -19,6 +19,7 @@ export interface RecoveryOptions {
   readonly keep?: string;
   readonly detach?: boolean;
   readonly force?: boolean;
+  readonly strict?: boolean;
   readonly format?: string;
 }
 
@@ -28,9 +29,7 @@ const connect = async ({ host }: RecoveryOptions): Promise<VolumeClient> =>
 /** The file of another swarm may be the only key to its backups. */
 function isFileOf(file: string, repositoryId: string | undefined): boolean {
   try {
-    return (
-      isOwnFile(file) && recoveryFileIn(readFileSync(file, 'utf8')).repositoryId === repositoryId
-    );
+    return isOwnFile(file) && recoveryFileIn(readFileSync(file)).repositoryId === repositoryId;
   } catch {
     return false;
   }
@@ -88,7 +87,8 @@ async function untilBackedUp(client: VolumeClient): Promise<string> {
 
 export async function status(options: RecoveryOptions): Promise<string> {
   const found = await (await connect(options)).call('recovery.status', {});
-  if (found.Backups.some(isBad) || !found.Enabled) process.exitCode = 1;
+  const hasGap = options.strict && found.NotCovered.some(({ Excluded }) => !Excluded);
+  if (found.Backups.some(isBad) || !found.Enabled || hasGap) process.exitCode = 1;
   return options.format === 'json' ? JSON.stringify(found) : statusText(found, Date.now());
 }
 

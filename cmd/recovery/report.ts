@@ -7,6 +7,7 @@ import { printableLine } from '../../domain/printable.ts';
 import { drillRefusalText } from '../../domain/recovery/drill.ts';
 import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { counted } from '../../domain/troubles/trouble.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../columns.ts';
 import type { Server } from '../node/server.ts';
 import type { Prepared } from './prepare.ts';
@@ -22,7 +23,7 @@ const timeText = (at: number): string =>
 const text = (lines: readonly string[]): string => lines.map(printableLine).join('\n');
 
 const volumeRow = ({ name, destination, snapshot }: RestoreVolume): readonly string[] => [
-  name,
+  volumeWord(name),
   `as of ${timeText(snapshot?.at ?? 0)}`,
   bytes(snapshot?.bytes ?? 0),
   `on ${destination}`,
@@ -59,7 +60,9 @@ export function planText({ plan, saved, isResumed }: Prepared, servers: readonly
     isManager ? 'manager' : 'worker',
     replaces.length > 0 ? `replaces ${replaces.map(({ hostname }) => hostname).join(', ')}` : 'new',
   ]);
-  const missing = volumes.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []));
+  const missing = volumes.flatMap(({ name, problem }) =>
+    problem ? `${volumeWord(name)}: ${problem}` : [],
+  );
   const services = [...saved.store.list('service')].filter((service) => !isJob(service));
   const title = `${isDrill ? 'drill' : 'restore'} of the swarm's state as of ${timeText(asOf)}, with ${counted(services.length, 'service')}`;
   if (isResumed) return `Continuing the ${title}, and its plan\n`;
@@ -102,7 +105,7 @@ function problemsOf({
   const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
     const node = Copies.length > 1 ? ' --node NODE' : '';
     const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
-    return `volume ${ID}: ${why}. To start empty, run "natswarm volume release ${ID}${node}"`;
+    return `volume ${volumeWord(ID)}: ${why}. To start empty, run "natswarm volume release ${volumeWord(ID)}${node}"`;
   });
   const stopped = services.filter((one) => one.problem !== undefined && !isLeftOut(one));
   return [

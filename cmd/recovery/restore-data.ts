@@ -2,6 +2,7 @@ import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import { hasTransferEnded, type LocalVolume } from '../../domain/model/api-volume.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
+import { volumeWord } from '../../domain/volumes/directories.ts';
 import type { VolumeClient } from '../volume/client.ts';
 
 const reportEveryMs = 2_000;
@@ -29,7 +30,7 @@ export async function restoreData(
     try {
       const id = volume.Transfer?.ID ?? (await client.send('volume.restore', request));
       transfers.set(name, { id, total: snapshot.bytes });
-      client.progress(`${name}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
+      client.progress(`${volumeWord(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
     } catch (error) {
       errors.set(name, errorText(error));
     }
@@ -46,11 +47,12 @@ export async function restoreData(
         const copied = volume.Transfer?.CopiedBytes ?? 0;
         if (hasTransferEnded(volume, id)) {
           transfers.delete(name);
-          client.progress(`${name}: restored`);
-          if (volume.LastTransfer?.Warning) client.warn(`${name}: ${volume.LastTransfer.Warning}`);
+          client.progress(`${volumeWord(name)}: restored`);
+          if (volume.LastTransfer?.Warning)
+            client.warn(`${volumeWord(name)}: ${volume.LastTransfer.Warning}`);
         } else if (isDue && copied > (said.get(name) ?? 0)) {
           said.set(name, copied);
-          client.progress(`${name}: ${bytes(copied)} of ${bytes(total)}`);
+          client.progress(`${volumeWord(name)}: ${bytes(copied)} of ${bytes(total)}`);
         }
       } catch (error) {
         transfers.delete(name);

@@ -48,7 +48,15 @@ export function statusText(status: RecoveryStatus, now: number): string {
       ? ['', ...columns([['BACKUP', 'METHOD', 'STATUS', 'LAST BACKUP', 'LAST TEST'], ...rows])]
       : []),
     ...section('Problems:', problems),
-    ...section('Not covered:', columns(NotCovered.map(({ Name, Reason }) => [Name, Reason]))),
+    ...section(
+      'Not covered:',
+      columns(
+        NotCovered.map(({ Name, Reason, Remedy }) => [
+          Name,
+          Remedy ? `${Reason}: ${Remedy}` : Reason,
+        ]),
+      ),
+    ),
     ...section('Warnings:', Warnings),
   ]
     .map(printableLine)
