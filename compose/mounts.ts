@@ -11,6 +11,9 @@ export interface ServiceMounts {
     readonly bind?: { readonly create_host_path?: boolean };
     /** The source is a path on the node to which the service is pinned, not on this machine. */
     readonly 'x-on-pinned-node'?: boolean;
+    /** For a pinned service: the source, relative to the project. */
+    readonly 'x-project-path'?: string;
+    readonly volume?: { readonly subpath?: string };
     /** It is read-only here, and writable in the service that `volumes_from` names. */
     readonly 'x-written-elsewhere'?: boolean;
     readonly tmpfs?: { readonly size?: string };

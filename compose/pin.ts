@@ -61,7 +61,9 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   // it runs on several nodes, so all of them have the directory
   if (others.length > 0) return service;
   if (location !== undefined) {
-    const node = nodes.find(({ ID }) => ID === location.nodeId);
+    // after a restore of the swarm, a new server stands in for the node
+    const pin = parseConstraints([pinPrefix + location.nodeId]);
+    const node = nodes.find((one) => nodeMatches(pin, asNode(one)));
     const isWritten = mounts.some(({ read_only }) => !read_only);
     if (node === undefined && isWritten) requireNewNode(request, location);
     if (allows(service, node)) return keptOn(node, location.dir, request, target);
@@ -73,8 +75,12 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   for (const path of mounts.map(pathOfMount))
     if (hasOtherManagers && !existsSync(path))
       warn(`Warning: ${name} starts with an empty ${path} on node ${hostnameOf(here)}.`);
-  return pinnedTo(here, service);
+  return pinnedTo(here, service, projectDir);
 }
+
+/** Whether a node has the service's project directory already. */
+export const keepsProjectDir = (request: PinRequest, target: PinTarget): boolean =>
+  locationsOf(request, target).length > 0;
 
 function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location): void {
   if (constraintsOf(service).some((one) => /^\s*node\.(?:id|hostname)\s*==/i.test(one))) return;
@@ -91,7 +97,7 @@ function keptOn(
 ): ComposeService {
   const isHere = node.ID === here?.ID;
   // another directory on the same node is another checkout, whose own files Compose would mount too
-  if (isHere && realPath(dir) !== realPath(projectDir)) return pinnedTo(node, service);
+  if (isHere && realPath(dir) !== realPath(projectDir)) return pinnedTo(node, service, projectDir);
   if (!isHere)
     warn(
       `Warning: ${name} stays on node ${hostnameOf(node)} and mounts from ${dir} there, not from this machine. To move it, copy the data and add a placement constraint.`,
@@ -100,15 +106,19 @@ function keptOn(
     const path = pathWithin(projectDir, mount);
     if (path === undefined) return mount;
     const source = join(dir, path).replaceAll('$', () => '$$');
-    return { ...mount, source, 'x-on-pinned-node': !isHere };
+    return { ...mount, source, 'x-project-path': path, 'x-on-pinned-node': !isHere };
   });
-  return pinnedTo(node, { ...service, volumes });
+  return pinnedTo(node, { ...service, volumes }, projectDir);
 }
 
-function pinnedTo({ ID }: ApiNode, service: ComposeService): ComposeService {
+function pinnedTo({ ID }: ApiNode, service: ComposeService, projectDir: string): ComposeService {
+  const volumes = (service.volumes ?? []).map((mount) => {
+    const path = pathWithin(projectDir, mount);
+    return path === undefined ? mount : { 'x-project-path': path, ...mount };
+  });
   const constraints = [...constraintsOf(service), `${pinPrefix}${ID}`];
   const placement = { ...service.deploy?.placement, constraints };
-  return { ...service, deploy: { ...service.deploy, placement } };
+  return { ...service, volumes, deploy: { ...service.deploy, placement } };
 }
 
 function locationsOf(request: PinRequest, target: PinTarget): readonly Location[] {

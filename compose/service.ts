@@ -20,6 +20,8 @@ interface Dependency {
 interface FileUse {
   readonly source: string;
   readonly target?: string;
+  readonly uid?: string;
+  readonly gid?: string;
   /** Octal. */
   readonly mode?: string;
 }

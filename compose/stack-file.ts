@@ -12,11 +12,9 @@ interface Driven extends Named {
   readonly driver?: string;
   readonly driver_opts?: Labels;
   readonly labels?: Labels;
-}
-
-interface ComposeNetwork extends Driven {
   readonly external?: boolean;
 }
+
 interface ComposeContent extends Named {
   readonly content?: string;
   readonly environment?: string;
@@ -26,7 +24,7 @@ interface ComposeContent extends Named {
 export interface ComposeProject {
   readonly name: string;
   readonly services?: ComposeServices;
-  readonly networks?: Readonly<Record<string, ComposeNetwork | null>>;
+  readonly networks?: Readonly<Record<string, Driven | null>>;
   readonly volumes?: Readonly<Record<string, Driven | null>>;
   readonly secrets?: Readonly<Record<string, ComposeContent>>;
   readonly configs?: Readonly<Record<string, ComposeContent>>;
@@ -143,7 +141,7 @@ function withoutUsualNames(project: ComposeProject): ComposeProject {
 }
 
 /** Bridges are for the containers of one machine. */
-function stackNetwork(network: ComposeNetwork | null, note: Note): unknown {
+function stackNetwork(network: Driven | null, note: Note): unknown {
   const kept = keptFields(network ?? {}, 'networks.*', note);
   if (network?.driver !== 'bridge' || network.external === true || !isRecord(kept)) return kept;
   note('driver', 'using an overlay network instead of a bridge to connect tasks across nodes');

@@ -1,6 +1,4 @@
-import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { basename } from 'node:path';
 import { limits } from '../domain/limits.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import type { Labels } from '../domain/model/spec.ts';
@@ -8,6 +6,14 @@ import { isTemplate } from '../domain/spec/template/template.ts';
 import { isNodeLocal, volumeLabels } from '../domain/spec/volume-labels.ts';
 import { type Fields, filledOnly, mapped } from './kept-fields.ts';
 import { type PinTarget, withPin } from './pin.ts';
+import {
+  type Contents,
+  fileBytesMax,
+  isBound,
+  isPublic,
+  type ProjectFile,
+  withFiles,
+} from './project-files.ts';
 import { pathOfMount, pathWithin } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -18,8 +24,6 @@ export interface DeployTarget extends PinTarget {
   readonly stack: string;
   readonly hasDefaultPolicy: boolean;
 }
-
-const configBytesMax = 256 * 1_024;
 
 export const withDeployLabels = (service: ComposeService, labels: Fields): ComposeService => ({
   ...service,
@@ -39,11 +43,8 @@ export const ownerIn = ({ network_mode: mode = '' }: ComposeService): string | u
 
 /** Adds the labels, constraints and configs with which services see the same data as on one machine. */
 export function withDataPlaced(project: ComposeProject, target: DeployTarget): ComposeProject {
-  const configs = { ...project.configs };
-  const hostPaths = Object.values(project.services ?? {})
-    .flatMap(({ volumes = [] }) => volumes)
-    .filter((mount) => mount.type === 'bind' && pathWithin(target.projectDir, mount) === undefined)
-    .map(pathOfMount);
+  const contents = { configs: { ...project.configs }, secrets: {} };
+  const hostPaths = hostPathsOf(project, target.projectDir);
   const services = mapped(project.services ?? {}, (service, name) => {
     const hasVolume = service.volumes?.some(({ type, source }) => type === 'volume' && source);
     const labelled = withDeployLabels(service, {
@@ -53,14 +54,24 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
         service.deploy?.labels?.[volumeLabels.policy] === 'any' ? undefined : 'keep',
     });
     const deployed = deployedAs(target, name);
-    const configured = withConfigs(labelled, deployed, target, configs);
+    const configured = withConfigs(labelled, deployed, target, contents);
     const request = { name, service: configured, deployed, hostPaths };
     return isEverywhere(service) ? configured : withPin(request, target);
   });
-  return { ...project, configs, services };
+  return { ...project, configs: contents.configs, services };
 }
 
-const isEverywhere = ({ deploy }: ComposeService): boolean =>
+/** The sources of the project's bind mounts from outside its directory. */
+export const hostPathsOf = (
+  { services = {} }: ComposeProject,
+  projectDir: string,
+): readonly string[] =>
+  Object.values(services)
+    .flatMap(({ volumes = [] }) => volumes)
+    .filter((mount) => mount.type === 'bind' && pathWithin(projectDir, mount) === undefined)
+    .map(pathOfMount);
+
+export const isEverywhere = ({ deploy }: ComposeService): boolean =>
   deploy?.mode?.startsWith('global') === true || deploy?.labels?.[volumeLabels.policy] === 'any';
 
 /** The services that volumes or network namespaces tie to this one, also indirectly. */
@@ -93,32 +104,23 @@ function withConfigs(
   service: ComposeService,
   deployed: ApiService | undefined,
   target: DeployTarget,
-  configs: Record<string, object>,
+  contents: Contents,
 ): ComposeService {
-  const uses = [...(service.configs ?? [])];
-  const mounted = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+  const files: ProjectFile[] = [];
   const volumes = (service.volumes ?? []).filter((mount) => {
     const path = pathOfMount(mount);
-    const inProject = pathWithin(target.projectDir, mount);
-    if (!mount.read_only || mount['x-written-elsewhere'] || inProject === undefined) return true;
-    const isDeployed = mounted.some(
-      ({ Source = '', Target }) =>
-        Source === path || (Target === mount.target && Source.endsWith(`/${inProject}`)),
-    );
-    if (isDeployed) return true;
-    const file = statSync(path, { throwIfNoEntry: false });
+    const isRead = mount.read_only && !mount['x-written-elsewhere'];
     if (
-      !file?.isFile() ||
-      file.size === 0 ||
-      file.size > configBytesMax ||
-      (file.mode & 0o004) === 0
+      !isRead ||
+      pathWithin(target.projectDir, mount) === undefined ||
+      isBound(deployed, mount, target.projectDir)
     )
       return true;
-    const hash = createHash('sha256').update(`${target.stack}/${inProject}`).digest('hex');
-    const name = `${`${target.stack}_${basename(path)}`.replaceAll(/[^\w-]/g, '-').slice(0, 54)}-${hash.slice(0, 8)}`;
-    configs[name] = { name, file: mount.source };
-    uses.push({ source: name, target: mount.target ?? '', mode: (file.mode & 0o777).toString(8) });
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (!stats?.isFile() || stats.size === 0 || stats.size > fileBytesMax || !isPublic(stats))
+      return true;
+    files.push({ path, target: mount.target ?? '', stats });
     return false;
   });
-  return uses.length === 0 ? service : { ...service, volumes, configs: uses };
+  return files.length === 0 ? service : withFiles({ ...service, volumes }, files, target, contents);
 }

@@ -1,0 +1,105 @@
+import { createHash } from 'node:crypto';
+import { readdirSync, type Stats, statSync } from 'node:fs';
+import { basename, join, relative } from 'node:path';
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { isWithin } from '../domain/volumes/directories.ts';
+import { type ComposeMount, pathOfMount, pathWithin, realPath } from './project-path.ts';
+import type { ComposeService } from './service.ts';
+
+/* Project files that a service only reads are sent as configs, so that any node can run it. */
+
+export const fileBytesMax = 256 * 1_024;
+/** For all files of a project that are sent to a remote swarm. A release is one record of the log. */
+export const sentMax = { files: 200, bytes: 1_024 * 1_024 } as const;
+
+export interface ProjectPlace {
+  readonly stack: string;
+  readonly projectDir: string;
+}
+
+/** The project's configs and secrets, to which files are added. */
+export interface Contents {
+  readonly configs: Record<string, object>;
+  readonly secrets: Record<string, object>;
+}
+
+export interface ProjectFile {
+  readonly path: string;
+  readonly target: string;
+  readonly stats: Stats;
+}
+
+export const isPublic = ({ mode }: Stats): boolean => (mode & 0o004) !== 0;
+
+/** Whether the deployed service has this mount as a bind mount. */
+export function isBound(
+  deployed: ApiService | undefined,
+  mount: ComposeMount,
+  projectDir: string,
+): boolean {
+  const [path, inProject] = [pathOfMount(mount), pathWithin(projectDir, mount)];
+  return (deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
+    ({ Source = '', Target }) =>
+      Source === path || (Target === mount.target && Source.endsWith(`/${inProject}`)),
+  );
+}
+
+const escaped = (text: string): string => text.replaceAll('$', () => '$$');
+
+/** Mounts the files in the service. A private one becomes a secret, because the API shows configs. */
+export function withFiles(
+  service: ComposeService,
+  files: readonly ProjectFile[],
+  { stack, projectDir }: ProjectPlace,
+  contents: Contents,
+): ComposeService {
+  const uses = { configs: [...(service.configs ?? [])], secrets: [...(service.secrets ?? [])] };
+  for (const { path, target, stats } of files) {
+    const inProject = pathWithin(projectDir, { type: 'bind', source: escaped(path) });
+    const hash = createHash('sha256').update(`${stack}/${inProject}`).digest('hex');
+    const name = `${`${stack}_${basename(path)}`.replaceAll(/[^\w-]/g, '-').slice(0, 54)}-${hash.slice(0, 8)}`;
+    const kind = isPublic(stats) ? 'configs' : 'secrets';
+    // the swarm refuses empty content, but not a template that yields nothing
+    const content =
+      stats.size > 0 ? { file: escaped(path) } : { content: '{{""}}', template_driver: 'golang' };
+    contents[kind][name] = { name, ...content };
+    const owner = kind === 'secrets' && { uid: `${stats.uid}`, gid: `${stats.gid}` };
+    uses[kind].push({ source: name, target, mode: (stats.mode & 0o777).toString(8), ...owner });
+  }
+  const filled = Object.entries(uses).filter(([, all]) => all.length > 0);
+  return { ...service, ...Object.fromEntries(filled) };
+}
+
+/**
+ * The files below a mount's source, or why they cannot be sent.
+ * @param skipped directories that are mounted in another way
+ */
+export function filesOf(
+  mount: ComposeMount,
+  projectDir: string,
+  skipped: readonly string[],
+): readonly ProjectFile[] | string {
+  const root = pathOfMount(mount);
+  const files: ProjectFile[] = [];
+  const open = [root];
+  for (const path of open) {
+    if (open.length > sentMax.files * 2) return `it has more than ${sentMax.files} files`;
+    const stats = statSync(path, { throwIfNoEntry: false });
+    const shown = path === root ? 'it' : relative(root, path);
+    if (stats === undefined) return `${shown} does not exist`;
+    if (path !== root && !isWithin(realPath(path), realPath(projectDir)))
+      return `${shown} leads out of the project`;
+    if (stats.isDirectory())
+      open.push(
+        ...readdirSync(path)
+          .map((name) => join(path, name))
+          .filter((one) => !skipped.includes(one)),
+      );
+    else if (!stats.isFile()) return `${shown} is a socket or a device`;
+    else if (stats.size > fileBytesMax)
+      return `${shown} is larger than ${fileBytesMax / 1_024} KiB`;
+    else
+      files.push({ path, stats, target: join(mount.target ?? '', escaped(relative(root, path))) });
+  }
+  return files;
+}

@@ -1,0 +1,119 @@
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, test } from '@jest/globals';
+import {
+  type Portable,
+  type PortableTarget,
+  withPortableMounts,
+} from '../../../compose/portable-mounts.ts';
+import type { ComposeService } from '../../../compose/service.ts';
+import type { ApiService } from '../../../domain/model/docker-api.ts';
+
+const projectDir = mkdtempSync(join(tmpdir(), 'natswarm-portable-'));
+afterAll(() => rmSync(projectDir, { recursive: true }));
+
+function put(path: string, content: string | Buffer, mode = 0o644): void {
+  mkdirSync(dirname(join(projectDir, path)), { recursive: true });
+  writeFileSync(join(projectDir, path), content, { mode });
+}
+put('init.sh', 'x', 0o755);
+put('conf/key', 'x', 0o600);
+put('conf/sub/empty', '');
+put('large/file', Buffer.alloc(300_000));
+put('acme.json', '');
+for (let n = 0; n < 5; n++) put(`many/${n}`, Buffer.alloc(250_000));
+put('linked/file', 'x');
+symlinkSync(tmpdir(), join(projectDir, 'linked/out'));
+
+/** @param mounts such as `data:/data:ro` */
+const serviceWith = (...mounts: readonly string[]): ComposeService => ({
+  volumes: mounts.map((mount) => {
+    const [path = '', target = '', flag] = mount.split(':');
+    return { type: 'bind', source: join(projectDir, path), target, read_only: flag === 'ro' };
+  }),
+});
+
+function converted(
+  services: Record<string, ComposeService>,
+  more: Partial<PortableTarget> = {},
+): Portable {
+  const swarm = { here: undefined, nodes: [], services: [], tasks: [], volumes: new Set<string>() };
+  const target = {
+    ...swarm,
+    stack: 'shop',
+    projectDir,
+    isRemote: true,
+    warn: () => undefined,
+    ...more,
+  };
+  return withPortableMounts({ name: 'shop', services }, target);
+}
+
+test('all mounts of a writable directory share one volume, which gets the method of its label', () => {
+  const deploy = { labels: { 'natswarm.directories': './data=live' } };
+  const { project, volumes } = converted({
+    a: { ...serviceWith('data:/data'), deploy },
+    b: serviceWith('data/in:/in', 'data:/all:ro'),
+  });
+  expect(project.services).toEqual({
+    a: {
+      volumes: [{ type: 'volume', source: 'dir-data', target: '/data' }],
+      deploy: { labels: {} },
+    },
+    b: {
+      volumes: [
+        { type: 'volume', source: 'dir-data', target: '/in', volume: { subpath: 'in' } },
+        { type: 'volume', source: 'dir-data', target: '/all', read_only: true },
+      ],
+    },
+  });
+  expect(project.volumes).toEqual({ 'dir-data': { labels: { 'natswarm.backup': 'live' } } });
+  expect(volumes).toEqual([
+    { name: 'shop_dir-data', dir: join(projectDir, 'data'), subpaths: ['in'] },
+  ]);
+});
+
+test('different directories never share a name', () => {
+  const { volumes } = converted({ a: serviceWith('a/b:/1', 'a.b:/2', 'a_b:/3', 'a b:/4') });
+  expect(new Set(volumes.map(({ name }) => name)).size).toBe(4);
+});
+
+test('files travel with their modes, and private ones as secrets', () => {
+  const { project } = converted({ a: serviceWith('init.sh:/init.sh', 'conf:/etc/app:ro') });
+  expect(project.services?.['a']).toMatchObject({
+    volumes: [{ type: 'tmpfs', target: '/etc/app' }],
+    configs: [
+      { target: '/init.sh', mode: '755' },
+      { target: '/etc/app/sub/empty', mode: '644' },
+    ],
+    secrets: [{ target: '/etc/app/key', mode: '600' }],
+  });
+});
+
+test.each([
+  ['large:/x:ro', 'file is larger than 256 KiB'],
+  ['many:/x:ro', 'at most 200 files and 1024 KiB'],
+  ['linked:/x:ro', 'out leads out of the project'],
+  ['acme.json:/x', 'it is empty'],
+  ['absent:/x:ro', 'does not exist'],
+  ['.:/x', 'use a named volume'],
+])('%s stays, with the reason', (mount, why) => {
+  const { project, obstacles } = converted({ a: serviceWith(mount) });
+  expect(project.services).toEqual({ a: serviceWith(mount) });
+  expect([...obstacles.values()]).toEqual([expect.stringContaining(why)]);
+});
+
+test('a service that has the bind mount keeps it', () => {
+  const Mounts = [{ Type: 'bind', Source: '/srv/shop/data', Target: '/data' }];
+  const services = [
+    { Spec: { Name: 'shop_a', TaskTemplate: { ContainerSpec: { Mounts } } } },
+  ] as unknown as ApiService[];
+  expect(converted({ a: serviceWith('data:/data') }, { services }).volumes).toEqual([]);
+});
+
+test('on a server, only a directory that has its volume already is converted', () => {
+  const services = { a: serviceWith('data:/data'), b: serviceWith('other:/data') };
+  const { project } = converted(services, { isRemote: false, volumes: new Set(['shop_dir-data']) });
+  expect(project.services).toMatchObject({ a: { volumes: [{ type: 'volume' }] }, b: services.b });
+});
