@@ -1,20 +1,23 @@
 import type { ApiInfo } from '../api/view/info.ts';
-import { copiesLevel } from '../domain/format/levels.ts';
+import { copiesLevel, directoriesLevel } from '../domain/format/levels.ts';
 import { limits } from '../domain/limits.ts';
 import type { LocalVolume } from '../domain/model/api-volume.ts';
 import type { ApiNode, ApiObject, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { hasEngineLabels } from '../domain/spec/engine-labels.ts';
 import { volumePolicyIn } from '../domain/spec/volume-labels.ts';
 import { counted } from '../domain/troubles/trouble.ts';
+import { directoriesIn } from '../domain/volumes/directories.ts';
 import { unlessTooOld } from '../client/ask-daemon.ts';
 import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
+import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
+import { leftBehindWarnings } from './left-behind.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
+import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { StackApi } from './stack-api.ts';
-import type { ComposeProject } from './stack-file.ts';
-import { deployedAs, withDataPlaced } from './stateful.ts';
+import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
 import { risksIn } from './unsafe.ts';
 import { withVolumesFrom } from './volumes-from.ts';
 
@@ -22,28 +25,18 @@ import { withVolumesFrom } from './volumes-from.ts';
 export const trackedVolumes = (api: StackApi): Promise<readonly LocalVolume[] | undefined> =>
   api.call('volume.list', {}).catch(unlessTooOld);
 
-/**
- * Older nodes get no tasks with these labels, so a stack waits for all nodes to be upgraded before it uses them. It then keeps
- * them: an old node that returns must not open a port.
- */
-async function mayUseEngineLabels(
-  api: StackApi,
-  services: readonly ApiService[],
-): Promise<boolean> {
-  if (services.some(({ Spec }) => hasEngineLabels(Spec.TaskTemplate.ContainerSpec?.Labels ?? {})))
-    return true;
-  const reply = await api
-    .get<{ readonly CommonLevel: number }>('/natswarm/level')
-    .catch(unlessTooOld);
-  return (reply?.CommonLevel ?? 0) >= copiesLevel;
-}
+/** The level of the oldest node that is ready. */
+const commonLevel = async (api: StackApi): Promise<number> =>
+  (await api.get<{ readonly CommonLevel: number }>('/natswarm/level').catch(unlessTooOld))
+    ?.CommonLevel ?? 0;
 
 export interface Adapting {
   readonly nodes: readonly ApiNode[];
   readonly isLocal: boolean;
   /** Directories that only the client has. */
   readonly clientDirs: readonly string[];
-  readonly isCurrent: boolean;
+  /** Undefined while a manager is too old for them. */
+  readonly tracked: readonly LocalVolume[] | undefined;
   readonly allowUnsafe: boolean;
   readonly warn: (line: string) => void;
 }
@@ -53,25 +46,45 @@ export async function adaptProject(
   api: StackApi,
   { project: given, projectDir }: ReadProject,
   options: Adapting,
-): Promise<ComposeProject> {
-  const { nodes, isLocal, isCurrent, allowUnsafe, warn } = options;
+): Promise<Pick<Portable, 'project' | 'volumes'>> {
+  const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
   const { stack } = api;
   const names = Object.keys(given.services ?? {});
   for (const name of names) requireShortName(stack, name);
-  const [info, swarm, services, tasks] = await Promise.all([
+  const [info, swarm, services, tasks, level] = await Promise.all([
     api.get<ApiInfo>('/info'),
     api.get<ApiObject>('/swarm'),
     api.list<ApiService>('services'),
     api.list<ApiTask>('tasks'),
+    commonLevel(api),
   ]);
   const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
-  if (!isCurrent) warn('Services are not pinned to their volumes until all managers are upgraded.');
-  const labelling = { ...target, hasEngineLabels: await mayUseEngineLabels(api, services) };
+  if (!tracked) warn('Services are not pinned to their volumes until all managers are upgraded.');
+  // a stack waits for all nodes to be upgraded before it uses new labels. It then keeps them: an old node that returns must not open a port
+  const isUsed = (test: (spec: ApiService['Spec']) => boolean): boolean =>
+    services.some(({ Spec }) => test(Spec));
+  const mayLabel =
+    level >= copiesLevel ||
+    isUsed((spec) => hasEngineLabels(spec.TaskTemplate.ContainerSpec?.Labels ?? {}));
+  const mayList =
+    level >= directoriesLevel || isUsed((spec) => directoriesIn(spec.Labels ?? {}).length > 0);
+  const labelling = { ...target, hasEngineLabels: mayLabel };
   const plain = withVolumesFrom(withDefaultAddresses(given), labelling);
-  const project = isCurrent ? withFieldsLabelled(withDataPlaced(plain, target), labelling) : plain;
-  const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs);
+  const isRemote = options.clientDirs.length > 0 && !allowUnsafe && tracked !== undefined;
+  const portable = withPortableMounts(plain, {
+    ...target,
+    isRemote,
+    volumes: new Set(tracked?.map(({ ID }) => ID)),
+  });
+  const placed = tracked
+    ? withFieldsLabelled(withDataPlaced(portable.project, target), labelling)
+    : plain;
+  const project = mayList
+    ? { ...placed, services: withDirectoriesListed(placed.services ?? {}, projectDir) }
+    : placed;
+  const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs, portable.obstacles);
   if (missing.length > 0)
     throw new Error(
       `remote nodes cannot bind-mount paths from this machine:\n  ${missing.join('\n  ')}\nIf the same paths exist on the nodes, deploy with --allow-unsafe.`,
@@ -84,7 +97,11 @@ export async function adaptProject(
       `these fields cannot be deployed:\n  ${refused.join('\n  ')}\nRemove them, or deploy without them with --allow-unsafe.`,
     );
   for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
-  return project;
+  for (const [name, service] of Object.entries(mayList ? (project.services ?? {}) : {}))
+    for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
+  for (const line of leftBehindWarnings(project, { stack, services, tracked: tracked ?? [] }))
+    warn(line);
+  return { project, volumes: portable.volumes };
 }
 
 function requireShortName(stack: string, service: string): void {

@@ -18,10 +18,11 @@ export async function submissionOf(
   daemon: DaemonHost,
   stack: string,
   options: StackDeployOptions,
+  output: 'progress' | 'ignore' = 'progress',
 ): Promise<{ readonly submission: Submission; readonly said: string }> {
   const rehearsal = new Rehearsal(daemon, hasOwnDriver);
   const said = await rehearsal.record((host) =>
-    stackDeploy(host, stack, { ...options, prune: false }, 'progress'),
+    stackDeploy(host, stack, { ...options, prune: false }, output),
   );
   const callsOf = (noun: Noun) => rehearsal.steps.filter((step) => step.noun === noun);
   const specsOf = (noun: Noun) => callsOf(noun).map(({ body }) => body as object);

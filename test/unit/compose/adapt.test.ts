@@ -32,14 +32,14 @@ async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result
     Object.entries(given).map(([name, one]) => [name, { image: 'app:1', ...one }]),
   );
   const warnings: string[] = [];
-  const project = await adaptProject(
+  const { project } = await adaptProject(
     api,
     { project: { name: 'app', services, networks }, projectDir: '/app', values: {}, warnings: [] },
     {
       nodes: [],
       isLocal: false,
       clientDirs: [],
-      isCurrent: true,
+      tracked: [],
       allowUnsafe: false,
       warn: (line) => warnings.push(line),
     },
@@ -86,7 +86,7 @@ describe('volumes_from', () => {
       reader: { volumes_from: ['db:ro'] },
       last: { volumes_from: ['reader:rw'], volumes: [volume('own', '/data/')] },
     });
-    expect(warnings).toBe('');
+    expect(warnings).toMatch(/^Warning: db writes to \/srv on its node\.[^\n]*$/);
     expect(services['last']).toMatchObject({
       volumes: [volume('own', '/data/'), { ...bind, read_only: true }],
       labels: { 'natswarm.volumes.from': 'app_db:ro,app_reader' },

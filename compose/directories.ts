@@ -1,0 +1,99 @@
+import { resolve } from 'node:path';
+import { limits } from '../domain/limits.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoriesLabel,
+  isSystemPath,
+  isTrackable,
+  isWithin,
+  type ListedDirectory,
+} from '../domain/volumes/directories.ts';
+import { mapped } from './kept-fields.ts';
+import { type ComposeMount, pathOfMount, realPath } from './project-path.ts';
+import type { ComposeService, ComposeServices } from './service.ts';
+
+/* Lists the project directories of pinned services in their label, so that the swarm tracks them and backs them up. */
+
+const isListable = (path: string): boolean =>
+  isTrackable(path) && !path.includes(',') && !isSystemPath(realPath(path));
+const sourceOf = ({ source = '' }: ComposeMount): string => cleanPath(source);
+const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount[] =>
+  volumes.filter((mount) => mount['x-project-path'] !== undefined);
+
+/** The label's own entries. One that is relative to the project means the mount of that path, wherever the pinned node has it. */
+function ownEntries(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
+  return directoriesIn(service.deploy?.labels).map(({ path: given, method }) => {
+    const path = resolve(projectDir, given);
+    const mount = pinnedMountsOf(service).find(
+      (one) => resolve(projectDir, one['x-project-path'] ?? '') === path,
+    );
+    return { path: mount ? sourceOf(mount) : path, method };
+  });
+}
+
+export function withDirectoriesListed(
+  services: ComposeServices,
+  projectDir: string,
+): ComposeServices {
+  const own = mapped(services, (service) => ownEntries(service, projectDir));
+  const excluded = Object.values(own)
+    .flat()
+    .flatMap(({ path, method }) => (method === 'none' ? path : []));
+  const all = Object.values(services)
+    .flatMap(pinnedMountsOf)
+    .map(sourceOf)
+    .filter((path) => isListable(path) && !excluded.includes(path));
+  // a directory inside another one is a part of that one's backup
+  const outermost = (path: string): readonly string[] =>
+    all
+      .filter((dir) => isWithin(path, dir))
+      .sort((a, b) => a.length - b.length)
+      .slice(0, 1);
+  return mapped(services, (service, name) => {
+    const given = own[name] ?? [];
+    const added = pinnedMountsOf(service)
+      .map(sourceOf)
+      .filter((source) => !given.some(({ path }) => isWithin(source, path)))
+      .flatMap((source) => (excluded.includes(source) ? `${source}=none` : outermost(source)));
+    const entries = [
+      ...given.map(({ path, method }) => (method ? `${path}=${method}` : path)),
+      ...new Set(added),
+    ];
+    if (entries.length === 0) return service;
+    const labels = {
+      ...service.deploy?.labels,
+      [directoriesLabel]: entries.slice(0, Math.max(given.length, limits.directoriesMax)).join(),
+    };
+    return { ...service, deploy: { ...service.deploy, labels } };
+  });
+}
+
+/** About data that a service keeps on its node without the swarm's knowledge. */
+export function untrackedWarnings(
+  name: string,
+  { volumes = [], deploy }: ComposeService,
+): readonly string[] {
+  const listed = directoriesIn(deploy?.labels);
+  const paths = volumes
+    .filter(
+      (mount) => mount.type === 'bind' && !mount.read_only && mount['x-project-path'] === undefined,
+    )
+    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+    .map((mount) => cleanPath(pathOfMount(mount)))
+    .filter((path) => !isSystemPath(path));
+  const unlistable = volumes
+    .filter((mount) => !mount.read_only && mount['x-project-path'] !== undefined)
+    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+    .map(pathOfMount);
+  return [
+    ...paths.map(
+      (path) =>
+        `Warning: ${name} writes to ${path} on its node. That is not backed up, and on another node the service would not have it. Add "${directoriesLabel}: ${path}" to its deploy.labels to pin it and back it up, or "${path}=none" if it is shared storage.`,
+    ),
+    ...unlistable.map(
+      (path) =>
+        `Warning: ${name} writes to ${path}, which cannot be backed up: it leads to a system directory, or its path has a comma or is too long.`,
+    ),
+  ];
+}

@@ -1,0 +1,68 @@
+import type { LocalVolume } from '../domain/model/api-volume.ts';
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { isSystemPath, isWithin } from '../domain/volumes/directories.ts';
+import { pathOfMount } from './project-path.ts';
+import type { ComposeService } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+
+interface Before {
+  readonly stack: string;
+  readonly services: readonly ApiService[];
+  readonly tracked: readonly LocalVolume[];
+}
+
+/** Whether any of these mounts' sources reaches the data. */
+const isReached = ({ ID, Path }: LocalVolume, sources: readonly string[]): boolean =>
+  sources.some((source) =>
+    Path === undefined
+      ? source === ID
+      : isWithin(source, Path) || (!isSystemPath(source) && isWithin(Path, source)),
+  );
+
+const writtenBy = ({ Spec }: ApiService): readonly string[] =>
+  (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Source = '', ReadOnly }) =>
+    ReadOnly ? [] : Source,
+  );
+
+/**
+ * Names the project directories, and the volumes in their place, which a service has written to and no longer mounts. That is easy to
+ * miss: the same file means another place in another checkout, or over SSH.
+ */
+export function leftBehindWarnings(
+  { services: wanted = {} }: ComposeProject,
+  { stack, services, tracked }: Before,
+): readonly string[] {
+  const sourcesOf = ({ volumes = [] }: ComposeService): readonly string[] =>
+    volumes.map((mount) =>
+      mount.type === 'bind' ? pathOfMount(mount) : `${stack}_${mount.source}`,
+    );
+  const places = tracked.filter(
+    ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
+  );
+  const isDropped = (user: string): boolean =>
+    user.startsWith(`${stack}_`) && !Object.hasOwn(wanted, user.slice(stack.length + 1));
+  return Object.entries(wanted).flatMap(([name, service]) => {
+    const own = `${stack}_${name}`;
+    const deployed = services.find(({ Spec }) => Spec.Name === own);
+    // a new service with data may be a renamed one
+    const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
+    return places
+      .filter(
+        (place) =>
+          !isReached(place, sourcesOf(service)) &&
+          (!deployed || isReached(place, writtenBy(deployed))),
+      )
+      .flatMap((place) => {
+        const isUnused = !isReached(place, Object.values(wanted).flatMap(sourcesOf));
+        const { ID, Path = ID, Copies } = place;
+        return Copies.flatMap(({ State, Hostname, Users, FormerUsers = [] }) => {
+          const user = [...Users, ...FormerUsers].find(
+            (one) => one === own || (mayBeRenamed && isUnused && isDropped(one)),
+          );
+          return State === 'live' && user
+            ? `Warning: ${name} starts without ${Path} on node ${Hostname}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${Path}" reads it.`
+            : [];
+        });
+      });
+  });
+}
