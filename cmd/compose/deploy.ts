@@ -15,6 +15,9 @@ import { Interruption } from './interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 import { warn } from '../release/follow.ts';
+import { submissionOf } from '../../compose/submission.ts';
+import { VolumeClient } from '../volume/client.ts';
+import { followPins, prepareVolumes } from './data.ts';
 import { sendStack } from './send.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
 
@@ -55,16 +58,13 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const api = new StackApi(host, stack);
   // before anything is built: this daemon may be away, or no manager
   const nodes = await api.get<readonly ApiNode[]>('/nodes');
-  const [isLocal, isCurrent] = [
-    host.url.startsWith('unix:'),
-    (await trackedVolumes(api)) !== undefined,
-  ];
+  const [isLocal, tracked] = [host.url.startsWith('unix:'), await trackedVolumes(api)];
   const clientDirs = host.tunnel === undefined ? [] : [read.projectDir, homedir()].filter(Boolean);
-  const adapted = await adaptProject(api, read, {
+  const { project: adapted, volumes } = await adaptProject(api, read, {
     nodes,
     isLocal,
     clientDirs,
-    isCurrent,
+    tracked,
     allowUnsafe,
     warn,
   });
@@ -85,9 +85,14 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const write = (part: object): void => writeFileSync(file, JSON.stringify(part), { mode: 0o600 });
   const planned = { ...options, composeFile: [file] };
   write(made.stack);
-  if (dryRun) return plan(stack, { ...planned, renewsContents: true, showsPlacement: isCurrent });
+  const data = { client: new VolumeClient(host), stack, project, tracked: tracked ?? [], nodes };
+  const submission = async () => (await submissionOf(host, stack, planned, 'ignore')).submission;
+  if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });
+  if (dryRun)
+    return plan(stack, { ...planned, renewsContents: true, showsPlacement: tracked !== undefined });
 
   if (isLocal) createBindSources(project);
+  if (isLocal) await followPins(data);
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
   const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
   const sites = await sendStack(host, api, made.stack, { ...planned, ...ports });

@@ -130,11 +130,11 @@ services:
     volumes: ['./page.txt:/www/page.txt:ro', '${mount}']
 volumes: { data: {} }`;
 
-test('deploy builds and sends configs over one connection, and rejects local directories', async () => {
+test('deploy builds and sends configs over one connection, and rejects mounts that it cannot send', async () => {
   const { laptop } = hosts;
   await laptop.write('Dockerfile', 'FROM natswarm-web:1\nCOPY page.txt /data/built.txt\n');
   await laptop.write('page.txt', 'from the laptop');
-  for (const mount of ['./data:/data', '~/data:/data', '.:/data:ro']) {
+  for (const mount of ['.:/data', '~/data:/data', './absent:/data:ro']) {
     await laptop.write('compose.yaml', compose(mount));
     expect(await run('natswarm deploy')).toMatchObject(failure(/cannot bind-mount.*\n {2}web: /));
   }

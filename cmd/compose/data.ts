@@ -1,0 +1,164 @@
+import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import type { ApiInfo } from '../../api/view/info.ts';
+import type { DirectoryVolume } from '../../compose/portable-mounts.ts';
+import type { ComposeProject } from '../../compose/stack-file.ts';
+import type { Submission } from '../../compose/submission.ts';
+import { errorText } from '../../domain/errors.ts';
+import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { ApiNode } from '../../domain/model/docker-api.ts';
+import { asNode } from '../../domain/model/api-node.ts';
+import type { ServiceSpec } from '../../domain/model/spec.ts';
+import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
+import { directoriesIn } from '../../domain/volumes/directories.ts';
+import { holdsNothing } from '../../engine/holds-nothing.ts';
+import { failureOf, startProcess } from '../../lib/process.ts';
+import { importArchive } from '../volume/archive.ts';
+import { isLeftover, type VolumeClient } from '../volume/client.ts';
+
+/* What a deploy does about data before its services start. */
+
+export interface DataSteps {
+  readonly client: VolumeClient;
+  readonly stack: string;
+  readonly project: ComposeProject;
+  readonly tracked: readonly LocalVolume[];
+  readonly nodes: readonly ApiNode[];
+}
+
+const hasFiles = (path: string): boolean =>
+  existsSync(path) && (!statSync(path).isDirectory() || readdirSync(path).length > 0);
+
+const hasHome = (tracked: readonly LocalVolume[], name: string): boolean =>
+  tracked.some(({ ID, Copies }) => ID === name && Copies.some((copy) => !isLeftover(copy)));
+
+/** One task of each service at once, so that each volume gets a node. */
+function startingNow(spec: ServiceSpec): ServiceSpec {
+  const labels = Object.entries(spec.Labels ?? {}).filter(
+    ([name]) => !name.startsWith('natswarm.schedule'),
+  );
+  const Mode = spec.Mode.Replicated?.Replicas === 0 ? { Replicated: { Replicas: 1 } } : spec.Mode;
+  return { ...spec, Mode, Labels: Object.fromEntries(labels) };
+}
+
+/**
+ * Fills the new volumes that stand in for project directories, and warns of external volumes that no node has.
+ * @param tempDir is removed at the end
+ */
+export async function prepareVolumes(
+  { client, project, tracked }: DataSteps,
+  directories: readonly DirectoryVolume[],
+  submission: () => Promise<Submission>,
+  { dryRun, tempDir }: { readonly dryRun: boolean; readonly tempDir: string },
+): Promise<void> {
+  const external = Object.entries(project.volumes ?? {})
+    .flatMap(([key, volume]) => (volume?.external ? (volume.name ?? key) : []))
+    .filter((name) => !hasHome(tracked, name));
+  const unfilled = directories.filter(
+    ({ name, dir, subpaths }) => !hasHome(tracked, name) && (subpaths.length > 0 || hasFiles(dir)),
+  );
+  if (external.length + unfilled.length === 0) return;
+  const services = (await submission()).services.map(({ spec }) =>
+    startingNow(spec as ServiceSpec),
+  );
+  const tasks = await client.call('volume.placement', { services });
+  // managers of 0.1 name them only in the reason
+  const nodeFor = (name: string): string | undefined =>
+    tasks.find(({ created, reason }) =>
+      (created ?? reason.match(/(?<=\bnew volume )[^,]+/g))?.includes(name),
+    )?.node;
+  for (const name of external.filter(nodeFor))
+    client.warn(
+      `no node has the external volume ${name}, so it is created empty. Docker Compose would refuse that.`,
+    );
+  for (const volume of unfilled) {
+    const { name, dir } = volume;
+    const node = nodeFor(name);
+    const waiting = tasks.find((task) => task.node === undefined);
+    // it would start empty as soon as it can run, and never be filled
+    if (node === undefined && waiting && !dryRun)
+      throw new Error(
+        `cannot choose a node for the files of ${dir}, because ${waiting.task} would wait: ${waiting.reason}`,
+      );
+    if (node === undefined) continue;
+    client.progress(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
+    if (dryRun) continue;
+    const archive = Readable.from(archiveOf(volume, tempDir));
+    await importArchive(client, name, archive, { to: node }).catch((error: unknown) => {
+      // a failure of tar also ends the request
+      throw new Error(
+        `cannot copy ${dir}, so nothing was deployed: ${errorText(archive.errored?.cause ?? error)}`,
+      );
+    });
+  }
+}
+
+/** Holds the end back until tar has succeeded: tar completes its archive even without the files that it could not read. */
+async function* archiveOf(
+  { name, dir, subpaths }: DirectoryVolume,
+  tempDir: string,
+): AsyncGenerator<Buffer> {
+  const absent = subpaths.filter((path) => !existsSync(join(dir, path)));
+  const empty = join(tempDir, name);
+  for (const path of absent) mkdirSync(join(empty, path), { recursive: true });
+  const parts = [
+    ...(existsSync(dir) ? ['-C', dir, '.'] : []),
+    ...(absent.length > 0 ? ['-C', empty, '--', ...absent] : []),
+  ];
+  const tar = startProcess(['tar', '--create', '--numeric-owner', '--file=-', ...parts]);
+  const trailerBytes = 20_480;
+  let held = Buffer.alloc(0);
+  for await (const chunk of tar.stdout as AsyncIterable<Buffer>) {
+    held = Buffer.concat([held, chunk]);
+    if (held.length <= trailerBytes) continue;
+    yield held.subarray(0, -trailerBytes);
+    held = held.subarray(-trailerBytes);
+  }
+  const exit = await tar.ended;
+  if (exit.code !== 0) throw new Error('tar failed', { cause: failureOf(exit) });
+  yield held;
+}
+
+/** A directory's home follows the pin of its services, which their file moves, or a deploy from another node after `docker stack rm`. */
+export async function followPins({
+  client,
+  stack,
+  project,
+  tracked,
+  nodes,
+}: DataSteps): Promise<void> {
+  const hereId = (await client.get<ApiInfo>('/info')).Swarm.NodeID;
+  const services = Object.entries(project.services ?? {});
+  const own = new Set(services.map(([name]) => `${stack}_${name}`));
+  const pins = new Map<string, ApiNode | undefined>();
+  for (const [, { deploy, volumes = [] }] of services) {
+    if (!volumes.some((mount) => mount['x-project-path'] !== undefined)) continue;
+    const constraints = parseConstraints(deploy?.placement?.constraints ?? []);
+    const node = nodes.find((one) => nodeMatches(constraints, asNode(one)));
+    for (const { path, method } of directoriesIn(deploy?.labels))
+      if (method !== 'none') pins.set(path.replaceAll('$$', '$'), node);
+  }
+  for (const { ID, Path = '', Copies, LastBackupAt } of tracked) {
+    const [node, homes] = [pins.get(Path), Copies.filter((copy) => !isLeftover(copy))];
+    const [home] = homes;
+    if (node === undefined || home === undefined) continue;
+    const isEmpty = await holdsNothing(Path).catch(() => !existsSync(Path));
+    if (homes.some(({ NodeID }) => NodeID === node.ID)) {
+      // the tasks of a service that still exists wait instead
+      const restore = LastBackupAt
+        ? ` Get its data back with "natswarm volume restore ${Path} --overwrite".`
+        : '';
+      if (isEmpty && home.Users.length === 0 && node.ID === hereId)
+        client.warn(`${Path} is empty, although a service has used it before.${restore}`);
+      continue;
+    }
+    // the services wait for a restore, unless the user has brought the data
+    const isAwaited = !home.Available && isEmpty;
+    if (isAwaited || homes.some(({ Users }) => Users.some((user) => !own.has(user)))) continue;
+    client.warn(
+      `the data in ${Path} on node ${home.Hostname} is left behind, and that on ${node.Description.Hostname} is used from now on.`,
+    );
+    await client.send('volume.adopt', { id: ID, node: node.ID });
+  }
+}
