@@ -158,15 +158,41 @@ async function expectRefusal(file: string, reason: RegExp): Promise<void> {
   for (const host of bare) await host.must(...BASH, '! command -v natswarm');
 }
 
-test.each([
-  ['key', /(?<="stateKey": ")..../, /key in the recovery file is wrong/],
-  ['repository password', /repository-key/, /wrong password/],
-])('a wrong %s changes nothing on bare servers', async (_, part, reason) => {
+async function fileWithWrong(part: RegExp): Promise<string> {
   await hosts.laptop.write(
     '../wrong.json',
     (await must('cat recovery.json')).replace(part, 'oops'),
   );
-  await expectRefusal('../wrong.json', reason);
+  return '../wrong.json';
+}
+
+test('a wrong key changes nothing on bare servers', async () => {
+  await expectRefusal(
+    await fileWithWrong(/(?<="stateKey": ")..../),
+    /key in the recovery file is wrong/,
+  );
+});
+
+test('a wrong repository password changes nothing on bare servers, unless the state has the right one', async () => {
+  await bucket.changePassword('repository-key', 'unknown');
+  try {
+    await expectRefusal('recovery.json', /wrong password/);
+  } finally {
+    await bucket.changePassword('unknown', 'repository-key');
+  }
+  const { code, stdout, stderr } = await run([
+    ...restoreCommand([s(4), s(5)], await fileWithWrong(/repository-key/)),
+    '--dry-run',
+  ]);
+  expect({ code, said: stdout + stderr }).toEqual({
+    code: 0,
+    said: expect.stringMatching(/shop_db +as of/),
+  });
+  await until(
+    async () => (await s(4).must('ls', '-A', '/tmp')) === '',
+    5_000,
+    'the removal of restic',
+  );
 });
 
 test.each([
