@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert';
 import type { VolumeStorage } from '../../../actors/agent/ports/storage.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { isWanted } from '../../../domain/task-state.ts';
+import { isDirectory } from '../../../domain/volumes/directories.ts';
 import type { SimRepositories } from '../world/repositories.ts';
 import type { SimVolumes } from '../world/volumes.ts';
 
@@ -61,7 +62,8 @@ export class DataOracle {
 
   started({ nodeId, serviceLabels, desired }: Task, name: string): void {
     const expected = this.#expected.get(name);
-    if (serviceLabels['natswarm.volumes'] !== 'pinned' || !expected || !isWanted(desired)) return;
+    const isPinned = serviceLabels['natswarm.volumes'] === 'pinned' || isDirectory(name);
+    if (!isPinned || !expected || !isWanted(desired)) return;
     const text = this.#disks.get(nodeId)?.data.get(name) ?? '';
     if (!expected.includes(text))
       this.#violation ??= `a pinned task has started on ${text ? 'other data' : 'an empty volume'}: ${name} on ${nodeId}`;

@@ -12,11 +12,18 @@ import { backupPlanOf } from '../../../domain/spec/backup-labels.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { volumeNamesOf } from '../../../domain/volumes/claims.ts';
 import { isNodeUp } from '../../../domain/volumes/copies.ts';
+import { directoryNamesOf } from '../../../domain/volumes/directories.ts';
 import { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import type { Fate, World } from '../../unit/domain/orchestrate/world.ts';
 import { SimRepositories } from '../world/repositories.ts';
 import { SimVolumes } from '../world/volumes.ts';
 import { DataOracle } from './data-oracle.ts';
+
+/** What the task's container mounts. */
+const storesOf = (task: Task): readonly string[] => [
+  ...volumeNamesOf(task),
+  ...directoryNamesOf(task.serviceLabels, task.spec.ContainerSpec.Mounts ?? []),
+];
 
 const term = { generation: 1, epoch: 1 };
 
@@ -138,7 +145,7 @@ export class Disks {
       if (state === 'running') this.oracle.backUp(() => this.repositories.save(task, disk));
       return;
     }
-    for (const name of volumeNamesOf(task)) {
+    for (const name of storesOf(task)) {
       if (!disk.data.has(name)) disk.data.set(name, '');
       if (state === 'running') this.oracle.started(task, name);
     }
@@ -149,7 +156,7 @@ export class Disks {
   #write(task: Task): void {
     if (backupPlanOf(task.spec)) return;
     const { data } = this.on(task.nodeId);
-    for (const name of volumeNamesOf(task)) {
+    for (const name of storesOf(task)) {
       const before = data.get(name) ?? '';
       data.set(name, `${before}${++this.#writes};`);
       this.oracle.written(task, name, before);
@@ -161,7 +168,7 @@ export class Disks {
       (task) =>
         states.includes(task.status.state) &&
         !backupPlanOf(task.spec) &&
-        volumeNamesOf(task).includes(name),
+        storesOf(task).includes(name),
     );
   }
 

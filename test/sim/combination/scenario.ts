@@ -18,6 +18,7 @@ import { Subscriber } from './subscriber.ts';
 import { siteHosts, Visitor } from './visitor.ts';
 
 export const canaryWaitMs = 40_000;
+export const uploadsPath = '/srv/uploads';
 export const replicasMax = 9;
 /** The update window is open in the first half of this period. */
 export const windowPeriodMs = 120_000;
@@ -43,6 +44,7 @@ function drawFeatures(random: Random) {
     /** The policy of its volumes; '' for a service without any. */
     policy: isGlobal ? '' : random.weighted({ '': 3, pinned: 4, prefer: 2, any: 1 }),
     isRouted: random.chance(0.4),
+    hasDirectory: random.chance(0.3),
   };
 }
 
@@ -89,6 +91,7 @@ export class Scenario {
     if (this.features.isRouted) withProxy(world);
     for (const host of this.features.isRouted ? siteHosts : []) certify(world, host);
     this.#createWeb();
+    if (this.features.policy && this.features.hasDirectory) this.#createUploads();
     const Data = btoa('RESTIC_REPOSITORY=/backups\nRESTIC_PASSWORD=x');
     world.send('secret.create', { spec: { Name: 'restic', Data } });
   }
@@ -129,6 +132,15 @@ export class Scenario {
     });
     world.send('network.create', { spec: { Name: 'back', Driver: 'overlay' } });
     world.send('service.create', { spec }, { newId: () => 'web' });
+  }
+
+  #createUploads(): void {
+    const Mounts = [{ Type: 'bind', Source: `${uploadsPath}/images`, Target: '/images' }] as const;
+    this.world.create('uploads', {
+      ...replicas(1),
+      Labels: { 'natswarm.directories': uploadsPath },
+      task: { ContainerSpec: { Image: 'good:0', Mounts } },
+    });
   }
 
   #labels(): Record<string, string> {

@@ -1,7 +1,8 @@
 import { localVolumeView } from '../../../api/view/local-volume.ts';
 import type { LocalVolumeCopy } from '../../../domain/model/api-volume.ts';
+import { directoryName, isDirectory } from '../../../domain/volumes/directories.ts';
 import { replicas } from '../../unit/domain/orchestrate/world.ts';
-import type { Scenario } from './scenario.ts';
+import { type Scenario, uploadsPath } from './scenario.ts';
 
 /** What `natswarm volume ls` shows. */
 export function listedCopies({ world }: Scenario, id: string): readonly LocalVolumeCopy[] {
@@ -44,7 +45,10 @@ export const volumeCommands = {
   },
 };
 
-const someVolume = ({ random }: Scenario): string => `data-${random.chance(0.85) ? 1 : 2}`;
+function someVolume({ random, features }: Scenario): string {
+  if (features.hasDirectory && random.chance(0.5)) return directoryName(uploadsPath);
+  return `data-${random.chance(0.85) ? 1 : 2}`;
+}
 
 /** Often one that already has a copy. */
 function someNode(scenario: Scenario, id: string): string {
@@ -91,12 +95,13 @@ export const volumeSteps = {
   releaseVolume: onSomeVolume((scenario, id) => volumeCommands.release(scenario, id)),
   deleteVolume: onSomeVolume(async (scenario, id, node) => {
     const { world, random, disks } = scenario;
-    world.request('web', replicas(0));
+    const service = isDirectory(id) ? 'uploads' : 'web';
+    world.request(service, replicas(0));
     await scenario.run(5_000);
     disks.remove(node, random.pick([id, id, ...disks.on(node).data.keys()]));
     // as `docker run --volume` does
     if (random.chance(0.2)) disks.createEmpty(node, id);
-    if (random.chance(0.5)) world.request('web', replicas(2));
+    if (random.chance(0.5)) world.request(service, replicas(service === 'web' ? 2 : 1));
   }),
   writeToLeftover: onSomeVolume((scenario, id) => {
     const copy = listedCopies(scenario, id).find(

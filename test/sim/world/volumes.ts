@@ -2,6 +2,7 @@ import type { JobResult, JobRun, VolumeStorage } from '../../../actors/agent/por
 import type { VolumeJob } from '../../../bus/storage-bodies.ts';
 import { daemonFault, errorText } from '../../../domain/errors.ts';
 import { entryIn } from '../../../domain/maps.ts';
+import { isDirectory } from '../../../domain/volumes/directories.ts';
 import { refusals } from '../../../domain/volumes/erasure.ts';
 import type { SimProcess } from '../../../simulation/process.ts';
 import type { SimRepositories } from './repositories.ts';
@@ -112,6 +113,7 @@ export class SimVolumes implements VolumeStorage {
           displaced: { dataId: this.dataIdOf(name), isEmpty: !this.data.get(name) },
         };
       case 'remove':
+        if (isDirectory(name)) return {};
         if (this.data.has(name)) this.#require(name, job.dataId);
         this.#requireUnused(name);
         if (
