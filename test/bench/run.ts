@@ -21,6 +21,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   deploy: () => import('./deploy.ts'),
   events: () => import('./events.ts'),
   failover: () => import('./failover.ts'),
+  freeze: () => import('./freeze.ts'),
   images: () => import('./images.ts'),
   idle: () => import('./idle.ts'),
   join: () => import('./join.ts'),
