@@ -69,8 +69,10 @@ export class Scenario {
     world.onApplied = (applied) => this.observe(applied);
     world.fate = (task) =>
       disks.fateOf(task) ?? fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
-    world.onReport = ({ serviceId, id }, state) => {
-      if (serviceId === 'web' && state === 'failed') this.subscriber.expect('failed', id);
+    world.onReport = ({ serviceId, id, nodeId }, state) => {
+      if (serviceId !== 'web' || state !== 'failed') return;
+      this.subscriber.expect('failed', id);
+      if (this.#isInGrace(nodeId)) this.subscriber.spare(id);
     };
     world.onLost = (nodeId) => {
       for (const task of world.tasks('web'))
@@ -166,6 +168,10 @@ export class Scenario {
     };
   }
 
+  #isInGrace(nodeId: string): boolean {
+    return (this.world.store.node(nodeId)?.heldUntil ?? 0) > this.world.now;
+  }
+
   /** The node and its disk never return. */
   destroy(id: string): void {
     if (!this.nodeIds.includes(id)) return;
@@ -183,6 +189,8 @@ export class Scenario {
         world.send('node.remove', { id: old });
         world.addNode((nodeIds[i] = id));
       }
+      for (const task of this.#isInGrace(id) ? world.tasks('web') : [])
+        if (task.nodeId === id) this.subscriber.spare(task.id);
       if (world.store.node(id)?.status.state === 'down') world.back(id);
       world.node(id, { spec: { Availability: 'active' } });
       disks.on(id).isFull = false;

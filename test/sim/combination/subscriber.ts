@@ -62,6 +62,12 @@ export class Subscriber {
     this.#expected.push(`natswarm.task.${action} ${taskId}`);
   }
 
+  /** The task has ended, or its node has returned, within the node's grace period. So it was never given up. */
+  spare(taskId: string): void {
+    const i = this.#expected.lastIndexOf(`natswarm.task.lost ${taskId}`);
+    if (i >= 0) this.#expected.splice(i, 1);
+  }
+
   async work(): Promise<void> {
     const world = this.#world;
     const silentMs = (holder?: string): number => (holder === this.#holder ? 0 : leaseMs);
