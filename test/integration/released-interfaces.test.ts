@@ -48,6 +48,10 @@ const deliberate: readonly (readonly [RegExp, string])[] = [
     /^dd4c27b6 compose loopback admin: (gained .*bind-host-ports|lost .*publish.bind)=.*127.0.0.1$/,
     'the earlier label did not restrict a port in host mode',
   ],
+  [
+    /^\S+ compose .*: gained deploy.labels.natswarm.directories=\./,
+    'the project directories of a pinned service are tracked, which restarts nothing',
+  ],
 ];
 
 let today: Facts;
