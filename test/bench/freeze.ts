@@ -74,7 +74,7 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
 async function measure(entry: string, row: Row): Promise<readonly [number, string]> {
   const node = await BackupNode.start(entry);
   const { engine, repositories } = node;
-  const volume = join(engine.dataRoot, 'volumes/data');
+  const volume = join(engine.dataRoot, 'volumes/store');
   const onNode = async (script: string): Promise<void> => {
     const result = await run([...engine.enter, 'sh', '-ec', script], { timeoutMs: 600_000 });
     if (result.code !== 0) throw new Error(said(result));
@@ -92,8 +92,8 @@ async function measure(entry: string, row: Row): Promise<readonly [number, strin
         `truncate -s 5G ${image}; mkfs.xfs -q ${image}; mount -m -o loop ${image} ${volume}`,
       );
     await node.secret('far', 'RESTIC_REPOSITORY=rest:http://127.0.0.1:8001\nRESTIC_PASSWORD=x');
-    await node.serve('data');
-    const container = await node.container('data');
+    await node.serve('store');
+    const container = await node.container('store');
     await onNode(`cd ${volume}/_data; ${row.files}; sync; sleep 2`);
     const write = 'while sleep 0.1; do date | dd of=/data/db conv=notrunc 2>/dev/null; done';
     if (row.isBusy) await engine.mustDocker('exec', '--detach', container, 'sh', '-c', write);
@@ -101,13 +101,13 @@ async function measure(entry: string, row: Row): Promise<readonly [number, strin
       { timeoutMs: 1_800_000 },
       'volume',
       'backup',
-      'data',
+      'store',
       '--secret=far',
     );
     if (row.change) {
       const isLocked = (): boolean => {
         try {
-          return readdirSync(join(repositories, 'data/locks')).length > 0;
+          return readdirSync(join(repositories, 'store/locks')).length > 0;
         } catch {
           return false;
         }
