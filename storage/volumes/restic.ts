@@ -86,6 +86,9 @@ export interface RemoteRestic {
 export const isAbsentRepository = (error: unknown): boolean =>
   /does not exist|Is there a repository/.test(errorText(error));
 
+/** The creations that are in progress, by location. Until one ends, its repository looks damaged. */
+const creations = new Map<string, Promise<unknown>>();
+
 /** The restic repository of one volume. `open` comes first. */
 export class Repository {
   readonly #readings: ResticSettings['readings'];
@@ -104,11 +107,16 @@ export class Repository {
     this.#env = readings[0];
   }
 
+  get #location(): string {
+    return this.#readings[0]['RESTIC_REPOSITORY'] ?? '';
+  }
+
   /** Resolves with its snapshots. Rejects with the error of the secret's present reading. */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
     return withPrograms(
       scope,
       async (own) => {
+        await creations.get(this.#location);
         let failure: unknown;
         for (const env of this.#readings) {
           this.#env = env;
@@ -133,12 +141,16 @@ export class Repository {
    */
   async #create(failure: unknown): Promise<void> {
     const init = (own: AbortSignal) => this.#run(['init'], own, { giveUpOn: hopeless });
-    await withPrograms(new AbortController().signal, init, listLimit).catch((error: unknown) => {
+    const creation = withPrograms(new AbortController().signal, init, listLimit);
+    creations.set(
+      this.#location,
+      Promise.allSettled([creation]).then(() => creations.delete(this.#location)),
+    );
+    await creation.catch((error: unknown) => {
       const text = errorText(error);
       if (!text.includes('already contains keys')) throw text.includes('already') ? failure : error;
-      const location = withoutCredentials(this.#env['RESTIC_REPOSITORY'] ?? '');
       throw new Error(
-        `${location} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
+        `${withoutCredentials(this.#location)} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
       );
     });
   }
