@@ -1,4 +1,5 @@
-import type { Stats } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { createReadStream, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { isWithin } from '../../domain/volumes/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
@@ -17,16 +18,19 @@ export async function requireSameFiles(
   await requireSameMounts(Mountpoint);
   for (const container of await containersUsing(engine, Name)) {
     const { State } = (await inspectContainer(engine, container.Id).catch(() => undefined)) ?? {};
-    const pid = State?.Pid ?? 0;
+    const [pid, startedAt] = [State?.Pid ?? 0, Date.parse(State?.StartedAt ?? '')];
     // the engine may have other process IDs than the daemon
     const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
     for (const { Source, Destination, RW } of cgroups.includes(container.Id)
       ? mountsOfStore(container, Name)
       : [])
-      if (RW && (await writesElsewhere(pid, Source, Destination)))
+      if (RW && (await writesElsewhere(pid, Source, Destination, startedAt))) {
+        const name = container.Names[0]?.slice(1);
+        // `docker cp` would mount the node's files again
         throw new Error(
-          `container ${container.Names[0]?.slice(1)} has other files than the node, because ${Source} was replaced after it started. Save the container's files with "docker cp", and restart it`,
+          `container ${name} has other files than the node, because ${Source} was replaced after it started. Save its files with "docker exec ${name} tar -c ${Destination} >saved.tar", and restart it`,
         );
+      }
   }
 }
 
@@ -42,7 +46,12 @@ async function requireSameMounts(dir: string): Promise<void> {
     );
 }
 
-async function writesElsewhere(pid: number, source: string, destination: string): Promise<boolean> {
+async function writesElsewhere(
+  pid: number,
+  source: string,
+  destination: string,
+  startedAt: number,
+): Promise<boolean> {
   const [outside, mounts] = await Promise.all([statOf(source), mountsOfProcess(pid)]);
   const points = mounts.map(({ point }) => point);
   // a process that has changed its root shows only the mounts below that
@@ -50,13 +59,19 @@ async function writesElsewhere(pid: number, source: string, destination: string)
   // the destination may lead through links, so any mount point counts
   const inside = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
   if (inside.some((one) => one?.dev === outside.dev && one.ino === outside.ino)) return false;
-  // editors replace a file. That loses nothing until the container writes to the old one
-  const files = inside.filter(
-    (one, i) =>
-      one?.isFile() && points[i]?.endsWith(destination.slice(destination.lastIndexOf('/'))),
+  if (outside.isDirectory()) return true;
+  // editors replace a file. That loses nothing unless the container has written to the old one
+  const name = destination.slice(destination.lastIndexOf('/'));
+  const since = Math.min(startedAt, outside.birthtimeMs || outside.mtimeMs);
+  const written = points.find(
+    (point, i) => point.endsWith(name) && inside[i]?.isFile() && inside[i].mtimeMs > since,
   );
-  return (
-    outside.isDirectory() ||
-    files.some((one) => (one?.mtimeMs ?? 0) > (outside.birthtimeMs || outside.mtimeMs))
-  );
+  if (written === undefined) return false;
+  return (await digestOf(`/proc/${pid}/root${written}`)) !== (await digestOf(source));
+}
+
+async function digestOf(path: string): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  return hash.digest('hex');
 }

@@ -146,9 +146,13 @@ test('a backup fails while the service writes to a directory that was replaced',
   await node.volume('backup', `${project}/settings.ini`);
   await inApp('echo more >>/settings.ini');
   await shellIn(project, 'touch settings.ini');
-  await expect(node.volume('backup', `${project}/settings.ini`)).rejects.toThrow(
-    'has other files than',
-  );
+  const refusal = (): Promise<string> =>
+    node.volume('backup', `${project}/settings.ini`).then(() => 'backed up', String);
+  expect(await refusal()).toContain('has other files than');
+  // the node's file is now younger than the container's last write
+  await shellIn(project, 'cp settings.ini copy; mv copy settings.ini');
+  const [, advice = ''] = /"docker (exec .*) >saved.tar"/.exec(await refusal()) ?? [];
+  expect(await node.engine.mustDocker(...advice.split(' '))).toContain('more\n');
 });
 
 test('a deploy says so if it starts a service without its data', async () => {
@@ -179,6 +183,7 @@ test('a task is warned if its directory is replaced before its data was noticed'
     60_000,
     'the warning',
   );
+  expect(await deploy()).toContain('has started empty');
 });
 
 test('a directory on another disk is restored there', async () => {
