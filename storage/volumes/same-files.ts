@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
-import { isWithin } from '../../domain/volumes/directories.ts';
+import { holdsNoData, isWithin } from '../../domain/volumes/directories.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
@@ -21,16 +21,19 @@ export async function requireSameFiles(
     const [pid, startedAt] = [State?.Pid ?? 0, Date.parse(State?.StartedAt ?? '')];
     // the engine may have other process IDs than the daemon
     const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-    for (const { Source, Destination, RW } of cgroups.includes(container.Id)
-      ? mountsOfStore(container, Name)
-      : [])
-      if (RW && (await writesElsewhere(pid, Source, Destination, startedAt))) {
-        const name = container.Names[0]?.slice(1);
-        // `docker cp` would mount the node's files again
-        throw new Error(
-          `container ${name} has other files than the node, because ${Source} was replaced after it started. Save its files with "docker exec ${name} tar -c ${Destination} >saved.tar", and restart it`,
-        );
-      }
+    if (!cgroups.includes(container.Id)) continue;
+    const replaced: (typeof container.Mounts)[number][] = [];
+    for (const mount of container.Mounts)
+      if (mount.Type === 'bind' && mount.RW && !holdsNoData(mount.Source))
+        if (await writesElsewhere(pid, mount.Source, mount.Destination, startedAt))
+          replaced.push(mount);
+    if (!mountsOfStore(container, Name).some((one) => replaced.includes(one))) continue;
+    // a restart loses the writes to all of them, and `docker cp` would mount the node's files again
+    const name = container.Names[0]?.slice(1);
+    const save = `docker exec ${name} tar -c ${replaced.map(({ Destination }) => Destination).join(' ')} >saved.tar`;
+    throw new Error(
+      `container ${name} has other files than the node, because something has replaced ${replaced.map(({ Source }) => Source).join(' and ')} since it started. Save its files with "${save}", put them in place on the node, and restart it`,
+    );
   }
 }
 

@@ -151,8 +151,11 @@ test('a backup fails while the service writes to a directory that was replaced',
   expect(await refusal()).toContain('has other files than');
   // the node's file is now younger than the container's last write
   await shellIn(project, 'cp settings.ini copy; mv copy settings.ini');
+  await shellIn(project, 'mv data old; cp -a old data');
   const [, advice = ''] = /"docker (exec .*) >saved.tar"/.exec(await refusal()) ?? [];
   expect(await node.engine.mustDocker(...advice.split(' '))).toContain('more\n');
+  expect(advice.split(' ')).toContain('/data');
+  await shellIn(project, 'rm -r data; mv old data');
 });
 
 test('a deploy says so if it starts a service without its data', async () => {
