@@ -25,19 +25,40 @@ export const servicesText = ({ Services }: Dependents, ...kinds: readonly string
     .map(({ Name }) => Name)
     .join(', ');
 
-/** The steps that a reboot and a retirement share. Each can be repeated. */
-export class Maintenance {
-  /** A manager's API. It changes when that manager is rebooted or retired. */
+/** The swarm and the clock, as the steps see them. */
+export interface SwarmAccess {
+  readonly ask: Ask;
+  readonly call: Call<HttpOperation>;
+  readonly waitFor: typeof waitFor;
+  readonly progress: (text: string) => unknown;
+  readonly now: () => number;
+}
+
+export class ManagerAccess implements SwarmAccess {
+  /** It changes when that manager is rebooted or retired. */
   host: DaemonHost;
-  readonly #limitS: number;
-
-  constructor(host: DaemonHost, { timeout }: MaintenanceOptions) {
-    this.host = host;
-    this.#limitS = timeout / 1_000;
-  }
-
   readonly ask: Ask = (method, path, body) => asker(this.host)(method, path, body);
   readonly call: Call<HttpOperation> = (name, request) => operationsOf(this.host)(name, request);
+  readonly waitFor = waitFor;
+  readonly progress = progress;
+  readonly now = Date.now;
+
+  constructor(host: DaemonHost) {
+    this.host = host;
+  }
+}
+
+/** The steps that a reboot and a retirement share. Each can be repeated. */
+export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
+  readonly access: Access;
+  readonly ask: Ask;
+  readonly call: Call<HttpOperation>;
+  readonly #limitS: number;
+
+  constructor(access: Access, { timeout }: MaintenanceOptions) {
+    [this.access, this.ask, this.call] = [access, access.ask, access.call];
+    this.#limitS = timeout / 1_000;
+  }
 
   nodes(): Promise<readonly Member[]> {
     return this.ask('GET', '/nodes');
@@ -66,7 +87,7 @@ export class Maintenance {
     const services = await this.ask<readonly ApiService[]>('GET', '/services?status=true');
     const all = await this.ask<readonly ApiTask[]>('GET', '/tasks');
     const tasks = groupBy(all, ({ ServiceID }) => ServiceID);
-    const now = Date.now();
+    const now = this.access.now();
     return services
       .filter(({ Spec }) => !isJob(Spec))
       .filter((service) => {
@@ -134,11 +155,11 @@ export class Maintenance {
     let last = '';
     const look = async (): Promise<true | undefined> => {
       const names = listed(await open());
-      if (names !== last && names !== '') progress(`waiting for ${names} ${what}`);
+      if (names !== last && names !== '') this.access.progress(`waiting for ${names} ${what}`);
       last = names;
       return names === '' || undefined;
     };
-    await waitFor(`tasks ${what}`, look, this.#limitS).catch((error: Error) => {
+    await this.access.waitFor(`tasks ${what}`, look, this.#limitS).catch((error: Error) => {
       throw error.message.startsWith('waited')
         ? new Error(`waited ${this.#limitS} s for ${last} ${what}`)
         : error;

@@ -4,7 +4,12 @@ import { rebootLabels } from '../../domain/maintenance/labels.ts';
 import { counted, listed } from '../../domain/troubles/trouble.ts';
 import { Interruption } from '../compose/interruption.ts';
 import { progress, waitFor } from '../migrate/ask.ts';
-import { Maintenance, type MaintenanceOptions, servicesText } from './maintenance.ts';
+import {
+  Maintenance,
+  type MaintenanceOptions,
+  ManagerAccess,
+  servicesText,
+} from './maintenance.ts';
 import {
   type Member,
   nameOfMember,
@@ -13,6 +18,7 @@ import {
   serverAddress,
   stepsFor,
 } from './members.ts';
+import { labelOf, RebootTurn } from './reboot-turn.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';
 import { destinationsOf } from './record.ts';
 import { outputOf, Server } from './server.ts';
@@ -22,8 +28,6 @@ export interface RebootOptions extends MaintenanceOptions {
   readonly all?: boolean;
 }
 
-const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
-  Spec.Labels?.[rebootLabels[name]];
 const limitS = { boot: 900, daemon: 120 } as const;
 
 /** `natswarm node reboot`. Node labels record its progress. */
@@ -33,7 +37,7 @@ export async function rebootNodes(
 ): Promise<string> {
   if (names.length > 0 === (options.all === true))
     throw new Error('either name the nodes to reboot, or add --all');
-  const swarm = new Maintenance(await findHost(options.host), options);
+  const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
   const selected = selectNodes(nodes, names);
   const begun = selected.filter((node) => labelOf(node, 'boot') !== undefined);
@@ -41,7 +45,11 @@ export async function rebootNodes(
   if (options.all && begun.length > 0)
     progress(`Continuing the interrupted reboot of ${listed(begun.map(nameOfMember))} only.`);
   const steps = stepsFor(options.all && begun.length > 0 ? begun : selected, 'rebooted', (node) => {
-    if (node.ID === ownId && swarm.host.tunnel === undefined && swarm.host.url.startsWith('unix:'))
+    if (
+      node.ID === ownId &&
+      swarm.access.host.tunnel === undefined &&
+      swarm.access.host.url.startsWith('unix:')
+    )
       throw new Error('this command runs on that node; run it on a workstation or another manager');
   });
   // the one that was interrupted may be needed for the quorum
@@ -90,45 +98,23 @@ async function reboot(
   node: Member,
   isOwn: boolean,
 ): Promise<void> {
-  const Availability = (labelOf(node, 'availability') ??
-    node.Spec.Availability) as Member['Spec']['Availability'];
-  const awaited = labelOf(node, 'availability')
-    ? (labelOf(node, 'services')?.split(',') ?? [])
-    : await swarm.healthyOn(node);
+  const turn = await RebootTurn.of(swarm, node);
   let server = before;
   if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
     const key = await beforeRestart(before, node, swarm.ask);
-    const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
-    const labels = {
-      [rebootLabels.availability]: Availability,
-      [rebootLabels.services]: awaited.join(),
-    };
-    await swarm.update(node, { Availability: held }, labels);
-    await swarm.evacuate(node);
-    await swarm.drain(node);
+    await turn.vacate();
     const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
     if (obstacle !== undefined) throw new Error(obstacle);
     server = await restart(before);
     await untilStarted(server, key);
-    if (isOwn) swarm.host = server.host;
+    if (isOwn) swarm.access.host = server.host;
   } else {
     // only a server that the user has named gets the key
     const isRecorded = destinationsOf(node).includes(server.name);
     await untilStarted(server, isRecorded ? await swarm.ask('GET', '/swarm/unlockkey') : undefined);
   }
   await untilReady(server, swarm.ask);
-  // its tasks can only return to an active node
-  if (Availability !== 'drain') {
-    await swarm.update(node, { Availability: 'active' });
-    await swarm.revive(awaited);
-    await swarm.untilHealthy(awaited).catch((error: Error) => {
-      throw new Error(
-        `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${nameOfMember(node)}"`,
-      );
-    });
-  }
-  const removed = Object.values(rebootLabels).map((label) => [label, undefined] as const);
-  await swarm.update(node, { Availability }, Object.fromEntries(removed));
+  await turn.refill();
   server.say('rebooted and ready');
 }
 

@@ -13,6 +13,7 @@ import {
   type Dependents,
   Maintenance,
   type MaintenanceOptions,
+  ManagerAccess,
   servicesText,
 } from './maintenance.ts';
 import {
@@ -36,7 +37,7 @@ const unchanged = 'The node was not retired.';
 
 /** `natswarm node retire`. Each step finds out from the swarm what is left to do. */
 export async function retireNode(name: string, options: RetireOptions): Promise<string> {
-  const swarm = new Maintenance(await findHost(options.host), options);
+  const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
   const [node] = selectNodes(nodes, [name]) as [Member];
   const others = nodes.filter((one) => one !== node && isReachable(one));
@@ -69,7 +70,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   };
   const server = await reach(node);
   const heir = successor && (await reach(successor));
-  if (heir) swarm.host = heir.host;
+  if (heir) swarm.access.host = heir.host;
   const images = await imagesOnlyOn(swarm, node);
   const plan = planText(node, dependents, images);
   if (node.ManagerStatus && others.length === 2)
@@ -148,7 +149,7 @@ async function empty(
   images: readonly string[],
   options: RetireOptions,
 ): Promise<void> {
-  const client = new VolumeClient(swarm.host);
+  const client = new VolumeClient(swarm.access.host);
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
   const awaited = await swarm.healthyOn(node);

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { type AnyActorRef, createActor, waitFor } from 'xstate';
 import { operationsOf, socketHost } from '../../client/ask-daemon.ts';
-import { Maintenance } from '../../cmd/node/maintenance.ts';
+import { Maintenance, ManagerAccess } from '../../cmd/node/maintenance.ts';
 import { untilRunning } from '../../cmd/recovery/services.ts';
 import { VolumeClient } from '../../cmd/volume/client.ts';
 import { type Swarm, serviceActor } from '../../sdk/mod.ts';
@@ -193,7 +193,7 @@ test('a task within a restart loop does not count, and a fix counts at once', as
   expect(await operationsOf(host)('service.status', { id })).toMatchObject({
     Reason: 'restart-loop',
   });
-  expect(await new Maintenance(host, limit).unsettled()).toContain(id);
+  expect(await new Maintenance(new ManagerAccess(host), limit).unsettled()).toContain(id);
   expect(await untilRunning(new VolumeClient(host))).toContainEqual(
     expect.objectContaining({ name: id, problem: expect.stringContaining('non-zero exit') }),
   );
@@ -205,7 +205,7 @@ test('a task within a restart loop does not count, and a fix counts at once', as
   web.send({ type: 'patch', patch: command('sleep', '1000') });
   expect(await succeeded(web)).toMatchObject({ reason: 'running', update: 'completed' });
   expect((await readService(reader, id))?.view.reason).toBe('running');
-  expect(await new Maintenance(host, limit).unsettled()).not.toContain(id);
+  expect(await new Maintenance(new ManagerAccess(host), limit).unsettled()).not.toContain(id);
 }, 180_000);
 
 test('`service.status` needs a permission for that service', async () => {
