@@ -5,6 +5,7 @@ import { range, sample } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
+import { shopSteps } from './combination/shop-steps.ts';
 import { steps } from './combination/steps.ts';
 import { listedCopies, volumeCommands, volumeSteps } from './combination/volume-steps.ts';
 
@@ -21,7 +22,8 @@ async function attempt(step: () => unknown): Promise<void> {
 async function disturb(scenario: Scenario, history: string[]): Promise<void> {
   const { random, world, features } = scenario;
   // a subset for each seed, so that no operation hides what another would show
-  const general = Object.entries(steps).filter(
+  const ofShop = features.hasShop ? Object.entries(shopSteps) : [];
+  const general = [...Object.entries(steps), ...ofShop, ...ofShop].filter(
     ([name]) => name === 'release' || random.chance(0.6),
   );
   const onVolumes = Object.entries(volumeSteps).filter(() => features.policy && random.chance(0.7));

@@ -14,6 +14,8 @@ import {
 import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';
+import { OnCall } from './on-call.ts';
+import { Shop } from './shop.ts';
 import { Subscriber } from './subscriber.ts';
 import { siteHosts, Visitor } from './visitor.ts';
 
@@ -45,6 +47,7 @@ function drawFeatures(random: Random) {
     policy: isGlobal ? '' : random.weighted({ '': 3, pinned: 4, prefer: 2, any: 1 }),
     isRouted: random.chance(0.4),
     hasDirectory: random.chance(0.3),
+    hasShop: random.chance(0.5),
   };
 }
 
@@ -55,21 +58,32 @@ export class Scenario {
   readonly disks = new Disks(this.world);
   readonly visitor = new Visitor(this.world);
   readonly subscriber = new Subscriber(this.world);
+  readonly onCall = new OnCall(this.world);
+  readonly shop: Shop | undefined;
   readonly random: Random;
   readonly features: ReturnType<typeof drawFeatures>;
   /** Images that have responded to a check. */
   readonly checkedImages = new Set<string>();
+  /** Images whose containers crash from now on, as after the loss of something that they need. */
+  readonly spoiled = new Set<string>();
+  /** If there are any, the shop's application starts only on these. */
+  readonly pickyNodes = new Set<string>();
 
   readonly #destroyed = new Set<string>();
 
-  constructor(seed: number, given: Partial<Scenario['features']> = {}) {
+  constructor(seed: number, given: Partial<Scenario['features']> = {}, shopUpdate: object = {}) {
     const { world, disks } = this;
     this.random = new Random(seed, 'combination');
     this.features = { ...drawFeatures(this.random), ...given };
     world.onApplied = (applied) => this.observe(applied);
     world.fate = (task) =>
-      disks.fateOf(task) ?? fates[imageOf(task).replace(/:.*/, '')]?.(task) ?? forever;
-    world.onReport = ({ serviceId, id, nodeId }, state) => {
+      disks.fateOf(task) ??
+      this.#misfortuneOf(task) ??
+      fates[imageOf(task).replace(/:.*/, '')]?.(task) ??
+      forever;
+    world.onReport = (task, state) => {
+      const { serviceId, id, nodeId } = task;
+      if (state === 'failed') for (const one of [this.onCall, this.shop]) one?.crashed(task);
       if (serviceId !== 'web' || state !== 'failed') return;
       this.subscriber.expect('failed', id);
       if (this.#isInGrace(nodeId)) this.subscriber.spare(id);
@@ -96,6 +110,15 @@ export class Scenario {
     if (this.features.policy && this.features.hasDirectory) this.#createUploads();
     const Data = btoa('RESTIC_REPOSITORY=/backups\nRESTIC_PASSWORD=x');
     world.send('secret.create', { spec: { Name: 'restic', Data } });
+    this.shop = this.features.hasShop ? new Shop(world, this.random, shopUpdate) : undefined;
+  }
+
+  #misfortuneOf(task: Task): Fate | undefined {
+    const { serviceName, nodeId, status } = task;
+    if (this.spoiled.has(imageOf(task))) return { runsMs: 2_000, ends: 'failed' };
+    const isElsewhere = this.pickyNodes.size > 0 && !this.pickyNodes.has(nodeId);
+    const isNew = status.state !== 'running';
+    return serviceName === 'shop_app' && isElsewhere && isNew ? { fails: 'starting' } : undefined;
   }
 
   observe(applied: readonly Applied[]): void {
@@ -204,6 +227,8 @@ export class Scenario {
       world.run(Math.min(left, 5_000));
       if (this.features.policy) await this.disks.work();
       await this.subscriber.work();
+      this.shop?.work();
+      await this.onCall.work();
       serve(world, 'web');
       if (this.features.isRouted) this.visitor.visit();
       world.apply(schedules.plan(world.store, 'web', world.ctx()).changes);

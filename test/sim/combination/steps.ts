@@ -5,7 +5,8 @@ import { scaleRuleOf } from '../../../domain/spec/scale-labels.ts';
 import { range } from '../../support/tier.ts';
 import { replicas } from '../../unit/domain/orchestrate/world.ts';
 import { http } from '../../unit/domain/proxy/world.ts';
-import { replicasMax, type Scenario } from './scenario.ts';
+import { reboot } from './reboot.ts';
+import { imageOf, replicasMax, type Scenario } from './scenario.ts';
 import { siteHosts } from './visitor.ts';
 
 /** What users, the load and faults do to a cluster. A new feature adds its operations here, and its rules to `guarantees.ts`. */
@@ -73,9 +74,20 @@ export const steps = {
   breakConsumer({ subscriber, random }) {
     subscriber.fault = random.pick(['dies', 'is cut off'] as const);
   },
-  changeLeader({ world, disks, subscriber }) {
+  /** What runs now crashes for good, while nobody is looking. */
+  async spoil(scenario) {
+    const { world, random, spoiled } = scenario;
+    const running = world.tasks('web').filter(({ status }) => status.state === 'running');
+    if (running.length > 0) spoiled.add(imageOf(random.pick(running)));
+    await scenario.run(random.pick([30_000, 330_000]));
+    spoiled.clear();
+  },
+  leaveAlone: (scenario) => scenario.run(scenario.random.pick([120_000, 330_000])),
+  reboot: (scenario) => reboot(scenario, scenario.random.pick(scenario.nodeIds)),
+  changeLeader({ world, disks, subscriber, onCall }) {
+    onCall.changeLeader();
     subscriber.changeLeader();
     world.changeLeader();
     disks.changeLeader();
   },
-} satisfies Record<string, (scenario: Scenario) => void>;
+} satisfies Record<string, (scenario: Scenario) => unknown>;

@@ -1,0 +1,21 @@
+import type { Service, Task } from '../../../domain/model/objects.ts';
+import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import type { World } from '../../unit/domain/orchestrate/world.ts';
+
+/** What someone sees who logs in to each server. */
+
+export const isUp = ({ store }: World, nodeId: string): boolean =>
+  store.node(nodeId)?.status.state === 'ready';
+
+export const containersOf = (world: World, { id }: Service): readonly Task[] =>
+  world.tasks(id).filter(({ status, nodeId }) => status.state === 'running' && isUp(world, nodeId));
+
+/** A global service needs at least one container, if any node may run it. */
+export function lacksContainers(world: World, service: Service): boolean {
+  const { length } = containersOf(world, service);
+  if (!service.spec.Mode.Global) return length < replicasOf(service);
+  const nodes = [...world.store.list('node')];
+  return (
+    length === 0 && nodes.some(({ id, spec }) => spec.Availability === 'active' && isUp(world, id))
+  );
+}

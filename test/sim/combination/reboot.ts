@@ -1,0 +1,98 @@
+import { strict as assert } from 'node:assert';
+import type { Deps } from '../../../api/call.ts';
+import { maintenanceHandlers } from '../../../api/operations/maintenance.ts';
+import { nodeView } from '../../../api/view/node.ts';
+import { Maintenance, type SwarmAccess } from '../../../cmd/node/maintenance.ts';
+import type { Member } from '../../../cmd/node/members.ts';
+import { RebootTurn } from '../../../cmd/node/reboot-turn.ts';
+import { isJob } from '../../../domain/model/mode.ts';
+import type { Node, Service } from '../../../domain/model/objects.ts';
+import { isPaused } from '../../../domain/orchestrate/update-state.ts';
+import { apiService, apiTask } from '../../../domain/stacks/stored-status.ts';
+import { containersOf, isUp, lacksContainers } from './containers.ts';
+import { imageOf, type Scenario } from './scenario.ts';
+
+/** The real operations and commands, on the simulated clock. */
+function accessTo(scenario: Scenario): SwarmAccess {
+  const { world } = scenario;
+  const { store } = world;
+  const swarm = {
+    read: async () => store,
+    command: async (name: string, body: object) => world.send(name, body),
+    inventories: async () => new Map([...store.list('node')].map(({ id }) => [id, new Map()])),
+  };
+  const deps = { swarm, wallNow: () => world.now } as unknown as Deps;
+  const respond = (method: string, path: string, spec?: object): unknown => {
+    const { pathname, searchParams } = new URL(path, 'http://manager');
+    const [, noun, id = ''] = pathname.split('/');
+    const node = store.node(id) as Node;
+    if (method === 'POST')
+      return world.send('node.update', { id, version: node.meta.version, spec });
+    if (noun === 'nodes') return nodeView(node, '');
+    if (noun === 'services' && id) return { Spec: store.serviceByName(id)?.spec };
+    if (noun === 'services')
+      return [...store.list('service')].map((one) => apiService(one, world.tasks(one.id)));
+    const { node: [only] = [] } = JSON.parse(searchParams.get('filters') ?? '{}');
+    const tasks = only ? store.tasksOfNode(only) : store.list('task');
+    // Docker's API does not count restarts
+    return Array.from(tasks, (task) => ({ ...apiTask(task), Restarts: 0 }));
+  };
+  return {
+    ask: async (method, path, body) => respond(method, path, body) as never,
+    call: (name, request) =>
+      (maintenanceHandlers[name] as (...all: unknown[]) => never)(deps, request, {}),
+    now: () => world.now,
+    progress: () => undefined,
+    async waitFor(what, look, limitS = 0) {
+      for (const end = world.now + limitS * 1_000; ; await scenario.run(4_000)) {
+        const found = await look();
+        if (found !== undefined) return found;
+        if (world.now > end) throw new Error(`waited ${limitS} s for ${what}`);
+      }
+    },
+  };
+}
+
+/** `natswarm node reboot`, judged by the containers. Resolves with its error. */
+export async function reboot(scenario: Scenario, id: string): Promise<Error | undefined> {
+  const { world, shop } = scenario;
+  if (!isUp(world, id)) return undefined;
+  const present = (ids: readonly string[]) => ids.flatMap((one) => world.store.service(one) ?? []);
+  const namesOf = (services: readonly Service[]) => services.map(({ spec }) => spec.Name).join();
+  const all = [...world.store.list('service')].filter((one) => !isJob(one));
+  const isSteady = (service: Service): boolean =>
+    !lacksContainers(world, service) &&
+    /^(good|picky)/.test(imageOf({ spec: service.spec.TaskTemplate })) &&
+    containersOf(world, service).every((task) => task.specVersion === service.specVersion) &&
+    (service.updateStatus?.state ?? 'completed').endsWith('completed');
+  const ran = all.filter(isSteady).map((one) => one.id);
+  const [home] = shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : [];
+  const isAppAway = (): boolean =>
+    shop !== undefined && ran.includes(shop.app.id) && containersOf(world, shop.app).length === 0;
+  let wasHarmful = false;
+  const swarm = new Maintenance(accessTo(scenario), { timeout: 120_000 });
+  const run = async (): Promise<undefined> => {
+    const turn = await RebootTurn.of(swarm, await swarm.ask<Member>('GET', `/nodes/${id}`));
+    await turn.vacate();
+    wasHarmful = isAppAway() && scenario.pickyNodes.size > 0;
+    world.lose(id);
+    await scenario.run(scenario.random.pick([20_000, 100_000]));
+    world.back(id);
+    await turn.refill();
+  };
+  const error = await run().catch((thrown: Error) => {
+    if (thrown instanceof assert.AssertionError || thrown instanceof TypeError) throw thrown;
+    return thrown;
+  });
+  assert(!wasHarmful, 'the node was rebooted although a service cannot start elsewhere');
+  const paused = present(ran).filter(isPaused);
+  assert.equal(namesOf(paused), '', 'the reboot has left a paused update');
+  if (shop && home)
+    for (const { nodeId } of containersOf(world, shop.database))
+      assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
+  const down = present(ran).filter((one) => lacksContainers(world, one));
+  if (!error) assert.equal(namesOf(down), '', 'the reboot has succeeded, but services are down');
+  // as the manual says to give up
+  else world.node(id, { spec: { Availability: 'active', Labels: {} } });
+  return error;
+}

@@ -1,0 +1,122 @@
+import { strict as assert } from 'node:assert';
+import { Fault } from '../../../domain/errors.ts';
+import type { Service, Task } from '../../../domain/model/objects.ts';
+import { planStack } from '../../../domain/stacks/plan-release.ts';
+import type { Random } from '../../../simulation/random.ts';
+import type { World } from '../../unit/domain/orchestrate/world.ts';
+import { containersOf, lacksContainers } from './containers.ts';
+
+/** What the containers of one version have shown. One that ran only briefly stays `unknown`. */
+interface Version {
+  readonly image: string;
+  verdict: 'unknown' | 'ran well' | 'bad';
+  /** Since when the whole stack runs with it. */
+  since?: number | undefined;
+  crashes: number;
+}
+
+const provenMs = 90_000;
+const imageOf = ({ spec }: Task): string => spec.ContainerSpec.Image;
+
+/** A stack that is changed by releases and by the docker CLI. Its database keeps its data in a bind mount, without a constraint. */
+export class Shop {
+  readonly #world: World;
+  readonly #update: object;
+  /** In the order in which users have asked for them. */
+  readonly #versions: Version[] = [];
+
+  constructor(world: World, random: Random, given: object = {}) {
+    this.#world = world;
+    this.#update = {
+      Parallelism: 1,
+      Order: random.pick(['start-first', 'stop-first']),
+      FailureAction: random.pick(['pause', 'pause', 'rollback', 'continue']),
+      ...given,
+    };
+    this.deploy('good:0');
+  }
+
+  get app(): Service {
+    return this.#world.store.serviceByName('shop_app') as Service;
+  }
+
+  get database(): Service {
+    return this.#world.store.serviceByName('shop_db') as Service;
+  }
+
+  deploy(Image: string, flags: object = {}): void {
+    const Mounts = [{ Type: 'bind', Source: '/srv/db', Target: '/db' }];
+    const specs = [
+      {
+        Name: 'shop_app',
+        Mode: { Replicated: { Replicas: 2 } },
+        UpdateConfig: this.#update,
+        TaskTemplate: { ContainerSpec: { Image } },
+      },
+      { Name: 'shop_db', TaskTemplate: { ContainerSpec: { Image: 'good:db', Mounts } } },
+    ];
+    const services = specs.map((spec) => ({ spec }));
+    const request = { id: 'shop', services, timeoutMs: 60_000, replace: true, ...flags };
+    this.#world.send('release.submit', request);
+    this.#ask(Image);
+  }
+
+  /** `docker service update --image`. */
+  update(image: string): void {
+    this.#world.request(this.app.id, { image });
+    this.#ask(image);
+  }
+
+  /** `natswarm release rollback shop`. */
+  rollBack(): void {
+    const earlier = this.#versions.slice(0, -1);
+    // after an automatic rollback, the present version is the one that has returned
+    const hasReturned = this.#image !== this.#versions.at(-1)?.image;
+    const proven = earlier.flatMap(({ verdict }, i) => (verdict === 'ran well' ? i : []));
+    const from = proven.at(hasReturned ? -2 : -1);
+    try {
+      this.#world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 });
+    } catch (error) {
+      assert(from === undefined || !(error instanceof Fault), `no rollback: ${String(error)}`);
+      throw error;
+    }
+    const right = earlier.slice(from).filter(({ verdict }) => verdict !== 'bad');
+    assert(
+      from === undefined || right.some(({ image }) => image === this.#image),
+      `the rollback has restored ${this.#image}, and not ${right.map(({ image }) => image).join(' or ')}`,
+    );
+    this.#ask(this.#image);
+  }
+
+  crashed(task: Task): void {
+    const version = this.#versions.at(-1);
+    if (task.serviceId !== this.app.id || version?.image !== imageOf(task)) return;
+    version.since = undefined;
+    // each of the two replicas has been restarted several times
+    version.verdict = ++version.crashes >= 8 ? 'bad' : 'unknown';
+  }
+
+  work(): void {
+    const world = this.#world;
+    world.apply(planStack(world.store, 'shop', world.ctx()).changes);
+    const version = this.#versions.at(-1) as Version;
+    const isWhole =
+      ![this.app, this.database].some((one) => lacksContainers(world, one)) &&
+      containersOf(world, this.app).every((task) => imageOf(task) === version.image);
+    version.since = isWhole ? (version.since ?? world.now) : undefined;
+    const hasRun = world.now - (version.since ?? world.now) >= provenMs;
+    if (hasRun && version.crashes === 0) version.verdict = 'ran well';
+  }
+
+  get #image(): string {
+    return this.app.spec.TaskTemplate.ContainerSpec.Image;
+  }
+
+  #ask(image: string): void {
+    this.#versions.push({
+      image,
+      verdict: image.startsWith('broken') ? 'bad' : 'unknown',
+      crashes: 0,
+    });
+  }
+}
