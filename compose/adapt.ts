@@ -5,7 +5,7 @@ import type { LocalVolume } from '../domain/model/api-volume.ts';
 import type { ApiNode, ApiObject, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { hasEngineLabels } from '../domain/spec/engine-labels.ts';
 import { volumePolicyIn } from '../domain/spec/volume-labels.ts';
-import { counted } from '../domain/troubles/trouble.ts';
+import { counted } from '../domain/words.ts';
 import { directoriesIn } from '../domain/volumes/directories.ts';
 import { unlessTooOld } from '../client/ask-daemon.ts';
 import { withDefaultAddresses } from './bridge-options.ts';

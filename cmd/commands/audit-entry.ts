@@ -3,7 +3,7 @@ import type { ToldEvent } from '../../api/clients/event-feed.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { senderText, wordsOf } from '../../dashboard/model/sender-text.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 
 /** One change of the swarm, as `natswarm audit --json` prints it. It has no values of specs, since these may be secret. */
 export interface AuditEntry {

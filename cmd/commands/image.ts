@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { findHost, operationsAt, operationsOf } from '../../client/ask-daemon.ts';
 import { entryIn } from '../../domain/maps.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { followPush, type NodePush as Push } from '../../sdk/image-push.ts';

@@ -11,7 +11,7 @@ import {
 } from '../../compose/stack-deploy.ts';
 import { submissionOf } from '../../compose/submission.ts';
 import { limits } from '../../domain/limits.ts';
-import { counted, listed } from '../../domain/troubles/trouble.ts';
+import { counted, listed } from '../../domain/words.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { historyIn, submitInTurn } from '../../sdk/release.ts';
 import { siteLines, siteReport } from '../proxy/domains.ts';

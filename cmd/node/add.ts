@@ -1,7 +1,7 @@
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { type Ask, asker, progress } from '../migrate/ask.ts';
 import { userMessage } from '../../client/user-message.ts';

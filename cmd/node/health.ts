@@ -1,5 +1,5 @@
 import { splitHostPort } from '../../daemon/node/addresses.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { type Ask, waitFor } from '../migrate/ask.ts';
 import { isHealthy, type Member, nameOfMember } from './members.ts';

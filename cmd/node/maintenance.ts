@@ -6,7 +6,7 @@ import { type ApiService, type ApiTask, filtered } from '../../domain/model/dock
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
 import { isJob, serviceStatusOf } from '../../domain/stacks/service-status.ts';
-import { counted, listed } from '../../domain/troubles/trouble.ts';
+import { counted, listed } from '../../domain/words.ts';
 import { type Ask, asker, progress, waitFor } from '../migrate/ask.ts';
 import { type Member, nameOfMember } from './members.ts';
 

@@ -1,7 +1,7 @@
 import { findHost } from '../../client/ask-daemon.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { rebootLabels } from '../../domain/maintenance/labels.ts';
-import { counted, listed } from '../../domain/troubles/trouble.ts';
+import { counted, listed } from '../../domain/words.ts';
 import { Interruption } from '../compose/interruption.ts';
 import { progress, waitFor } from '../migrate/ask.ts';
 import {

@@ -1,5 +1,5 @@
 import { version } from '../../daemon/version.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { type Ask, asker } from '../migrate/ask.ts';
 import { installObstacle } from './facts.ts';

@@ -5,7 +5,7 @@ import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { listed } from '../../domain/troubles/trouble.ts';
+import { listed } from '../../domain/words.ts';
 
 /** A route's error counts once it has lasted, because a check may be about to be repeated, ms. */
 const waitMs = { limit: 90_000, error: 5_000, every: 500, silence: 30_000 } as const;

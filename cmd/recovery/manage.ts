@@ -4,7 +4,7 @@ import { findHost } from '../../client/ask-daemon.ts';
 import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isBad } from '../../domain/recovery/status.ts';
-import { listed } from '../../domain/troubles/trouble.ts';
+import { listed } from '../../domain/words.ts';
 import { isConfirmed } from '../confirm.ts';
 import { VolumeClient } from '../volume/client.ts';
 import { statusText } from './status.ts';

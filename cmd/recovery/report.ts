@@ -6,7 +6,7 @@ import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-resto
 import { printableLine } from '../../domain/printable.ts';
 import { drillRefusalText } from '../../domain/recovery/drill.ts';
 import { untrackedData } from '../../domain/recovery/uncovered.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../columns.ts';
 import type { Server } from '../node/server.ts';

@@ -1,6 +1,6 @@
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
-import { listed } from '../../domain/troubles/trouble.ts';
+import { listed } from '../../domain/words.ts';
 import type { VolumeClient } from '../volume/client.ts';
 
 export interface ServiceState {

@@ -1,7 +1,7 @@
 import { duration } from '../../dashboard/model/words.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { BackupStatus, RecoveryStatus } from '../../domain/recovery/status.ts';
-import { counted } from '../../domain/troubles/trouble.ts';
+import { counted } from '../../domain/words.ts';
 import { columns } from '../columns.ts';
 
 const ago = (time: string, now: number): string =>

@@ -1,7 +1,7 @@
 /** Formats numbers, times and sizes. */
 
 import type { ResponseOf } from '../../domain/operations/mod.ts';
-import { listed } from '../../domain/troubles/trouble.ts';
+import { listed } from '../../domain/words.ts';
 import type { LabelRow } from './protocol.ts';
 
 const SECOND = 1000;

@@ -3,7 +3,8 @@ import type { Alert } from '../model/alerting.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { printableLine } from '../printable.ts';
 import type { View } from '../store/view.ts';
-import { listed, type Trouble } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
+import type { Trouble } from '../troubles/trouble.ts';
 import {
   followsFrom,
   isUndecided,

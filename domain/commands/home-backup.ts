@@ -9,7 +9,7 @@ import { backupLabels, backupPlanOf, volumesSavedBy } from '../spec/backup-label
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
 import { awaitsConsent, managedJobOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
 import { copyOn, homesOf, mayKnow, putHome } from '../volumes/copies.ts';

@@ -6,7 +6,7 @@ import { didYouMean } from '../nearest.ts';
 import { quote } from '../spec/go-text.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Context, View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { slotsMounting } from '../volumes/claims.ts';
 import { type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';

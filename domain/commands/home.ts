@@ -3,7 +3,7 @@ import type { VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
 import { isDown } from '../network/table.ts';
 import { quote } from '../spec/go-text.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
 import {
   type Home,

@@ -9,7 +9,7 @@ import { publishingOf, splitByBinding, takeOverLabel } from '../spec/publish-lab
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { publishedPortsOf } from './rows.ts';
 
 /** A port of the routing mesh. */

@@ -10,7 +10,7 @@ import {
   satisfiesLabel,
 } from '../schedule/constraint.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { homesOf } from '../volumes/copies.ts';
 
 /** Decides which new server stands for which lost nodes. */

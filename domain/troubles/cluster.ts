@@ -1,7 +1,8 @@
 import { roomOf } from '../disk-room.ts';
 import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
 import type { View } from '../store/view.ts';
-import { type CertificateTimes, counted, type KnownState, type Trouble } from './trouble.ts';
+import { counted } from '../words.ts';
+import type { CertificateTimes, KnownState, Trouble } from './trouble.ts';
 
 const ofCluster = { ids: [], missing: 0 } as const;
 

@@ -1,7 +1,8 @@
 import { ownerOf } from '../clients/identity.ts';
 import type { Lease } from '../kinds/lease.ts';
 import type { View } from '../store/view.ts';
-import { counted, type Trouble } from './trouble.ts';
+import { counted } from '../words.ts';
+import type { Trouble } from './trouble.ts';
 
 /** The handler's error is left out, because alerts contain no output of programs. */
 function causeOf({ holder, consumer, name }: Lease, client: string): string {

@@ -4,7 +4,8 @@ import { completionOf, isIdle, slotsOf } from '../orchestrate/slot.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { failureText, lastFailure } from './failure.ts';
-import { counted, patienceMs, type Trouble } from './trouble.ts';
+import { counted } from '../words.ts';
+import { patienceMs, type Trouble } from './trouble.ts';
 
 /** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
 export function jobTroubles(view: View, service: Service, now: number): readonly Trouble[] {

@@ -4,7 +4,8 @@ import { nodeNameOf } from '../model/node-names.ts';
 import type { Node } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { counted, listed, patienceMs, type Trouble } from './trouble.ts';
+import { counted, listed } from '../words.ts';
+import { patienceMs, type Trouble } from './trouble.ts';
 
 /** Nodes that were lost within this time have one cause, ms. */
 const togetherMs = 1_000;

@@ -4,7 +4,8 @@ import type { Node } from '../model/objects.ts';
 import { portRemedy, portText } from '../network/host-listeners.ts';
 import { isDown } from '../network/table.ts';
 import type { View } from '../store/view.ts';
-import { listed, type Trouble } from './trouble.ts';
+import { listed } from '../words.ts';
+import type { Trouble } from './trouble.ts';
 
 /** Finds services whose port a node leaves to a program of its host, such as a node that joined later. */
 export function portTroubles(view: View): readonly Trouble[] {

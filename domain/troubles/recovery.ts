@@ -7,7 +7,8 @@ import { backupJobOf } from '../volumes/backup.ts';
 import { slotsMounting, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
-import { listed, type Trouble } from './trouble.ts';
+import { listed } from '../words.ts';
+import type { Trouble } from './trouble.ts';
 
 /** The upload of new images may take long, ms. */
 const overdueMs = 3_600_000;

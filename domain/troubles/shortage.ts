@@ -6,7 +6,8 @@ import type { View } from '../store/view.ts';
 import { failureText, lastFailure } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { isLacking, isWorking, lackingSince } from './slots.ts';
-import { counted, listed, patienceMs, type Trouble } from './trouble.ts';
+import { counted, listed } from '../words.ts';
+import { patienceMs, type Trouble } from './trouble.ts';
 
 /** A service that has had too few tasks for a while. */
 export interface Shortage {

@@ -3,7 +3,7 @@ import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { backupJobOf } from './backup.ts';
 import { claimsOf } from './claims.ts';
 import { copiesIn, type Home, hostOfNode, isNodeUp } from './copies.ts';

@@ -8,7 +8,7 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { volumePeersIn } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import {
   type Claimant,
   claimsOf,

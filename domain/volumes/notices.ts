@@ -3,7 +3,7 @@ import { isManagedJob } from '../model/recovery.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { lastBackupOf } from './backup.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
 import { copiesIn, type Home, hostOfCopy } from './copies.ts';

@@ -3,7 +3,7 @@ import type { Service } from '../model/objects.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { slotsMounting } from './claims.ts';
 import { holdsNoData, isDirectory } from './directories.ts';
 import { mountsOf } from './mounts.ts';

@@ -1,7 +1,7 @@
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
-import { listed } from '../troubles/trouble.ts';
+import { listed } from '../words.ts';
 import { awaitsConsent, consentAdvice } from './backup.ts';
 import { localMountsOf, presentUsers, volumePolicyOf } from './claims.ts';
 import { copiesIn, type Home, hostOfCopy, replacedSets } from './copies.ts';

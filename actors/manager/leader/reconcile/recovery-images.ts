@@ -15,7 +15,7 @@ import {
   savedFor,
 } from '../../../../domain/recovery/images.ts';
 import { imageRepository, type RecoveryAccess } from '../../../../domain/recovery/repository.ts';
-import { listed } from '../../../../domain/troubles/trouble.ts';
+import { listed } from '../../../../domain/words.ts';
 import { pause } from '../../../../lib/clock.ts';
 import { BusError } from '../../../../bus/ports.ts';
 import { findImage, type ImageSearchPorts, nodesWithImages } from '../../remote/image-search.ts';
