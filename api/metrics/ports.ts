@@ -1,5 +1,5 @@
 import type { DiskSpace } from '../../domain/disk-room.ts';
-import type { CertificateTimes } from '../../domain/troubles/trouble.ts';
+import type { CertificateTimes } from '../../domain/problems/problem.ts';
 
 /** Metrics of this node that are not in the swarm's state. */
 export interface NodeFigures {

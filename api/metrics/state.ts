@@ -3,8 +3,8 @@ import { isJob } from '../../domain/model/mode.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
-import { troubleKinds } from '../../domain/troubles/trouble.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import { problemKinds } from '../../domain/problems/problem.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import { listedHomes, localVolumeView } from '../view/local-volume.ts';
 import { serviceStatus } from '../view/service.ts';
 import type { NodeFigures } from './ports.ts';
@@ -37,7 +37,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     const { DesiredTasks, RunningTasks } = serviceStatus(service, view.tasksOfService(service.id));
     return Math.max(0, DesiredTasks - RunningTasks);
   });
-  const troubled = troubles({ ...figures, view }, now).flatMap(({ kind, ids }) =>
+  const troubled = problems({ ...figures, view }, now).flatMap(({ kind, ids }) =>
     // troubles of the cluster or of this manager have no IDs
     Array.from({ length: Math.max(1, ids.length) }, () => kind),
   );
@@ -50,7 +50,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     shortServices: missing.filter((count) => count > 0).length,
     missingTasks: missing.reduce((sum, count) => sum + count, 0),
     updates: countBy(updateStates, services, ({ updateStatus }) => updateStatus?.state),
-    troubles: countBy(troubleKinds, troubled, (kind) => kind),
+    troubles: countBy(problemKinds, troubled, (kind) => kind),
     volumes: listedHomes(view).map((home) => localVolumeView(view, home)),
     domains: domainsOf(view, now),
     networks: view.count('network'),

@@ -5,7 +5,7 @@ import { daemonFault } from '../../domain/errors.ts';
 import { homesLevel } from '../../domain/format/levels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
 import { forecastPlacement } from '../../domain/volumes/forecast.ts';
 import { mountsOf } from '../../domain/volumes/mounts.ts';
@@ -69,7 +69,7 @@ export const volumeHandlers: Handlers = {
   'volume.snapshots': listSnapshots,
   async 'volume.notices'({ swarm, wallNow }) {
     const view = await swarm.read();
-    const notices = reviewVolumes(view, troubles({ view }, wallNow()));
+    const notices = reviewVolumes(view, problems({ view }, wallNow()));
     return notices.map(({ name, what, remedy }) => ({ Name: name, Message: what, Remedy: remedy }));
   },
   async 'volume.placement'({ swarm, wallNow }, { services }) {

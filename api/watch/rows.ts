@@ -148,7 +148,7 @@ export type CellRow = readonly [
 export interface TroubleRow {
   /** Identifies the trouble until it changes, for "Mute". */
   readonly key: string;
-  /** `service-short`, `node-down` … (`domain/troubles/trouble.ts`) */
+  /** `service-short`, `node-down` … (`domain/problems/problem.ts`) */
   readonly kind: string;
   /** Numbers of the affected objects. Neither is present for troubles of the cluster or of this manager. */
   readonly services?: readonly number[];

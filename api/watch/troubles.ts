@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { sameData } from '../../domain/same-data.ts';
-import type { KnownState, Trouble } from '../../domain/troubles/trouble.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import type { KnownState, Problem } from '../../domain/problems/problem.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import type { TroubleRow } from './rows.ts';
 
 /** Minimum pause between two checks, ms. */
@@ -51,7 +51,7 @@ export class TroubleWatch {
   look(state: KnownState, wallNow: number, numbers: Numbered): readonly TroubleRow[] | undefined {
     this.#isOld = false;
     const began = this.#now();
-    const rows = troubles(state, wallNow).map((trouble) => troubleRow(trouble, numbers));
+    const rows = problems(state, wallNow).map((trouble) => troubleRow(trouble, numbers));
     this.#lookedAt = this.#now();
     this.#tookMs = this.#lookedAt - began;
     if (sameData(rows, this.#rows)) return undefined;
@@ -61,7 +61,7 @@ export class TroubleWatch {
 }
 
 function troubleRow(
-  { kind, name, what, since, why, ids, missing }: Trouble,
+  { kind, name, what, since, why, ids, missing }: Problem,
   numbers: Numbered,
 ): TroubleRow {
   const services = ids.flatMap((id) => numbers.service(id) ?? []);

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { roomOf } from '../../domain/disk-room.ts';
-import { endText } from '../../domain/troubles/cluster.ts';
+import { endText } from '../../domain/problems/cluster.ts';
 import { certificateTimes } from '../../daemon/node-figures.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { spaceOf } from '../../storage/disk-space.ts';

@@ -4,7 +4,7 @@ import { textDigest } from '../network/table-digest.ts';
 import { printableLine } from '../printable.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import type { Trouble } from '../troubles/trouble.ts';
+import type { Problem } from '../problems/problem.ts';
 import {
   followsFrom,
   isUndecided,
@@ -20,9 +20,9 @@ import {
  */
 export const waitMs = { lasted: 60_000, seen: 30_000, planned: 900_000, gone: 20_000 } as const;
 
-const titleOf = ({ name, what }: Trouble): string => `${name} ${what}`;
+const titleOf = ({ name, what }: Problem): string => `${name} ${what}`;
 
-/** Turns troubles into alerts. It remembers only since when it has seen them, so a new one continues with the stored alerts. */
+/** Turns problems into alerts. It remembers only since when it has seen them, so a new one continues with the stored alerts. */
 export class AlertTracker {
   #seenAt = new Map<string, number>();
   #goneAt = new Map<string, number>();
@@ -30,12 +30,12 @@ export class AlertTracker {
   /** The alerts that are open from now on. */
   next(
     view: View,
-    found: readonly Trouble[],
+    found: readonly Problem[],
     before: readonly Alert[],
     now: number,
     isSilenced: boolean,
   ): readonly Alert[] {
-    const problems = found.map((trouble) => problemOf(view, trouble));
+    const problems = found.map((problem) => problemOf(view, problem));
     const present = new Set(problems.flatMap(({ subjects }) => subjects));
     this.#seenAt = new Map([...present].map((one) => [one, this.#seenAt.get(one) ?? now]));
     const open = this.#unresolved(view, before, present, now);

@@ -8,8 +8,8 @@ import { compact } from '../spec/compact.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { isStateOverdue } from '../troubles/recovery.ts';
-import { backupTroubles } from '../troubles/volumes.ts';
+import { isStateOverdue } from '../problems/recovery.ts';
+import { backupProblems } from '../problems/volumes.ts';
 import { backupFailureOf, lastBackupOf, scheduledJobOf } from '../volumes/backup.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
 import { homesOf } from '../volumes/copies.ts';
@@ -85,18 +85,18 @@ function volumeBackup(
   const isMissing = homesOf(home).some(({ state }) => state === 'missing');
   const at = lastBackupOf(home);
   const error = isMissing ? 'the volume is missing on its node' : backupFailureOf(view, home.id);
-  const [trouble] = job && isRecoveryOn(view) ? backupTroubles(view, job, now) : [];
+  const [problem] = job && isRecoveryOn(view) ? backupProblems(view, job, now) : [];
   const { last } = home.verification ?? {};
   return compact({
     Kind: 'volume' as const,
     Name: volumeWord(home.id),
     Method: backupPlanOf(job?.spec.TaskTemplate)?.method,
     Job: job?.spec.Name,
-    Status: statusOf(compact({ at, error }), trouble !== undefined),
+    Status: statusOf(compact({ at, error }), problem !== undefined),
     Running: job !== undefined && isRunning(view, job, home),
     LastBackupAt: timeOf(at),
     NextBackupAt: timeOf(job?.nextRunAt),
-    Error: error ?? trouble?.why,
+    Error: error ?? problem?.why,
     LastTest: last && testOf(last),
   });
 }

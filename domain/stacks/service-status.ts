@@ -11,7 +11,7 @@ import {
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
-import { failuresMin, failureWindowMs } from '../troubles/trouble.ts';
+import { failuresMin, failureWindowMs } from '../problems/problem.ts';
 
 export interface ServiceStatus {
   readonly Reason: ServiceReason;

@@ -15,8 +15,8 @@ import type { Changes, TroubleRow } from '../../api/watch/rows.ts';
 import { nodeFigures } from '../../daemon/node-figures.ts';
 import type { Finding } from '../../cmd/doctor/finding.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
-import type { Trouble } from '../../domain/troubles/trouble.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import type { Problem } from '../../domain/problems/problem.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import { Authority, createCluster, generateKeys } from '../../pki/mod.ts';
 import { stopwatches } from '../../lib/stopwatch.ts';
 import { builtEntry } from '../support/daemon.ts';
@@ -40,7 +40,7 @@ let worker: Host;
 let page: readonly TroubleRow[] = [];
 /** The state directory of a manager that is made up, and what its page shows. */
 const aged = pathOf(dir, 'aged');
-let pageOfAged: readonly Trouble[] = [];
+let pageOfAged: readonly Problem[] = [];
 const targets: string[] = [];
 /** Prometheus' port. */
 let port: number;

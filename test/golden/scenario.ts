@@ -7,7 +7,7 @@ import { reasonText } from '../../domain/model/reason.ts';
 import { serviceReasons } from '../../domain/orchestrate/reasons.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import { isTerminal } from '../../domain/task-state.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import { NetworkWorld } from '../unit/domain/allocate/world.ts';
 import { withFlags } from './service-flags.ts';
 
@@ -93,7 +93,7 @@ class Player {
     },
     wait: ([time = '']) => this.#world.run(durationIn(time) ?? 0),
     troubles: () => {
-      for (const { name, what, why } of troubles({ view: this.#world.store }, this.#world.now))
+      for (const { name, what, why } of problems({ view: this.#world.store }, this.#world.now))
         this.#printed.push(`${name} ${what}. ${why}`);
     },
   };

@@ -7,7 +7,7 @@ import { AlertTracker } from '../../domain/alerts/tracker.ts';
 import { alertingOf } from '../../domain/model/alerting.ts';
 import { jobRunOf } from '../../domain/model/mode.ts';
 import type { Service } from '../../domain/model/objects.ts';
-import { troubles } from '../../domain/troubles/troubles.ts';
+import { problems } from '../../domain/problems/problems.ts';
 import { fullTest } from '../support/full-test.ts';
 import { range, sample } from '../support/tier.ts';
 import { Scenario } from './combination/scenario.ts';
@@ -115,7 +115,7 @@ fullTest('a day of hourly backups that stop their service sends nothing', async 
   for (let hour = 0; hour < 24; hour++) {
     world.send('home.backup', { id: 'data-1', secret: 'restic', method: 'stop' });
     for (const end = world.now + 60 * minute; world.now < end; await scenario.run(4_999)) {
-      const found = troubles({ view: world.store }, world.now);
+      const found = problems({ view: world.store }, world.now);
       expect(tracker.next(world.store, found, [], world.now, false)).toEqual([]);
     }
   }

@@ -4,8 +4,8 @@ import { AlertTracker } from '../../../domain/alerts/tracker.ts';
 import { type Alerting, alertingOf, type AlertState } from '../../../domain/model/alerting.ts';
 import { compact } from '../../../domain/spec/compact.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { clusterTroubles } from '../../../domain/troubles/cluster.ts';
-import type { Trouble } from '../../../domain/troubles/trouble.ts';
+import { clusterProblems } from '../../../domain/problems/cluster.ts';
+import type { Problem } from '../../../domain/problems/problem.ts';
 import { hostOfNode } from '../../../domain/volumes/copies.ts';
 import { tick } from '../../../lib/clock.ts';
 import { managersOf } from '../leadership/quorum.ts';
@@ -61,16 +61,16 @@ export class OwnAlerts {
     this.#state = { open, targets: withResults({ open, targets }, results, wallNow()) };
   }
 
-  async #troubles(): Promise<readonly Trouble[]> {
+  async #troubles(): Promise<readonly Problem[]> {
     const { view, nodeId, wallNow, hasLeader, ownFigures } = this.#ports;
     this.#leaderLostAt = hasLeader() ? undefined : (this.#leaderLostAt ?? wallNow());
     const known = compact({ ...(await ownFigures?.()), view, leaderLostAt: this.#leaderLostAt });
     // the leader reports a disk that the engine shares
-    const found = clusterTroubles(known, wallNow()).filter(
+    const found = clusterProblems(known, wallNow()).filter(
       ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
     );
-    const isShared = ({ name }: Trouble): boolean => name === 'The swarm';
-    const isSent = ({ kind }: Trouble): boolean =>
+    const isShared = ({ name }: Problem): boolean => name === 'The swarm';
+    const isSent = ({ kind }: Problem): boolean =>
       this.#state.open.some((alert) => alert.kind === kind);
     const isFirst = found.some(isShared) && (await this.#isFirst());
     const host = hostOfNode(view, nodeId);

@@ -3,7 +3,7 @@ import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
 import { type Alerting, alertingId, alertingOf } from '../../../../domain/model/alerting.ts';
 import { sameData } from '../../../../domain/same-data.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { isAlerting, lookEveryMs, sendDue } from '../../alerts/send.ts';
 import type { ManagerOptions } from '../../ports.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
@@ -32,7 +32,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   };
   const work = async ({ open: before, silencedUntil = 0 }: Alerting): Promise<void> => {
     const at = now();
-    const open = tracker.next(view, troubles({ view }, at), before, at, at < silencedUntil);
+    const open = tracker.next(view, problems({ view }, at), before, at, at < silencedUntil);
     await record(() => ({ open }));
     const isBeatDue = at >= beatAt + heartbeatMs;
     if (isBeatDue) beatAt = at;

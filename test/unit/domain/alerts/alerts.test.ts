@@ -13,7 +13,7 @@ import { tenantsOf, unmovableData, volumesOn } from '../../../../domain/maintena
 import type { Alert } from '../../../../domain/model/alerting.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { forced } from '../../../../domain/volumes/backup-job.ts';
 import { RecoveryWorld, volume } from '../recovery/world.ts';
 
@@ -24,7 +24,7 @@ function watch(world: RecoveryWorld): (minutes: number) => readonly Alert[] {
   return (minutes) => {
     for (let i = 0; i <= minutes * 12; i++) {
       const { now } = world.ctx;
-      open = tracker.next(world.store, troubles({ view: world.store }, now), open, now, false);
+      open = tracker.next(world.store, problems({ view: world.store }, now), open, now, false);
       world.later(5_000);
     }
     return open;
@@ -204,7 +204,7 @@ describe('disks', () => {
     const world = new RecoveryWorld();
     const lowDisk = { ...disk, free: 1e9, since: 1, usage: { images: 2e9, logs: 9e9, volumes: 1 } };
     world.apply([patchNode('n1', { lowDisk })]);
-    expect(troubles({ view: world.store }, 1)[0]?.why).toMatch(
+    expect(problems({ view: world.store }, 1)[0]?.why).toMatch(
       /Largest: container logs, 8.4 GiB .*; images, 1.9 GiB \(.*\)\.$/,
     );
     const nodesOf = (Name: string, Constraints: string[]): readonly string[] => {

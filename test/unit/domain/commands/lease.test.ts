@@ -4,7 +4,7 @@ import type { ConsumerState, Lease } from '../../../../domain/kinds/lease.ts';
 import { planLeases } from '../../../../domain/leases/holders.ts';
 import { stalledSince } from '../../../../domain/leases/stall.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { consumerTroubles } from '../../../../domain/troubles/consumers.ts';
+import { consumerProblems } from '../../../../domain/problems/consumers.ts';
 import { faultOf } from '../spec/helpers.ts';
 import { clusterDraft, now, World } from './helpers.ts';
 
@@ -191,7 +191,7 @@ describe('a stall', () => {
 
   test('is a problem that names its cause, without the output of the handler', () => {
     const { world, hold, send, state, expire } = swarm();
-    const whys = () => consumerTroubles(world.store).map(({ why }) => why);
+    const whys = () => consumerProblems(world.store).map(({ why }) => why);
     hold('a', { start: { after: 3 } });
     send('consumer.fail', 'a', { event: '1.5.0', error: 'password' });
     expect(whys()).toEqual([]);

@@ -7,7 +7,7 @@ import {
   planCertificates,
 } from '../../../../domain/proxy/certificates.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { range } from '../../../support/tier.ts';
 import type { World } from '../orchestrate/world.ts';
 import { publish, serve, withProxy } from './world.ts';
@@ -80,7 +80,7 @@ test('a failed renewal keeps the certificate and is reported', () => {
   );
   expect(sitesOf(world.store)[0]?.tls?.keyPem).toBe('key');
   const { why } =
-    troubles({ view: world.store }, world.now).find(({ kind }) => kind === 'domain-failing') ?? {};
+    problems({ view: world.store }, world.now).find(({ kind }) => kind === 'domain-failing') ?? {};
   expect(why).toContain('another server responds at a.example; point all of its DNS records');
   expect(why).not.toContain('\u001b');
 });

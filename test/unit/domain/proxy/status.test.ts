@@ -8,7 +8,7 @@ import { CheckSchedule, servingProxies, sitesChecked } from '../../../../domain/
 import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
@@ -44,7 +44,7 @@ test('a site is ok only after its running proxy has checked it as it is now', ()
   check(world, { error: 'cannot connect', path: '' });
   const Error = 'the proxy on n1 cannot connect';
   expect(domainOf(world)).toMatchObject({ Status: 'error', Error, Routes: [{ Error }] });
-  expect(JSON.stringify(troubles({ view: world.store } as never, world.now))).toContain(Error);
+  expect(JSON.stringify(problems({ view: world.store } as never, world.now))).toContain(Error);
   check(world);
   world.lose('n1');
   world.run(10_000);

@@ -6,7 +6,7 @@ import { recoveryFileIn, recoveryFileText } from '../../../../domain/recovery/fi
 import { planStateRun, stateRunEnded } from '../../../../domain/recovery/state-runs.ts';
 import { isBad } from '../../../../domain/recovery/status.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { backupEnded, backupTermsOf } from '../../../../domain/volumes/backup.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { RecoveryWorld, restic, volume } from './world.ts';
@@ -255,7 +255,7 @@ describe('status', () => {
       'failed',
       'overdue',
     ]);
-    const alerts = troubles({ view: world.store }, world.ctx.now).filter(
+    const alerts = problems({ view: world.store }, world.ctx.now).filter(
       ({ kind }) => kind === 'backup-failed',
     );
     expect(alerts).toHaveLength(3);

@@ -16,7 +16,7 @@ import {
   volumesToVerify,
 } from '../../../../domain/recovery/verify-job.ts';
 import { verifyPlanOf } from '../../../../domain/recovery/verify-plan.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { backupTermsOf } from '../../../../domain/volumes/backup.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { expiredSnapshots, latestTogether, runIdOf } from '../../../../domain/volumes/snapshots.ts';
@@ -110,7 +110,7 @@ test('a failure is an alert without the container’s output, and is repeated af
   world.later(1);
   world.task(begin(world), 'rejected', {}, 'exit code 1. Its output: private rows');
   follow(world);
-  const alerts = troubles({ view: world.store }, world.ctx.now).filter(({ what }) =>
+  const alerts = problems({ view: world.store }, world.ctx.now).filter(({ what }) =>
     what.includes('its test'),
   );
   expect(alerts).toMatchObject([

@@ -5,7 +5,7 @@ import { localVolumeView } from '../../../../api/view/local-volume.ts';
 import { InvariantError } from '../../../../domain/assert.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { newCopy, putHome } from '../../../../domain/volumes/copies.ts';
 import { Disks } from '../../../sim/combination/disks.ts';
 import { range } from '../../../support/tier.ts';
@@ -164,7 +164,7 @@ describe('after a move from n1 to n2, at 0 replicas', () => {
     disks.on('n2').data.set('data', '');
     await scale(1);
     await run();
-    expect(troubles({ view: world.store }, world.now)[0]).toMatchObject({
+    expect(problems({ view: world.store }, world.now)[0]).toMatchObject({
       kind: 'volume-unavailable',
       why: expect.stringContaining('volume adopt data --node n1'),
     });

@@ -3,7 +3,7 @@ import { recoveryId } from '../../../../domain/model/recovery.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import { isVolumeName } from '../../../../domain/spec/volume-labels.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
-import { recoveryTroubles } from '../../../../domain/troubles/recovery.ts';
+import { recoveryProblems } from '../../../../domain/problems/recovery.ts';
 import { putHome, spareName } from '../../../../domain/volumes/copies.ts';
 import {
   directoryName,
@@ -164,7 +164,7 @@ describe('recovery', () => {
     world.run('recovery.export', {});
     const { copies } = world.home('data');
     const problems = (): readonly string[] =>
-      recoveryTroubles(world.store, now).map(({ name, what }) => `${name} ${what}`);
+      recoveryProblems(world.store, now).map(({ name, what }) => `${name} ${what}`);
     expect(problems()).toEqual([]);
     world.apply([
       putHome({

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import type { VolumeCopy } from '../../../../domain/model/volume-home.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { nodeLossNote, swarmLossNote } from '../../../../domain/volumes/consequences.ts';
 import { type Home, newCopy, putHome } from '../../../../domain/volumes/copies.ts';
 import { reviewVolumes } from '../../../../domain/volumes/review.ts';
@@ -37,7 +37,7 @@ function setAvailability(Availability: string, id = 'n1'): readonly string[] {
   const { spec, meta } = world.store.node(id)!;
   return warnings('node.update', { id, version: meta.version, spec: { ...spec, Availability } });
 }
-const alerts = () => troubles({ view: world.store }, world.now);
+const alerts = () => problems({ view: world.store }, world.now);
 const review = (): readonly string[] =>
   reviewVolumes(world.store, alerts()).map(
     ({ name, what, remedy }) => `${name} ${what}: ${remedy}`,

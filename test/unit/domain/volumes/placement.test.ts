@@ -16,7 +16,7 @@ import { measured } from '../../../../domain/volumes/sizes.ts';
 import { volumeWarnings } from '../../../../domain/volumes/warnings.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../orchestrate/world.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 
 let world: World;
 beforeEach(() => {
@@ -50,7 +50,7 @@ const wanted = (name: string): Task[] =>
 /** The node of each slot, or why it waits. */
 const places = (name = 'db'): string[] =>
   wanted(name).map(({ nodeId, status }) => status.err ?? nodeId);
-const kinds = (): string[] => troubles({ view: world.store }, world.now).map(({ kind }) => kind);
+const kinds = (): string[] => problems({ view: world.store }, world.now).map(({ kind }) => kind);
 const store = (node: string, name = 'data', isShared = false): unknown =>
   world.disks.set(node, new Map([[name, isShared]]));
 

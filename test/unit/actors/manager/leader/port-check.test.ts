@@ -7,7 +7,7 @@ import { limits } from '../../../../../domain/limits.ts';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
 import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/network/host-listeners.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
-import { portTroubles } from '../../../../../domain/troubles/ports.ts';
+import { portProblems } from '../../../../../domain/problems/ports.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import {
   clusterOf,
@@ -126,7 +126,7 @@ test('a port that a node leaves to its host is a problem of the service', () => 
   const own = world.store.node('n2')?.description as NodeDescription;
   expect(descriptionFrom({ ...own, sparedPorts: ['<b>'] })).toBeUndefined();
   world.apply([patchNode('n2', { description: { ...own, sparedPorts: ['tcp/22', 'tcp/9'] } })]);
-  expect(portTroubles(world.store)).toMatchObject([
+  expect(portProblems(world.store)).toMatchObject([
     {
       kind: 'port-in-use',
       name: 'git',

@@ -2,7 +2,7 @@ import { ownerOf } from '../clients/identity.ts';
 import type { Lease } from '../kinds/lease.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
 /** The handler's error is left out, because alerts contain no output of programs. */
 function causeOf({ holder, consumer, name }: Lease, client: string): string {
@@ -15,7 +15,7 @@ function causeOf({ holder, consumer, name }: Lease, client: string): string {
   return `${cause}. For details, run natswarm client inspect ${client}.`;
 }
 
-export const consumerTroubles = (view: View): readonly Trouble[] =>
+export const consumerProblems = (view: View): readonly Problem[] =>
   [...view.list('lease')].flatMap((lease) => {
     const since = lease.consumer?.stalledSince;
     const client = since === undefined ? undefined : ownerOf(view, lease.client);

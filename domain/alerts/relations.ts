@@ -3,14 +3,14 @@ import { isJob, jobRunOf } from '../model/mode.ts';
 import { isRebooting } from '../maintenance/labels.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../task-state.ts';
-import { failureWindowMs, type Trouble, type TroubleKind } from '../troubles/trouble.ts';
+import { failureWindowMs, type Problem, type ProblemKind } from '../problems/problem.ts';
 import { activeBackupOf } from '../volumes/backup.ts';
 import { hostOfNode } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 
-/** What alerts need to know about a trouble. */
-export interface Problem extends Trouble {
-  /** What it is about. They stay the same when a trouble changes its kind, or is grouped with others. */
+/** What alerts need to know about a problem. */
+export interface Problem extends Problem {
+  /** What it is about. They stay the same when a problem changes its kind, or is grouped with others. */
   readonly subjects: readonly string[];
   /** Routine work may cause it for a while. */
   readonly isPlanned: boolean;
@@ -20,9 +20,9 @@ const ofNode: readonly string[] = [
   'manager-unreachable',
   'node-down',
   'node-resting',
-] satisfies TroubleKind[];
-const ofTasks: readonly TroubleKind[] = ['service-short', 'tasks-failing', 'update-stopped'];
-const ofLostNode: readonly TroubleKind[] = [
+] satisfies ProblemKind[];
+const ofTasks: readonly ProblemKind[] = ['service-short', 'tasks-failing', 'update-stopped'];
+const ofLostNode: readonly ProblemKind[] = [
   'service-short',
   'volume-unavailable',
   'domain-failing',
@@ -30,7 +30,7 @@ const ofLostNode: readonly TroubleKind[] = [
 /** A problem that begins within this time of another event may follow from it, ms. */
 const togetherMs = 180_000;
 
-function subjectsOf({ kind, ids, name }: Trouble): readonly string[] {
+function subjectsOf({ kind, ids, name }: Problem): readonly string[] {
   const noun = ofNode.includes(kind) ? 'node' : ofTasks.includes(kind) ? 'service' : kind;
   return (ids.length > 0 ? ids : [name]).map((id) => `${noun}/${id}`);
 }
@@ -47,7 +47,7 @@ function isBusy(view: View, id: string, since: number): boolean {
   );
 }
 
-function isPlanned(view: View, { kind, ids, missing, since = 0 }: Trouble): boolean {
+function isPlanned(view: View, { kind, ids, missing, since = 0 }: Problem): boolean {
   if (ofNode.includes(kind)) return ids.every((id) => isRebooting(view.node(id)));
   if (ofLostNode.includes(kind) || kind === 'no-leader')
     if ([...view.list('node')].some(isRebooting)) return true;
@@ -56,10 +56,10 @@ function isPlanned(view: View, { kind, ids, missing, since = 0 }: Trouble): bool
   return kind === 'backup-failed' && ids.length > 0 && missing === 0;
 }
 
-export const problemOf = (view: View, trouble: Trouble): Problem => ({
-  ...trouble,
-  subjects: subjectsOf(trouble),
-  isPlanned: isPlanned(view, trouble),
+export const problemOf = (view: View, problem: Problem): Problem => ({
+  ...problem,
+  subjects: subjectsOf(problem),
+  isPlanned: isPlanned(view, problem),
 });
 
 /** Whether it is a job whose next run has begun. That hides its failure, but does not resolve it. */
@@ -108,7 +108,7 @@ export function withoutOutput(view: View, text: string): string {
     .reduce((rest, error) => rest.replaceAll(error, 'see its task'), text);
 }
 
-export function nextCommand(view: View, { kind, ids: [id = ''] }: Trouble): string {
+export function nextCommand(view: View, { kind, ids: [id = ''] }: Problem): string {
   if (ofNode.includes(kind)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
   if (kind === 'backup-failed') return 'natswarm recovery status';
   if (kind === 'domain-failing') return 'natswarm proxy ls';

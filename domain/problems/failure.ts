@@ -1,6 +1,6 @@
 import { type Task, taskName } from '../model/objects.ts';
 import { isFailure } from '../task-state.ts';
-import { failuresMin, failureWindowMs } from './trouble.ts';
+import { failuresMin, failureWindowMs } from './problem.ts';
 
 const hasFailed = ({ status }: Task): boolean => isFailure(status.state);
 

@@ -6,17 +6,17 @@ import { failureText, lastFailure, repeatedFailures } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
 const about = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
 
 /** A slot counts for the first of these: a stopped update, repeated failures, a shortage. */
-export function serviceTroubles(
+export function serviceProblems(
   view: View,
   service: Service,
   places: PlaceSearch,
   now: number,
-): { readonly troubles: readonly Trouble[]; readonly shortage: Shortage | undefined } {
+): { readonly problems: readonly Problem[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
   const others = isPaused(service)
     ? slots.filter((slot) => newestOf(slot)?.specVersion !== service.specVersion)
@@ -26,7 +26,7 @@ export function serviceTroubles(
   const failing = others.filter(doesFail);
   const rest = others.filter((slot) => !doesFail(slot));
   return {
-    troubles: [
+    problems: [
       ...stoppedUpdate(view, service, slots, doesFail),
       ...(failing.length > 0 ? [failure(view, service, slots, failing, now)] : []),
     ],
@@ -40,7 +40,7 @@ function stoppedUpdate(
   service: Service,
   slots: readonly Slot[],
   doesFail: (slot: Slot) => boolean,
-): readonly Trouble[] {
+): readonly Problem[] {
   const { updateStatus, previousSpec, specVersion, meta, spec } = service;
   // a rollback that a client asked for has a previous spec, unless it ended an update before its gates
   const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
@@ -79,7 +79,7 @@ function failure(
   slots: readonly Slot[],
   failing: readonly Slot[],
   now: number,
-): Trouble {
+): Problem {
   const failures = failing
     .flatMap(({ tasks }) => repeatedFailures(tasks, service.specVersion, now))
     .sort((a, b) => a.status.at - b.status.at);

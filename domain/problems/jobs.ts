@@ -5,10 +5,10 @@ import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { failureText, lastFailure } from './failure.ts';
 import { counted } from '../words.ts';
-import { patienceMs, type Trouble } from './trouble.ts';
+import { patienceMs, type Problem } from './problem.ts';
 
 /** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
-export function jobTroubles(view: View, service: Service, now: number): readonly Trouble[] {
+export function jobProblems(view: View, service: Service, now: number): readonly Problem[] {
   const run = [...view.tasksOfService(service.id)].filter((task) => task.run === jobRunOf(service));
   const slots = [...slotsOf(service, run).values()];
   const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
@@ -16,9 +16,9 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
   const failure = lastFailure(given);
   const last = failure ?? (isGlobal(service) ? undefined : given.at(-1));
   const about = { name: service.spec.Name, ids: [service.id] };
-  const troubles: Trouble[] = [];
+  const problems: Problem[] = [];
   if (last !== undefined)
-    troubles.push({
+    problems.push({
       ...about,
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
@@ -29,7 +29,7 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
   const dueAt = scheduleOf(service.spec) && service.nextRunAt;
   if (dueAt !== undefined && now - dueAt >= patienceMs) {
     const isAtWork = slots.some((slot) => !isIdle(slot));
-    troubles.push({
+    problems.push({
       ...about,
       kind: 'run-missed',
       what: 'missed a run',
@@ -40,5 +40,5 @@ export function jobTroubles(view: View, service: Service, now: number): readonly
       missing: 0,
     });
   }
-  return troubles;
+  return problems;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { World } from '../orchestrate/world.ts';
 
 test('a crash loop counts more failures than the task history keeps', () => {
@@ -7,5 +7,5 @@ test('a crash loop counts more failures than the task history keeps', () => {
   world.fate = () => ({ runsMs: 1_000, ends: 'failed' });
   world.create('web');
   world.run(119_000);
-  expect(troubles({ view: world.store }, world.now)[0]?.why).toContain('20 failures');
+  expect(problems({ view: world.store }, world.now)[0]?.why).toContain('20 failures');
 });

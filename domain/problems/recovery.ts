@@ -8,7 +8,7 @@ import { slotsMounting, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { listed } from '../words.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
 /** The upload of new images may take long, ms. */
 const overdueMs = 3_600_000;
@@ -16,7 +16,7 @@ const overdueMs = 3_600_000;
 export const isStateOverdue = ({ nextRunAt }: Recovery, now: number): boolean =>
   nextRunAt !== undefined && now - nextRunAt > overdueMs;
 
-const failed = (name: string, what: string, why: string, since?: number): Trouble => ({
+const failed = (name: string, what: string, why: string, since?: number): Problem => ({
   kind: 'backup-failed',
   name,
   what,
@@ -27,19 +27,19 @@ const failed = (name: string, what: string, why: string, since?: number): Troubl
 });
 
 /** Failed verifications, and failed backups of the state and the images. */
-export function recoveryTroubles(view: View, now: number): readonly Trouble[] {
-  const troubles = [...view.list('home')].flatMap(({ id, verification }) => {
+export function recoveryProblems(view: View, now: number): readonly Problem[] {
+  const problems = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
     const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${volumeWord(id)}.`;
     return failed(`The backup of volume ${volumeWord(id)}`, 'has failed its test', why, at);
   });
   const recovery = recoveryOf(view);
-  if (recovery === undefined || !isRecoveryOn(view)) return troubles;
+  if (recovery === undefined || !isRecoveryOn(view)) return problems;
   const { state, images, nextRunAt } = recovery;
   const add = (name: string, what: string, cause: string | undefined, since?: number): void => {
     if (cause !== undefined)
-      troubles.push(
+      problems.push(
         failed(name, what, `Cause: ${cause}. Try again with natswarm recovery backup.`, since),
       );
   };
@@ -48,11 +48,11 @@ export function recoveryTroubles(view: View, now: number): readonly Trouble[] {
   add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
   add('The backup of images', 'has failed', state?.error ? undefined : images?.error);
   add('The backup of images', 'has failed its test', images?.test?.error, images?.test?.at);
-  return [...troubles, ...lostCoverage(view), ...outdatedFile(view, recovery)];
+  return [...problems, ...lostCoverage(view), ...outdatedFile(view, recovery)];
 }
 
 /** A volume that has become split or untracked has no job, so no backup of it can fail. */
-const lostCoverage = (view: View): readonly Trouble[] =>
+const lostCoverage = (view: View): readonly Problem[] =>
   [...view.list('home')]
     .filter(
       ({ id, lastBackupAt, isExcluded }) => lastBackupAt && !isExcluded && !backupJobOf(view, id),
@@ -80,7 +80,7 @@ function whyUncovered(view: View, home: VolumeHome): string | undefined {
     : undefined;
 }
 
-function outdatedFile(view: View, recovery: Recovery): readonly Trouble[] {
+function outdatedFile(view: View, recovery: Recovery): readonly Problem[] {
   if (recovery.exported === undefined || repositoryProblem(view, recovery) !== undefined) return [];
   if (recovery.exported === storageDigest(accessOf(view, recovery).settings)) return [];
   const why =

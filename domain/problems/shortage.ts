@@ -7,7 +7,7 @@ import { failureText, lastFailure } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { isLacking, isWorking, lackingSince } from './slots.ts';
 import { counted, listed } from '../words.ts';
-import { patienceMs, type Trouble } from './trouble.ts';
+import { patienceMs, type Problem } from './problem.ts';
 
 /** A service that has had too few tasks for a while. */
 export interface Shortage {
@@ -76,11 +76,11 @@ function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
 }
 
 /** One line for each cause, however many services it concerns. */
-export function shortageTroubles(shortages: readonly Shortage[]): readonly Trouble[] {
-  return [...groupBy(shortages, ({ cause }) => cause.many).values()].map(troubleOf);
+export function shortageProblems(shortages: readonly Shortage[]): readonly Problem[] {
+  return [...groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
 }
 
-function troubleOf(group: readonly Shortage[]): Trouble {
+function problemOf(group: readonly Shortage[]): Problem {
   const sum = (of: 'missing' | 'concerned' | 'running' | 'wanted'): number =>
     group.reduce((total, shortage) => total + shortage[of], 0);
   const names = group.map(({ service }) => service.spec.Name).sort();

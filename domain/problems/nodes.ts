@@ -5,12 +5,12 @@ import type { Node } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { counted, listed } from '../words.ts';
-import { patienceMs, type Trouble } from './trouble.ts';
+import { patienceMs, type Problem } from './problem.ts';
 
 /** Nodes that were lost within this time have one cause, ms. */
 const togetherMs = 1_000;
 
-type Kind = Extract<Trouble['kind'], 'manager-unreachable' | 'node-down' | 'node-resting'>;
+type Kind = Extract<Problem['kind'], 'manager-unreachable' | 'node-down' | 'node-resting'>;
 interface Lost {
   readonly kind: Kind;
   readonly since: number;
@@ -18,7 +18,7 @@ interface Lost {
 }
 
 /** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager. */
-export function nodeTroubles(view: View, now: number): readonly Trouble[] {
+export function nodeProblems(view: View, now: number): readonly Problem[] {
   const lost = [...view.list('node')].flatMap((node): Lost[] => {
     const kind = kindOf(node, now);
     return kind === undefined ? [] : [{ kind, since: sinceOf(node), node }];
@@ -30,7 +30,7 @@ export function nodeTroubles(view: View, now: number): readonly Trouble[] {
     if (group === undefined) groups.push([one]);
     else groups[i] = [...group, one];
   }
-  return groups.map((group) => troubleOf(view, group));
+  return groups.map((group) => problemOf(view, group));
 }
 
 const isTogether = (a: Lost, b: Lost): boolean =>
@@ -54,7 +54,7 @@ const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): n
   (status.state === 'unknown' ? undefined : outages?.at(-1)?.at) ??
   meta.updatedAt;
 
-function troubleOf(view: View, group: readonly [Lost, ...Lost[]]): Trouble {
+function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Problem {
   const [{ kind, since, node }] = group;
   const nodes = group.map((lost) => lost.node);
   const names = nodes.map((each) => nodeNameOf(each, 'hostname') || each.id).sort();

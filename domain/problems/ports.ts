@@ -5,10 +5,10 @@ import { portRemedy, portText } from '../network/host-listeners.ts';
 import { isDown } from '../network/table.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
 /** Finds services whose port a node leaves to a program of its host, such as a node that joined later. */
-export function portTroubles(view: View): readonly Trouble[] {
+export function portProblems(view: View): readonly Problem[] {
   const nodesByPort = new Map<string, Node[]>();
   for (const node of view.list('node'))
     for (const key of (!isDown(node) && node.description?.sparedPorts) || [])

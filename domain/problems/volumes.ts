@@ -9,10 +9,10 @@ import { copiesIn, homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { failureText } from './failure.ts';
-import { jobTroubles } from './jobs.ts';
-import { patienceMs, type Trouble } from './trouble.ts';
+import { jobProblems } from './jobs.ts';
+import { patienceMs, type Problem } from './problem.ts';
 
-export const volumeTroubles = (view: View): readonly Trouble[] =>
+export const volumeProblems = (view: View): readonly Problem[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
     const word = volumeWord(id);
@@ -26,7 +26,7 @@ export const volumeTroubles = (view: View): readonly Trouble[] =>
     const left =
       home.copies.find(({ leftBy }) => leftBy) ??
       (live.length > 0 ? copiesIn(home, 'found')[0] : undefined);
-    const found: Trouble[] = [];
+    const found: Problem[] = [];
     if (lost)
       found.push({
         ...about,
@@ -47,7 +47,7 @@ export const volumeTroubles = (view: View): readonly Trouble[] =>
   });
 
 /** A backup that has failed, has missed its time, or finds no node. */
-export function backupTroubles(view: View, job: Service, now: number): readonly Trouble[] {
+export function backupProblems(view: View, job: Service, now: number): readonly Problem[] {
   const waiting = [...view.tasksOfService(job.id)].filter(
     (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,
   );
@@ -59,13 +59,13 @@ export function backupTroubles(view: View, job: Service, now: number): readonly 
     since: meta.createdAt,
     why: `It cannot start: ${status.err ?? 'its volume is in use'}.`,
   }));
-  return [...overdue, ...jobTroubles(view, job, now), ...lastAttempt(view, job)]
+  return [...overdue, ...jobProblems(view, job, now), ...lastAttempt(view, job)]
     .slice(0, 1)
-    .map((trouble) => ({ ...trouble, kind: 'backup-failed' }));
+    .map((problem) => ({ ...problem, kind: 'backup-failed' }));
 }
 
 /** Reports a backup whose retry has failed too, without waiting for its last attempt. */
-function lastAttempt(view: View, job: Service): readonly Trouble[] {
+function lastAttempt(view: View, job: Service): readonly Problem[] {
   const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
   const [first, second] = run
     .filter(({ status }) => isFailure(status.state))

@@ -2,18 +2,18 @@ import { roomOf } from '../disk-room.ts';
 import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
-import type { CertificateTimes, KnownState, Trouble } from './trouble.ts';
+import type { CertificateTimes, KnownState, Problem } from './problem.ts';
 
 const ofCluster = { ids: [], missing: 0 } as const;
 
 /** What is wrong with the cluster itself, and with this manager. */
-export function clusterTroubles(
+export function clusterProblems(
   { view, isLocked = false, leaderLostAt: since, disk, certificates }: KnownState,
   now: number,
-): readonly Trouble[] {
-  const troubles: Trouble[] = [];
+): readonly Problem[] {
+  const problems: Problem[] = [];
   if (isLocked)
-    troubles.push({
+    problems.push({
       ...ofCluster,
       kind: 'manager-locked',
       name: 'This manager',
@@ -21,7 +21,7 @@ export function clusterTroubles(
       why: 'Its state is encrypted. Unlock it with docker swarm unlock. Containers keep running.',
     });
   else if (since !== undefined)
-    troubles.push({
+    problems.push({
       ...ofCluster,
       kind: 'no-leader',
       name: 'The swarm',
@@ -30,14 +30,14 @@ export function clusterTroubles(
       why: `${neededManagers(view)} Containers keep running, but nothing can be changed or replaced.`,
     });
   if (disk !== undefined && roomOf(disk, 'enough') !== 'enough')
-    troubles.push({
+    problems.push({
       ...ofCluster,
       kind: 'disk-low',
       name: 'This manager',
       what: 'is low on disk space',
       why: `${Math.round(disk.free / 2 ** 20)} MiB available for the state directory. Free up disk space, or the swarm will reject new services.`,
     });
-  return certificates === undefined ? troubles : [...troubles, ...ending(certificates, now)];
+  return certificates === undefined ? problems : [...problems, ...ending(certificates, now)];
 }
 
 /** How long before its end the root certificate should be replaced, ms: each node needs a new certificate then. */
@@ -46,10 +46,10 @@ const rootNoticeMs = 90 * 86_400_000;
 function ending(
   { endsAt, renewBy, rootEndsAt }: CertificateTimes,
   now: number,
-): readonly Trouble[] {
-  const troubles: Trouble[] = [];
+): readonly Problem[] {
+  const problems: Problem[] = [];
   if (now >= renewBy)
-    troubles.push({
+    problems.push({
       ...ofCluster,
       kind: 'certificate-ending',
       name: 'This manager',
@@ -58,7 +58,7 @@ function ending(
       why: 'Renewal is failing. Run natswarm doctor on this node: the other managers must be reachable.',
     });
   if (rootEndsAt - now < rootNoticeMs)
-    troubles.push({
+    problems.push({
       ...ofCluster,
       kind: 'certificate-ending',
       name: 'The swarm',
@@ -66,7 +66,7 @@ function ending(
       since: rootEndsAt - rootNoticeMs,
       why: 'Rotate it with docker swarm ca --rotate. Nodes renew their certificates automatically, and containers keep running.',
     });
-  return troubles;
+  return problems;
 }
 
 /** `expires in 3 days`. */

@@ -1,8 +1,8 @@
 import { alertingOf } from '../model/alerting.ts';
 import type { View } from '../store/view.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
-export const alertTroubles = (view: View): readonly Trouble[] =>
+export const alertProblems = (view: View): readonly Problem[] =>
   (alertingOf(view)?.targets ?? []).flatMap(({ name, failure }) =>
     failure
       ? {

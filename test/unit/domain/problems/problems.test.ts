@@ -3,17 +3,17 @@ import type { Task } from '../../../../domain/model/objects.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import {
   type KnownState,
-  type Trouble,
-  troubleKinds,
-} from '../../../../domain/troubles/trouble.ts';
-import { troubles } from '../../../../domain/troubles/troubles.ts';
+  type Problem,
+  problemKinds,
+} from '../../../../domain/problems/problem.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { replicas, World } from '../orchestrate/world.ts';
 
 const minute = 60_000;
 const second = 1e9;
 
-const found = (world: World, more: KnownState = {}): readonly Trouble[] =>
-  troubles({ view: world.store, ...more }, world.now);
+const found = (world: World, more: KnownState = {}): readonly Problem[] =>
+  problems({ view: world.store, ...more }, world.now);
 
 /** As a person reads them. */
 const lines = (world: World, more?: KnownState): readonly string[] =>
@@ -288,7 +288,7 @@ test('what a manager knows of itself', () => {
     'no-leader: The swarm has no leader. Its manager cannot write the state log. Run natswarm doctor for details. Containers keep running, but nothing can be changed or replaced.',
     'disk-low: This manager is low on disk space. 1 MiB available for the state directory. Free up disk space, or the swarm will reject new services.',
   ]);
-  expect(troubles({ isLocked: true }, 0)).toMatchObject([{ kind: 'manager-locked' }]);
+  expect(problems({ isLocked: true }, 0)).toMatchObject([{ kind: 'manager-locked' }]);
 });
 
 test('certificates that end', () => {
@@ -344,7 +344,7 @@ test('the order is that of the kinds, and within one what lacks most comes first
   world.run(minute);
   world.addNode('n2');
   world.lose('n2');
-  const kinds = found(world).map(({ kind }) => troubleKinds.indexOf(kind));
+  const kinds = found(world).map(({ kind }) => problemKinds.indexOf(kind));
   expect(kinds).toEqual(kinds.toSorted((a, b) => a - b));
   expect(found(world).map(({ name }) => name)).toEqual(['b', 'a', 'n2']);
 });

@@ -2,7 +2,7 @@ import { consumers, lackOf } from '../engine-disk.ts';
 import type { DiskUsage } from '../model/disks.ts';
 import type { View } from '../store/view.ts';
 import { hostOfNode } from '../volumes/copies.ts';
-import type { Trouble } from './trouble.ts';
+import type { Problem } from './problem.ts';
 
 const sizeText = (bytes: number): string =>
   bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
@@ -19,7 +19,7 @@ function usageText(usage: DiskUsage): string {
     : 'Run docker system df on that node.';
 }
 
-export const diskTroubles = (view: View): readonly Trouble[] =>
+export const diskProblems = (view: View): readonly Problem[] =>
   [...view.list('node')].flatMap(({ id, lowDisk: disk }) => {
     if (disk === undefined) return [];
     const inodes = disk.inodes > 0 ? `, and ${disk.freeInodes} of ${disk.inodes} inodes` : '';

@@ -1,8 +1,8 @@
 import type { DiskSpace } from '../disk-room.ts';
 import type { View } from '../store/view.ts';
 
-/** The kinds of troubles, the most urgent first. Alert rules and programs use these names. */
-export const troubleKinds = [
+/** The kinds of problems, the most urgent first. Alert rules and programs use these names. */
+export const problemKinds = [
   'no-leader',
   'manager-unreachable',
   'disk-low',
@@ -23,11 +23,11 @@ export const troubleKinds = [
   'consumer-stalled',
   'alert-failing',
 ] as const;
-export type TroubleKind = (typeof troubleKinds)[number];
+export type ProblemKind = (typeof problemKinds)[number];
 
 /** Something that is wrong and needs a person, in three pieces: `name` and `what`, `since`, `why`. */
-export interface Trouble {
-  readonly kind: TroubleKind;
+export interface Problem {
+  readonly kind: ProblemKind;
   /** `search`, `node-17`, `6 nodes`. */
   readonly name: string;
   /** What is wrong, as a verb for the name: `has 9/12 replicas running`. */
@@ -65,8 +65,8 @@ export interface CertificateTimes {
   readonly rootEndsAt: number;
 }
 
-/** How long a service may lack tasks, and a node be unknown, before that is a trouble, ms. */
+/** How long a service may lack tasks, and a node be unknown, before that is a problem, ms. */
 export const patienceMs = 30_000;
-/** A slot that fails this often within `failureWindowMs` is a trouble. */
+/** A slot that fails this often within `failureWindowMs` is a problem. */
 export const failuresMin = 3;
 export const failureWindowMs = 10 * 60_000;
