@@ -1,20 +1,7 @@
 import * as v from 'valibot';
-import {
-  errorText,
-  Fault,
-  type FaultReason,
-  faultCodes,
-  faultReasons,
-  lostLeadershipText,
-  noLeaderText,
-} from '../domain/errors.ts';
+import { errorText, Fault, faultCodes, faultReasons } from '../domain/errors.ts';
+import { reasonByText } from '../domain/fault-reasons.ts';
 import { lenient, reader } from './wire.ts';
-
-/** Managers of commit 8ddd89b send no reasons. */
-const reasonsByText: ReadonlyMap<string, FaultReason> = new Map([
-  [noLeaderText, 'no-leader'],
-  [lostLeadershipText, 'lost-leadership'],
-]);
 
 /** An error as messages carry it. A code that this version does not know is `Unknown`, as in gRPC. */
 export const faultBody = v.pipe(
@@ -25,7 +12,7 @@ export const faultBody = v.pipe(
     reason: lenient(v.picklist(faultReasons)),
   }),
   v.transform(({ reason: given, ...fault }) => {
-    const reason = given ?? reasonsByText.get(fault.message);
+    const reason = given ?? reasonByText(fault.message);
     return { ...fault, ...(reason !== undefined && { reason }) };
   }),
 );

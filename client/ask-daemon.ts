@@ -118,14 +118,15 @@ function send(
 export function askHost(
   host: DaemonHost,
   asked: DaemonRequest,
-): Promise<{ readonly status: number; readonly body: Buffer }> {
+): Promise<{ readonly status: number; readonly body: Buffer; readonly reason?: string }> {
   const { signal = timeoutSignal(deadlineMs) } = asked;
   return whileResponsive(host, async (end) => {
     const answer = await sendUntil(host, { ...asked, signal }, end);
     const body = await buffer(answer).catch(() => {
       throw new Error('the connection to the daemon was lost during its response');
     });
-    return { status: answer.statusCode ?? 0, body };
+    const reason = answer.headers['natswarm-reason'];
+    return { status: answer.statusCode ?? 0, body, ...(typeof reason === 'string' && { reason }) };
   }).catch((error: unknown) => {
     if (host.tunnel === undefined || ['GET', 'HEAD'].includes(asked.method)) throw error;
     throw new Error(
@@ -142,10 +143,14 @@ export async function askJson<T>(host: DaemonHost, asked: DaemonRequest): Promis
 }
 
 async function askBytes(host: DaemonHost, asked: DaemonRequest): Promise<Buffer> {
-  const { status, body } = await askHost(host, asked);
+  const { status, body, reason } = await askHost(host, asked);
   if (status < 300) return body;
   const said = messageIn(body);
-  throw new HttpError(status, status === 404 && said === 'page not found' ? notThere(host) : said);
+  throw new HttpError(
+    status,
+    status === 404 && said === 'page not found' ? notThere(host) : said,
+    reason,
+  );
 }
 
 /** The typed client of a daemon's operations. */

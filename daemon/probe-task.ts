@@ -2,6 +2,7 @@ import { get, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
+import { Fault } from '../domain/errors.ts';
 import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
 import type { ProbeUrl } from '../domain/spec/probe-url.ts';
@@ -35,7 +36,13 @@ export async function probeTask(
     const socket = isTls ? connectTls({ socket: plain, servername: hostname }) : plain;
     return await answerOn(socket, { host, path: pathname + search }, signal);
   } catch (error) {
-    if (signal.aborted) throw new Error(`no answer within ${limits.probeMs / 1_000} s`);
+    if (signal.aborted)
+      throw new Fault(
+        'Internal',
+        `no answer within ${limits.probeMs / 1_000} s`,
+        'manager',
+        'no-answer',
+      );
     throw error;
   }
 }

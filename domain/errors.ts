@@ -30,6 +30,14 @@ export const faultReasons = [
   'driver-failed',
   'not-holder',
   'client-removed',
+  'no-answer',
+  'too-large',
+  'out-of-sequence',
+  'stack-busy',
+  'port-in-use',
+  'several-addresses',
+  'join-continues',
+  'plugin-missing',
 ] as const;
 export type FaultReason = (typeof faultReasons)[number];
 
@@ -53,8 +61,8 @@ export class Fault extends Error {
 }
 
 /** A fault whose text comes from the daemon, without the gRPC wrapper. */
-export const daemonFault = (code: FaultCode, message: string): Fault =>
-  new Fault(code, message, 'daemon');
+export const daemonFault = (code: FaultCode, message: string, reason?: FaultReason): Fault =>
+  new Fault(code, message, 'daemon', reason);
 
 /** The message of anything that was thrown. */
 export const errorText = (error: unknown): string =>

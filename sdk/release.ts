@@ -1,3 +1,4 @@
+import { hasReason } from '../domain/fault-reasons.ts';
 import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { sleep } from './requester.ts';
 
@@ -29,7 +30,7 @@ export async function submitInTurn(
       return await call('release.submit', { ...request, key });
     } catch (error) {
       signal?.throwIfAborted();
-      if (!(error as Error).message.startsWith(`stack ${id} is busy: `)) throw error;
+      if (!hasReason(error, 'stack-busy')) throw error;
     }
     for (; ; await sleep(5 * everyMs, signal)) {
       const place = await call('release.wait', { id, key });

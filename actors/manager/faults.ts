@@ -16,8 +16,9 @@ export const isLostLeadership = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'lost-leadership';
 
 /** The leader did not reply in time: the outcome is unknown. Swarm's text. */
-export const noAnswer = (): Fault => new Fault('DeadlineExceeded', 'context deadline exceeded');
+export const noAnswer = (): Fault =>
+  new Fault('DeadlineExceeded', 'context deadline exceeded', 'manager', 'no-answer');
 
 /** The request does not fit into a message or record; nothing was done. Swarm's text. */
 export const tooLarge = (): Fault =>
-  new Fault('Unknown', "raft: raft message is too large and can't be sent");
+  new Fault('Unknown', "raft: raft message is too large and can't be sent", 'manager', 'too-large');

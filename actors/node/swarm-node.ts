@@ -234,7 +234,7 @@ export class SwarmNode {
     await this.#change({ kind: 'join', request });
     if (this.#own.current === undefined) return;
     await this.#until(hasArrived, deadline - this.#ports.clock.now()).catch(() => {
-      throw daemonFault('Unavailable', dockerTexts.joinTimeout);
+      throw daemonFault('Unavailable', dockerTexts.joinTimeout, 'join-continues');
     });
   }
   /** This daemon is about to end. Resolves when another manager may lead. Never rejects. */

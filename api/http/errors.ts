@@ -50,7 +50,12 @@ const codeOf: Readonly<Record<number, FaultCode>> = {
 export function clientFault(error: unknown): Fault {
   if (error instanceof Fault && error.origin === 'manager') return error;
   const { status, message } = describeError(error);
-  return new Fault(codeOf[status] ?? 'Unknown', message);
+  return new Fault(
+    codeOf[status] ?? 'Unknown',
+    message,
+    'manager',
+    error instanceof Fault ? error.reason : undefined,
+  );
 }
 
 export const pageNotFound = (): HttpError => new HttpError(404, 'page not found');

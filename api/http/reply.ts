@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { RouteReply } from '../call.ts';
 import { discarder } from './discard.ts';
@@ -80,7 +81,9 @@ export function sendError(
   const { status, message } = describeError(error);
   if (!req.complete && !req.destroyed) discardRest(req);
   const text = asText ? `${message}\n` : `${JSON.stringify({ message })}\n`;
-  head(res, status, headers, asText ? plain : json, text).end(text);
+  // Docker's error body has only a message
+  const reason = error instanceof Fault && error.reason && { 'Natswarm-Reason': error.reason };
+  head(res, status, { ...headers, ...reason }, asText ? plain : json, text).end(text);
 }
 
 /** Reads the rest of a refused body for a while, so that the client receives the response instead of a broken pipe. */

@@ -1,4 +1,5 @@
 import { Fault } from '../../domain/errors.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import { ignoredFields } from '../../domain/spec/ignored-fields.ts';
@@ -61,9 +62,7 @@ async function change(
       await swarm.command('service.update', { ...as, spec, ...asked(spec), ...caller });
       return true;
     } catch (error) {
-      // Swarm's "update out of sequence" has no code of its own
-      const mayConflict = error instanceof Fault && error.code === 'Unknown';
-      if (mayConflict && (await current()).meta.version !== Version.Index) return false;
+      if (hasReason(error, 'out-of-sequence')) return false;
       throw error;
     }
   };

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { errorText } from '../../domain/errors.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
@@ -45,7 +45,7 @@ async function label(
       await askDaemon(host, { method: 'POST', path, body: { ...swarm.Spec, Labels } });
       return render(Labels);
     } catch (error) {
-      if (!errorText(error).includes('update out of sequence') || tries === triesMax) throw error;
+      if (!hasReason(error, 'out-of-sequence') || tries === triesMax) throw error;
     }
   }
 }

@@ -61,7 +61,9 @@ export async function during<T>(what: string, work: Promise<T>): Promise<T> {
   }
 }
 
-/** Repeats a check until it has a result. Rejects after `limitS` seconds. */
+export class WaitTimeout extends Error {}
+
+/** Repeats a check until it has a result. Rejects with a `WaitTimeout` after `limitS` seconds. */
 export function waitFor<T>(
   what: string,
   look: () => Promise<T | undefined>,
@@ -72,7 +74,7 @@ export function waitFor<T>(
     for (;;) {
       const found = await look();
       if (found !== undefined) return found;
-      if (performance.now() > end) throw new Error(`waited ${limitS} s for ${what}`);
+      if (performance.now() > end) throw new WaitTimeout(`waited ${limitS} s for ${what}`);
       await sleep(lookEveryMs);
     }
   };

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { errorText } from '../../domain/errors.ts';
+import { userMessage } from '../../client/user-message.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../../client/host.ts';
@@ -126,8 +127,8 @@ async function makeService(ask: Ask, spec: Moved['Services'][number]): Promise<v
   try {
     await ask('POST', '/services/create', spec);
   } catch (error) {
-    const [conflict] = /port \S+ is already in use on node.*?(?=\. )/.exec(errorText(error)) ?? [];
-    if (conflict === undefined) throw error;
+    if (!hasReason(error, 'port-in-use')) throw error;
+    const [conflict] = userMessage(error).split('. ');
     progress(
       `service ${spec.Name}: ${conflict}; keeping it published with the label ${takeOverLabel}`,
     );

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { errorText } from '../../domain/errors.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { runProcess } from '../../lib/process.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';
@@ -81,7 +81,7 @@ async function enter(ask: Ask, aim: Aim, addresses: object): Promise<void> {
   }
   const body = { ...own, RemoteAddrs: [aim.manager], JoinToken: aim.token };
   await ask('POST', '/swarm/join', body).catch((error: unknown) => {
-    if (!errorText(error).includes('will continue in the background')) throw error;
+    if (!hasReason(error, 'join-continues')) throw error;
   });
 }
 

@@ -1,5 +1,6 @@
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
@@ -146,7 +147,7 @@ async function create(server: Server, AdvertiseAddr: string): Promise<void> {
     await server.ask('POST', '/swarm/init', { ListenAddr, AdvertiseAddr });
   } catch (error) {
     const { sshAddress = '' } = server.facts;
-    const isAmbiguous = AdvertiseAddr === '' && errorText(error).includes('multiple addresses');
+    const isAmbiguous = AdvertiseAddr === '' && hasReason(error, 'several-addresses');
     if (!isAmbiguous) throw error;
     if (/^(?:$|127\.|::1$|fe80:)/.test(sshAddress))
       throw new Error(`${errorText(error)}; select one with --advertise-addr`, { cause: error });

@@ -4,7 +4,7 @@ import { isJob } from '../../domain/model/mode.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
 import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import { printableLine } from '../../domain/printable.ts';
-import { drillRefusalText } from '../../domain/recovery/drill.ts';
+import { drillRefusal } from '../../domain/recovery/drill.ts';
 import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { counted } from '../../domain/words.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
@@ -92,22 +92,23 @@ export interface Result {
   readonly isEarlier: boolean;
 }
 
-const isLeftOut = ({ problem }: ServiceState): boolean =>
-  problem?.includes(drillRefusalText) === true;
+function leftOut({ plan, services }: Result, { store }: SavedState): readonly ServiceState[] {
+  return services.filter(({ name, problem }) => {
+    const service = plan.isDrill && problem !== undefined && store.serviceByName(name);
+    return service && drillRefusal(store, service.spec.TaskTemplate) !== undefined;
+  });
+}
 
-function problemsOf({
-  plan,
-  volumes,
-  volumeErrors,
-  imageError,
-  services,
-}: Result): readonly string[] {
+function problemsOf(
+  { plan, volumes, volumeErrors, imageError, services }: Result,
+  omitted: readonly ServiceState[],
+): readonly string[] {
   const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
     const node = Copies.length > 1 ? ' --node NODE' : '';
     const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
     return `volume ${volumeWord(ID)}: ${why}. To start empty, run "natswarm volume release ${volumeWord(ID)}${node}"`;
   });
-  const stopped = services.filter((one) => one.problem !== undefined && !isLeftOut(one));
+  const stopped = services.filter((one) => one.problem !== undefined && !omitted.includes(one));
   return [
     ...lost,
     ...(imageError ? [imageError] : []),
@@ -152,7 +153,8 @@ export function resultText(
   saved: SavedState,
 ): { readonly text: string; readonly isComplete: boolean } {
   const { plan, addresses, volumes, services, domains } = result;
-  const problems = problemsOf(result);
+  const omitted = leftOut(result, saved);
+  const problems = problemsOf(result, omitted);
   const isRestored = ({ name, snapshot }: RestoreVolume): boolean =>
     snapshot !== undefined && volumes.some((one) => one.ID === name && !isLost(one));
   const moves = plan.servers.flatMap(({ destination, replaces }) =>
@@ -184,7 +186,7 @@ export function resultText(
     ),
     ...section(
       'Left out of the drill:',
-      services.filter(isLeftOut).map(({ name, problem }) => `${name}: ${problem}`),
+      omitted.map(({ name, problem }) => `${name}: ${problem}`),
     ),
     ...gapsOf(saved),
     ...section(

@@ -116,7 +116,9 @@ function several(a: { name: string; ip: string }, b: { name: string; ip: string 
     a.name === b.name
       ? `interface ${a.name} (${a.ip} and ${b.ip})`
       : `different interfaces (${a.ip} on ${a.name} and ${b.ip} on ${b.name})`;
-  return invalid(
+  return daemonFault(
+    'InvalidArgument',
     `could not choose an IP address to advertise since this system has multiple addresses on ${where}`,
+    'several-addresses',
   );
 }

@@ -45,9 +45,15 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
 }
 
 /** What the error of a probe says about its target. A refusal is an answer; a probe that could not run says nothing. */
-export function isAnswer(error: string): boolean | undefined {
-  if (error.includes('ECONNREFUSED')) return true;
-  return /^no answer within|EHOSTUNREACH/.test(error) ? false : undefined;
+export function isAnswer({
+  message,
+  reason,
+}: {
+  readonly message: string;
+  readonly reason?: string | undefined;
+}): boolean | undefined {
+  if (message.includes('ECONNREFUSED')) return true;
+  return reason === 'no-answer' || message.includes('EHOSTUNREACH') ? false : undefined;
 }
 
 /** Records whether a stopped node answers. While it does not, it keeps its tasks, but they get no clients. */

@@ -18,5 +18,5 @@ export function existing<T>(kind: string, id: string, found: T | undefined): T {
  */
 export function checkSpecVersion({ meta }: Stored, version: number): void {
   if (version < (meta.versionOfSpec ?? meta.version) || version > meta.version)
-    throw new Fault('Unknown', 'update out of sequence');
+    throw new Fault('Unknown', 'update out of sequence', 'manager', 'out-of-sequence');
 }

@@ -1,6 +1,6 @@
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
-import { reasonFor } from '../recovery/uncovered.ts';
+import { isOnNetwork, reasonFor } from '../recovery/uncovered.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
 import { filtersOf } from '../schedule/filter.ts';
@@ -75,7 +75,7 @@ export function unmovableData(
   const mounts = services.flatMap((service) =>
     mountsOf(service).flatMap((mount) => {
       const reason = reasonFor(view, service, mount);
-      const isElsewhere = mount.Type === 'cluster' || reason?.startsWith('on network storage');
+      const isElsewhere = mount.Type === 'cluster' || isOnNetwork(view, mount);
       return reason && !isElsewhere
         ? { name: mount.Source || mount.Target || '', reason: `${reason} (${service.spec.Name})` }
         : [];

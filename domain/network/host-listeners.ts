@@ -1,10 +1,10 @@
 /** A newly published port must not take the connections of a program that listens on a node, such as sshd. */
+import { Fault } from '../errors.ts';
 import { copiesLevel, levelOf } from '../format/levels.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node } from '../model/objects.ts';
 import { hostPorts, isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { invalid } from '../spec/faults.ts';
 import { publishingOf, splitByBinding, takeOverLabel } from '../spec/publish-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
@@ -113,7 +113,10 @@ export function refuseHeldPorts(held: readonly NodeListener[]): void {
     )
     .sort();
   const noun = places.length === 1 ? 'node' : 'nodes';
-  throw invalid(
+  throw new Fault(
+    'InvalidArgument',
     `port ${portText(key)} is already in use on ${noun} ${listed(places)}. ${portRemedy}`,
+    'manager',
+    'port-in-use',
   );
 }

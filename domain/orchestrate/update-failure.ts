@@ -51,7 +51,7 @@ export function stopUpdate(builder: ServicePlanBuilder, { action }: Rollout, cau
   // moves of tasks have no previous spec
   const previous = service.moving === undefined ? rollbackSpecOf(service) : undefined;
   if (action === 'rollback' && !isRollback(service) && previous !== undefined) {
-    setStatus(builder, 'rollback_started', `${rolledBack} ${cause}`);
+    setStatus(builder, 'rollback_started', `update rolled back due to ${cause}`);
     builder.patchService({
       spec: previous,
       specVersion: service.specVersion + 1,
@@ -66,7 +66,6 @@ export function stopUpdate(builder: ServicePlanBuilder, { action }: Rollout, cau
     );
   else setStatus(builder, 'paused', `update paused due to ${cause}`);
 }
-const rolledBack = 'update rolled back due to';
 
 export function setStatus(builder: ServicePlanBuilder, state: UpdateState, message: string): void {
   const startedAt = builder.service.updateStatus?.startedAt ?? builder.now;
@@ -74,9 +73,8 @@ export function setStatus(builder: ServicePlanBuilder, state: UpdateState, messa
 }
 
 /** A rollback that found nothing to replace ends at once, and its cause stays to be seen. */
-export function rollbackMessage({ updateStatus, updateProgress }: Service): string {
-  const { message = '' } = updateStatus ?? {};
-  return updateProgress === undefined && message.startsWith(rolledBack)
-    ? message
-    : 'rollback completed';
+export function rollbackMessage({ updateStatus, updateProgress, previousSpec }: Service): string {
+  // a rollback that a client has asked for keeps the spec that it leaves
+  const hasCause = updateProgress === undefined && previousSpec === undefined;
+  return (hasCause && updateStatus?.message) || 'rollback completed';
 }

@@ -9,8 +9,6 @@ import type { View } from '../store/view.ts';
 /** A drill is a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
 export const isDrill = (view: View): boolean => recoveryOf(view)?.restore?.isDrill === true;
 
-export const drillRefusalText = 'a drill does not run';
-
 export function requireNoDrill(view: View): void {
   if (isDrill(view))
     throw daemonFault('FailedPrecondition', 'this swarm is a drill, which never writes backups');
@@ -35,5 +33,5 @@ export function drillRefusal(view: View, spec: TaskSpec): string | undefined {
     'tasks on the network of their host': spec.Networks?.some(({ Target }) => bypasses(Target)),
   };
   const [reason] = Object.entries(reasons).find(([, applies]) => applies) ?? [];
-  return reason && `${drillRefusalText} ${reason}`;
+  return reason && `a drill does not run ${reason}`;
 }

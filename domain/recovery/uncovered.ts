@@ -29,6 +29,15 @@ export interface Gap {
   readonly isExcluded?: true | undefined;
 }
 
+/** Its data is not on the node that mounts it. */
+export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mount): boolean => {
+  const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
+  return (
+    Type === 'volume' &&
+    (!isNodeLocal(Name, Options) || view.get('home', Source)?.isShared === true)
+  );
+};
+
 /** Why no tracked volume holds the mount's data. */
 export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
   const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
@@ -39,7 +48,7 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
   }
   if (Type === 'cluster') return 'CSI volume';
   if (Type !== 'volume' || Options?.['type'] === 'tmpfs') return undefined;
-  if (!isNodeLocal(driver, Options) || view.get('home', Source)?.isShared)
+  if (isOnNetwork(view, mount))
     return `on network storage or a plugin (${Options?.['type'] ?? driver ?? 'as the nodes mount it'})`;
   if (isGlobal(service)) return 'volume of a global service';
   if (volumePolicyOf(view, service) === 'any')

@@ -83,7 +83,12 @@ function count(reading: Reading, bytes: number): void {
   reading.bytes += bytes + bytesPerValue;
   if (reading.bytes > limits.specBytesMax)
     // Swarm's error for an object that does not fit into a transaction.
-    throw new Fault('Unknown', "raft: raft message is too large and can't be sent");
+    throw new Fault(
+      'Unknown',
+      "raft: raft message is too large and can't be sent",
+      'manager',
+      'too-large',
+    );
 }
 
 function kindOf(value: unknown): string {

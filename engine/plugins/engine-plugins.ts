@@ -50,7 +50,7 @@ export async function findPlugin(
 }
 
 const notFound = (name: string): Fault =>
-  new Fault('Unknown', `plugin ${JSON.stringify(name)} not found`);
+  new Fault('Unknown', `plugin ${JSON.stringify(name)} not found`, 'manager', 'plugin-missing');
 
 export const managedPlugins = (
   engine: Pick<EngineClient, 'json'>,

@@ -63,5 +63,5 @@ const poolData = ({ subnet, gateway }: AddressRange): object => ({
 });
 
 function unlessMissing(error: unknown): undefined {
-  if (!(error instanceof Fault && error.message.endsWith(' not found'))) throw error;
+  if (!(error instanceof Fault && error.reason === 'plugin-missing')) throw error;
 }

@@ -260,7 +260,7 @@ export const membershipMachine = membership.createMachine({
                   type: 'report',
                   params: ({ context }) => ({
                     id: context.current?.id,
-                    error: daemonFault('Unavailable', dockerTexts.joinTimeout),
+                    error: daemonFault('Unavailable', dockerTexts.joinTimeout, 'join-continues'),
                   }),
                 },
                 'release',

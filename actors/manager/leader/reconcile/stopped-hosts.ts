@@ -32,7 +32,7 @@ export function stoppedHostsOf(ports: StoppedHostsPorts): ClusterReconciler {
     const reply = await bus
       .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
       .then(probeReplyFrom, () => undefined);
-    return reply && (reply.ok || isAnswer(reply.error.message));
+    return reply && (reply.ok || isAnswer(reply.error));
   };
   const hostAnswers = async ({ status }: Node): Promise<boolean> => {
     for (let tries = 0; tries < hostTries; tries++)

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { isAnswer } from '../../../../domain/assign/stopped-node.ts';
+import { reasonByText } from '../../../../domain/fault-reasons.ts';
 
 test.each([
   ['connect ECONNREFUSED 10.0.1.4:9', true],
@@ -9,5 +10,5 @@ test.each([
   ['nsenter: cannot open /run/docker/netns/1f: No such file or directory', undefined],
   ['spawn nsenter EAGAIN', undefined],
 ])('a probe that fails with "%s" shows that its target answers: %s', (error, answers) => {
-  expect(isAnswer(error)).toBe(answers);
+  expect(isAnswer({ message: error, reason: reasonByText(error) })).toBe(answers);
 });

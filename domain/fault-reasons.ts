@@ -1,0 +1,30 @@
+import { errorText, type FaultReason, lostLeadershipText, noLeaderText } from './errors.ts';
+
+/** The only place that reads the texts of natswarm's own errors: 0.1 sends them without reasons. */
+const earlierTexts: readonly (readonly [FaultReason, string | RegExp])[] = [
+  ['no-leader', noLeaderText],
+  ['lost-leadership', lostLeadershipText],
+  ['no-answer', /^context deadline exceeded$|^no answer within /],
+  ['too-large', "raft: raft message is too large and can't be sent"],
+  ['out-of-sequence', 'update out of sequence'],
+  ['stack-busy', /^stack \S+ is busy: /],
+  ['port-in-use', /^port \S+ is already in use on node/],
+  [
+    'several-addresses',
+    /^could not choose an IP address to advertise since this system has multiple/,
+  ],
+  ['join-continues', /^Timeout was reached before node joined\./],
+];
+
+export function reasonByText(message: string): FaultReason | undefined {
+  const text = message.replace(/^rpc error: code = \w+ desc = /, '');
+  return earlierTexts.find(([, one]) =>
+    typeof one === 'string' ? one === text : one.test(text),
+  )?.[0];
+}
+
+/** Whether an error of the leader, the HTTP API or the bus has one of these reasons. */
+export function hasReason(error: unknown, ...reasons: readonly FaultReason[]): boolean {
+  const { reason = reasonByText(errorText(error)) } = (error ?? {}) as { readonly reason?: string };
+  return reasons.some((one) => one === reason);
+}
