@@ -2,6 +2,8 @@ import * as v from 'valibot';
 import type { EndedTask } from '../domain/assign/ended.ts';
 import { fromWholeTasks } from '../domain/assign/whole-tasks.ts';
 import { limits } from '../domain/limits.ts';
+import {} from '../domain/model/objects.ts';
+import { statusReasons } from '../domain/model/task-status.ts';
 import type { OwnPart, Template } from '../domain/model/template.ts';
 import { type TaskState, taskStateRank } from '../domain/task-state.ts';
 import { nodeDescription } from './description.ts';
@@ -112,6 +114,7 @@ const taskStatus = v.object({
   at: v.pipe(v.number(), v.finite(), v.transform(Math.trunc)),
   message,
   err: v.exactOptional(message),
+  reason: lenient(v.picklist(statusReasons)),
   isFinal: v.exactOptional(v.boolean()),
   container: v.exactOptional(
     v.object({

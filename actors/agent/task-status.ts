@@ -72,6 +72,7 @@ export function liveStatus(
 export function endStatus(last: Progress, end: End): Progress | undefined {
   const container = containerOf(end.exit?.container ?? last.container);
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
+  const reason = end.failure === undefined ? reasonCodes.get(end.exit?.reason) : undefined;
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   const status: Progress =
     failure !== undefined
@@ -79,6 +80,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
           state: failureState(last.state),
           message: last.message,
           err: failure,
+          ...(reason && { reason }),
           ...container,
           ...(end.isFinal && { isFinal: true }),
         }
@@ -102,6 +104,10 @@ export function exitError(exit: ContainerExit | undefined): string | undefined {
 }
 /** The only reason that Swarm has, too, in its words. */
 const unhealthy = 'unhealthy container';
+const reasonCodes = new Map<ContainerExit['reason'], TaskStatus['reason']>([
+  [unhealthy, 'unhealthy'],
+  ['out of memory', 'out-of-memory'],
+]);
 
 export const shortErrorText = (error: unknown): string => shorten(errorText(error));
 

@@ -1,5 +1,6 @@
 import type { Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
+import { reasonOf } from '../../domain/model/task-status.ts';
 import { taskStateRank } from '../../domain/task-state.ts';
 import { filled, goTime, metaOf } from './meta.ts';
 import { attachmentsView, type Networks, noNetworks } from './network.ts';
@@ -28,13 +29,14 @@ function containerStatus(state: string, stored: unknown) {
 /** An unreadable record may have any value there. */
 const isPlugin = ({ spec }: Pick<Task, 'spec'>): boolean => runsPlugin(fieldsOrNone(spec));
 
-function statusView({ at, state, message, err, container, ports }: Fields, isOfPlugin: boolean) {
+function statusView({ at, state, message, err, container, ports }: Fields, task: Task) {
   return {
     Timestamp: goTime(at),
     State: textOf(state),
     Message: textOf(message) || undefined,
     Err: textOf(err) || undefined,
-    ContainerStatus: isOfPlugin ? undefined : containerStatus(textOf(state), container),
+    Reason: textOf(reasonOf(task)) || undefined,
+    ContainerStatus: isPlugin(task) ? undefined : containerStatus(textOf(state), container),
     PortStatus: filled('Ports', readPorts(ports)),
   };
 }
@@ -76,7 +78,7 @@ export function taskView(task: Task, networks: Networks = noNetworks) {
     ServiceID: textOf(task.serviceId),
     Slot: unsignedOf(task.slot) || undefined,
     NodeID: textOf(task.nodeId) || undefined,
-    Status: statusView(fieldsOrNone(task.status), isPlugin(task)),
+    Status: statusView(fieldsOrNone(task.status), task),
     DesiredState: textOf(task.desired),
     JobIteration: task.run === undefined ? undefined : iterationView(task.run),
     GenericResources: orAbsent(readGenerics(task.generic)),

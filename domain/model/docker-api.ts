@@ -87,13 +87,18 @@ export interface ApiService extends Versioned {
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
   };
-  readonly JobStatus?: Pick<ApiTask, 'JobIteration'>;
-  readonly UpdateStatus?: { readonly State: string; readonly Message?: string };
+  readonly JobStatus?: Pick<ApiTask, 'JobIteration'> & { readonly LastExecution?: string };
+  readonly UpdateStatus?: {
+    readonly State: string;
+    readonly Message?: string;
+    readonly StartedAt?: string;
+  };
   /** natswarm only: why the service differs from its spec. */
   readonly Reasons?: readonly string[];
 }
 
 export interface ApiTask {
+  readonly ID?: string;
   readonly ServiceID: string;
   readonly Slot?: number;
   readonly CreatedAt: string;
@@ -107,6 +112,8 @@ export interface ApiTask {
     readonly State: string;
     readonly Message?: string;
     readonly Err?: string;
+    /** natswarm only: the code of some errors. */
+    readonly Reason?: string | undefined;
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
   readonly NodeID?: string;

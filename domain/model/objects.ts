@@ -1,5 +1,5 @@
 import type { FoundPort, TaskSockets } from './sockets.ts';
-import type { DesiredState, TaskState } from '../task-state.ts';
+import type { DesiredState } from '../task-state.ts';
 import type {
   NetworkAddress,
   NetworkSpec,
@@ -16,13 +16,13 @@ import type {
   Mount,
   NodeRole,
   NodeSpec,
-  PortConfig,
   ServiceSpec,
   TaskSpec,
 } from './spec.ts';
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
 import type { LogLimit, LowDisk } from './disks.ts';
+import type { ContainerStatus, TaskExit, TaskStatus } from './task-status.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
 export interface Meta {
@@ -270,6 +270,8 @@ export interface Service extends Stored {
   readonly endpoint?: ServiceEndpoint;
   readonly updateStatus?: UpdateStatus;
   readonly updateProgress?: UpdateProgress;
+  /** The `specVersion` that a release's rollback has created. */
+  readonly restoredVersion?: number;
   /** Tasks to move to other nodes. The running update replaces them although their spec is current. */
   readonly moving?: readonly string[];
   /** When the last run of a job began, ms. */
@@ -297,24 +299,7 @@ export interface Scaling {
   readonly share?: number;
 }
 
-export interface ContainerStatus {
-  readonly id: string;
-  readonly pid: number;
-  readonly exitCode: number;
-  /** Paths of the anonymous volumes that its slot keeps. */
-  readonly volumes?: readonly string[];
-}
-export interface TaskStatus {
-  readonly state: TaskState;
-  /** When the state was observed, ms. */
-  readonly at: number;
-  readonly message: string;
-  readonly err?: string;
-  /** A retry of this backup would only repeat its failure. */
-  readonly isFinal?: boolean;
-  readonly container?: ContainerStatus;
-  readonly ports?: readonly PortConfig[];
-}
+export type { ContainerStatus, TaskExit, TaskStatus };
 
 export interface Task extends Stored {
   readonly serviceId: string;
@@ -349,6 +334,10 @@ export interface Task extends Stored {
   readonly takenOverBy?: number;
   /** How many tasks of this slot and spec version ended and were restarted before this one; absent for none. */
   readonly restarts?: number;
+  /** The last few of those ends, the oldest first. */
+  readonly exits?: readonly TaskExit[];
+  /** Its data is in a bind mount on this node, so it waits while the node is rebooted. */
+  readonly awaitedNodeId?: string;
   readonly generic?: readonly DiscreteOrNamedResource[];
   /** Volumes of the cluster for its mounts. */
   readonly volumes?: readonly VolumeAttachment[];

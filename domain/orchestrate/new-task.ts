@@ -8,7 +8,10 @@ import type { DesiredState } from '../task-state.ts';
 import type { SlotKey } from './slot.ts';
 
 export type TaskExtras = Partial<
-  Pick<Task, 'desired' | 'startAfter' | 'replaces' | 'byUpdate' | 'restarts'>
+  Pick<
+    Task,
+    'desired' | 'startAfter' | 'replaces' | 'byUpdate' | 'restarts' | 'exits' | 'awaitedNodeId'
+  >
 >;
 
 /** The desired state of a task that may start at once. */

@@ -9,6 +9,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { strandingOf } from '../volumes/outage.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
+import { exitsAfter } from './exits.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
@@ -172,11 +173,14 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
     last.runningAt === undefined;
   const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
   const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
+  // scaling and labels make a new version too, but do not end a restart loop
+  const exits = held !== undefined || !builder.isDirty(last) ? exitsAfter(last) : [];
   const extras = {
     replaces: last.id,
     ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
     ...((updated || unfinished) && { byUpdate: true }),
     ...(restarts > 0 && { restarts }),
+    ...(exits.length > 0 && { exits }),
   };
   builder.create(slot, extras, held);
 }

@@ -1,6 +1,7 @@
 /** Which port of a task a route uses, and whether the task listens there. */
 import { Fault } from '../errors.ts';
-import type { Service, Task } from '../model/objects.ts';
+import type { ApiTask } from '../model/docker-api.ts';
+import type { Service, Task, TaskStatus } from '../model/objects.ts';
 import type { FoundPort, TaskSockets } from '../model/sockets.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isHere } from '../network/table.ts';
@@ -95,9 +96,12 @@ export function listeningText(route: ServiceRoute, task: Task): string {
 
 const stillStarting = 'waiting for its port: ';
 
-/** Whether the error of a starting task says that it has settled on other ports than its routes need. */
-export const isDeadRoute = (error: string): boolean =>
-  error.includes(', but the route needs ') && !error.startsWith(stillStarting);
+/** Whether a starting task has settled on other ports than its routes need. A leader of 0.1 says so only in the error. */
+export const isDeadRoute = ({ State, Reason, Err = '' }: ApiTask['Status']): boolean =>
+  State === 'starting' &&
+  (Reason
+    ? Reason === 'dead-route'
+    : Err.includes(', but the route needs ') && !Err.startsWith(stillStarting));
 
 export interface SocketsVerdict {
   /** The task listens on the ports of all its routes. */
@@ -125,7 +129,9 @@ export function socketsChanged(
   const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
   const mustWait = dead !== undefined && isInRollout && !hasSidecars;
   const err = mustWait && (sockets.isSettled ? '' : stillStarting) + listeningText(dead, task);
-  const status = err && task.status.state === 'starting' ? { ...task.status, err } : task.status;
+  const reason = sockets.isSettled ? 'dead-route' : 'port-awaited';
+  const status: TaskStatus =
+    err && task.status.state === 'starting' ? { ...task.status, err, reason } : task.status;
   const changes: Change[] = [];
   if (!sameData([sockets, status], [before.sockets, before.status]))
     changes.push(patchOf('task', taskId, { sockets, status }));

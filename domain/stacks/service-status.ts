@@ -9,9 +9,9 @@ import {
   taskCounts,
 } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { failuresMin, failureWindowMs, scheduleDelayMs } from '../orchestrate/exits.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
-import { failuresMin, failureWindowMs } from '../problems/problem.ts';
 
 export interface ServiceStatus {
   readonly Reason: ServiceReason;
@@ -43,8 +43,6 @@ type Spec = ApiService['Spec'];
 const shortRunMs = 10_000;
 /** A busy node may report an exit this late, ms. */
 const reportMs = 2_000;
-/** Clean exits with at least this restart delay are a schedule, not a loop, ms. */
-const scheduleDelayMs = 60_000;
 
 /** @param tasks the service's own; `service` needs its `ServiceStatus` */
 export function serviceStatusOf(
@@ -114,7 +112,9 @@ function taskReasonOf(
   if (isJob(spec) && running >= desired) return 'completed';
   if (hasLoop) return 'restart-loop';
   // Docker's count includes tasks that are being stopped, and for a day those of a lost node
-  const leaving = slots.flat().filter((task) => isRunning(task) && !isWanted(task)).length;
+  const isCounted = (task: ApiTask): boolean =>
+    isRunning(task) && task.Status.Reason !== 'stranded';
+  const leaving = slots.flat().filter((task) => isCounted(task) && !isWanted(task)).length;
   const serving = isJob(spec) ? running : Math.max(0, running - leaving);
   const finished = canEnd(spec) && !isJob(spec) ? exited : 0;
   // Docker's count of desired tasks omits a global service's tasks during their restart delay
@@ -161,7 +161,7 @@ function isLooping(spec: Spec, slot: Slot, now: number): boolean {
 const changedAt = ({ Status }: ApiTask): number => Date.parse(Status.Timestamp ?? '');
 const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
 const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
-const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
+export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
 const isUnscheduled = ({ Status }: ApiTask): boolean =>
   Status.State === 'pending' && Status.Err !== undefined;
 const wasStopped = (task: ApiTask): boolean => !isWanted(task) && task.Status.State !== 'complete';

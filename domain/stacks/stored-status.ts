@@ -4,6 +4,7 @@ import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
+import { reasonOf } from '../model/task-status.ts';
 import { taskTally } from '../model/task-tally.ts';
 import type { ResponseOf } from '../operations/mod.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
@@ -27,6 +28,7 @@ export const apiTask = (task: Task): ApiTask => ({
     State: task.status.state,
     Timestamp: timeText(task.status.at),
     ...(task.status.err && { Err: task.status.err }),
+    Reason: reasonOf(task),
   },
 });
 

@@ -7,6 +7,7 @@ import { reachOf } from '../../../../domain/proxy/listeners.ts';
 import { isDeadRoute } from '../../../../domain/proxy/ports.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { apiTask } from '../../../../domain/stacks/stored-status.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas, type SpecPatch, type World } from '../orchestrate/world.ts';
 import { http, listen, publish, serve, withProxy } from './world.ts';
@@ -95,7 +96,12 @@ test('a rollout waits for the ports of all routes, until a label is corrected', 
     expect(listen(world, newest(world), { open: [80, 82], isSettled }).mustWait).toBe(true);
     return newest(world).status.err ?? '';
   };
-  expect([errorAfter(false), errorAfter(true)].map(isDeadRoute)).toEqual([false, true]);
+  for (const isSettled of [false, true]) {
+    const Err = errorAfter(isSettled);
+    expect(isDeadRoute(apiTask(newest(world)).Status)).toBe(isSettled);
+    // as a leader of 0.1 has stored it
+    expect(isDeadRoute({ State: 'starting', Err })).toBe(isSettled);
+  }
   expect(errorAfter(true)).toMatch(/needs 0.0.0.0:81; set the label natswarm.http.api.port$/);
   world.request('web', { Labels: http({ host, 'api.path': '/api', 'api.port': '82' }) });
   expect(listen(world, newest(world), { open: [80, 82] })).toEqual({

@@ -1,0 +1,39 @@
+import type { TaskState } from '../task-state.ts';
+import type { PortConfig } from './spec.ts';
+
+export interface ContainerStatus {
+  readonly id: string;
+  readonly pid: number;
+  readonly exitCode: number;
+  /** Paths of the anonymous volumes that its slot keeps. */
+  readonly volumes?: readonly string[];
+}
+
+/** The last two concern the port of a route. */
+export const statusReasons = ['unhealthy', 'out-of-memory', 'port-awaited', 'dead-route'] as const;
+
+export interface TaskStatus {
+  readonly state: TaskState;
+  /** When the state was observed, ms. */
+  readonly at: number;
+  readonly message: string;
+  readonly err?: string;
+  /** What `err` says, for decisions. */
+  readonly reason?: (typeof statusReasons)[number];
+  /** A retry of this backup would only repeat its failure. */
+  readonly isFinal?: boolean;
+  readonly container?: ContainerStatus;
+  readonly ports?: readonly PortConfig[];
+}
+
+/** How a task has ended by itself. */
+export interface TaskExit extends Pick<TaskStatus, 'state' | 'at' | 'reason'> {
+  readonly ranMs: number;
+  readonly exitCode?: number;
+}
+
+/** The reason that the API shows. A stranded task looks as if it ran, but its service does not count it. */
+export const reasonOf = (task: {
+  readonly status: TaskStatus;
+  readonly isStranded?: boolean;
+}): string | undefined => (task.isStranded ? 'stranded' : task.status?.reason);
