@@ -1,8 +1,8 @@
 import { alertingOf } from '../model/alerting.ts';
 import type { View } from '../store/view.ts';
-import type { Problem } from './problem.ts';
+import type { Found } from './problem.ts';
 
-export const alertProblems = (view: View): readonly Problem[] =>
+export const alertProblems = (view: View): readonly Found[] =>
   (alertingOf(view)?.targets ?? []).flatMap(({ name, failure }) =>
     failure
       ? {
@@ -11,8 +11,6 @@ export const alertProblems = (view: View): readonly Problem[] =>
           what: 'does not accept messages',
           since: failure.since,
           why: `Cause: ${failure.error}. Fix that, and run natswarm alert test ${name}.`,
-          ids: [],
-          missing: 0,
         }
       : [],
   );

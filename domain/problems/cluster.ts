@@ -2,19 +2,20 @@ import { roomOf } from '../disk-room.ts';
 import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
-import type { CertificateTimes, KnownState, Problem } from './problem.ts';
+import type { CertificateTimes, KnownState, Found } from './problem.ts';
 
-const ofCluster = { ids: [], missing: 0 } as const;
+const swarmName = 'The swarm';
+/** Every manager sees such a problem alike. */
+export const isOfSwarm = ({ name }: Found): boolean => name === swarmName;
 
 /** What is wrong with the cluster itself, and with this manager. */
 export function clusterProblems(
   { view, isLocked = false, leaderLostAt: since, disk, certificates }: KnownState,
   now: number,
-): readonly Problem[] {
-  const problems: Problem[] = [];
+): readonly Found[] {
+  const problems: Found[] = [];
   if (isLocked)
     problems.push({
-      ...ofCluster,
       kind: 'manager-locked',
       name: 'This manager',
       what: 'is locked',
@@ -22,19 +23,18 @@ export function clusterProblems(
     });
   else if (since !== undefined)
     problems.push({
-      ...ofCluster,
       kind: 'no-leader',
-      name: 'The swarm',
+      name: swarmName,
       what: 'has no leader',
       since,
       why: `${neededManagers(view)} Containers keep running, but nothing can be changed or replaced.`,
     });
   if (disk !== undefined && roomOf(disk, 'enough') !== 'enough')
     problems.push({
-      ...ofCluster,
       kind: 'disk-low',
       name: 'This manager',
       what: 'is low on disk space',
+      next: 'natswarm doctor',
       why: `${Math.round(disk.free / 2 ** 20)} MiB available for the state directory. Free up disk space, or the swarm will reject new services.`,
     });
   return certificates === undefined ? problems : [...problems, ...ending(certificates, now)];
@@ -43,14 +43,10 @@ export function clusterProblems(
 /** How long before its end the root certificate should be replaced, ms: each node needs a new certificate then. */
 const rootNoticeMs = 90 * 86_400_000;
 
-function ending(
-  { endsAt, renewBy, rootEndsAt }: CertificateTimes,
-  now: number,
-): readonly Problem[] {
-  const problems: Problem[] = [];
+function ending({ endsAt, renewBy, rootEndsAt }: CertificateTimes, now: number): readonly Found[] {
+  const problems: Found[] = [];
   if (now >= renewBy)
     problems.push({
-      ...ofCluster,
       kind: 'certificate-ending',
       name: 'This manager',
       what: `has a certificate that ${endText(endsAt, now)}`,
@@ -59,9 +55,8 @@ function ending(
     });
   if (rootEndsAt - now < rootNoticeMs)
     problems.push({
-      ...ofCluster,
       kind: 'certificate-ending',
-      name: 'The swarm',
+      name: swarmName,
       what: `has a root certificate that ${endText(rootEndsAt, now)}`,
       since: rootEndsAt - rootNoticeMs,
       why: 'Rotate it with docker swarm ca --rotate. Nodes renew their certificates automatically, and containers keep running.',

@@ -2,7 +2,7 @@ import { ownerOf } from '../clients/identity.ts';
 import type { Lease } from '../kinds/lease.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
-import type { Problem } from './problem.ts';
+import type { Found } from './problem.ts';
 
 /** The handler's error is left out, because alerts contain no output of programs. */
 function causeOf({ holder, consumer, name }: Lease, client: string): string {
@@ -15,7 +15,7 @@ function causeOf({ holder, consumer, name }: Lease, client: string): string {
   return `${cause}. For details, run natswarm client inspect ${client}.`;
 }
 
-export const consumerProblems = (view: View): readonly Problem[] =>
+export const consumerProblems = (view: View): readonly Found[] =>
   [...view.list('lease')].flatMap((lease) => {
     const since = lease.consumer?.stalledSince;
     const client = since === undefined ? undefined : ownerOf(view, lease.client);
@@ -26,8 +26,6 @@ export const consumerProblems = (view: View): readonly Problem[] =>
       what: 'is not handling its events',
       since,
       why: causeOf(lease, client.spec.Name),
-      ids: [],
-      serviceIds: view.service(client.id) ? [client.id] : [],
-      missing: 0,
+      causes: [`service/${client.id}`],
     };
   });

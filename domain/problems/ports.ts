@@ -5,10 +5,10 @@ import { portRemedy, portText } from '../network/host-listeners.ts';
 import { isDown } from '../network/table.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import type { Problem } from './problem.ts';
+import type { Found } from './problem.ts';
 
 /** Finds services whose port a node leaves to a program of its host, such as a node that joined later. */
-export function portProblems(view: View): readonly Problem[] {
+export function portProblems(view: View): readonly Found[] {
   const nodesByPort = new Map<string, Node[]>();
   for (const node of view.list('node'))
     for (const key of (!isDown(node) && node.description?.sparedPorts) || [])
@@ -20,7 +20,6 @@ export function portProblems(view: View): readonly Problem[] {
       what: `is not published on port ${portText(key)} of ${listed(nodes.map((node) => nodeNameOf(node, 'hostname') || node.id).sort())}`,
       why: `Another program listens on that port. ${portRemedy}.`,
       ids: [id],
-      missing: 0,
     })),
   );
 }

@@ -1,33 +1,59 @@
 import type { DiskSpace } from '../disk-room.ts';
+import type { NextRun } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 
-/** The kinds of problems, the most urgent first. Alert rules and programs use these names. */
-export const problemKinds = [
-  'no-leader',
-  'manager-unreachable',
-  'disk-low',
-  'manager-locked',
-  'certificate-ending',
-  'volume-unavailable',
-  'service-short',
-  'domain-failing',
-  'port-in-use',
-  'update-stopped',
-  'tasks-failing',
-  'node-down',
-  'node-resting',
-  'volume-left-behind',
-  'backup-failed',
-  'job-failed',
-  'run-missed',
-  'consumer-stalled',
-  'alert-failing',
-] as const;
-export type ProblemKind = (typeof problemKinds)[number];
+/** `critical`: something is down. `warning`: it needs a person. `notice`: it is often intended, and raises no alert. */
+export type Severity = 'critical' | 'warning' | 'notice';
 
-/** Something that is wrong and needs a person, in three pieces: `name` and `what`, `since`, `why`. */
+interface Kind {
+  /** Of a problem that states none, and of the kind's Prometheus rule. */
+  readonly severity: Severity;
+  /** Kinds with the same noun can take each other's place. By default, the noun is the kind. */
+  readonly noun?: 'node' | 'service' | 'update';
+  /** By default, a look at the problem's service or node. */
+  readonly next?: string;
+}
+
+const kinds = {
+  'no-leader': { severity: 'critical' },
+  'manager-unreachable': { severity: 'warning', noun: 'node' },
+  'disk-low': { severity: 'warning', next: 'natswarm node df' },
+  'manager-locked': { severity: 'warning', next: 'docker swarm unlock' },
+  'certificate-ending': { severity: 'warning' },
+  'volume-unavailable': { severity: 'critical', next: 'natswarm volume ls' },
+  'service-short': { severity: 'warning', noun: 'service' },
+  'domain-failing': { severity: 'warning', next: 'natswarm proxy ls' },
+  'port-in-use': { severity: 'warning', next: 'natswarm doctor' },
+  'update-stopped': { severity: 'warning', noun: 'update' },
+  'tasks-failing': { severity: 'warning', noun: 'service' },
+  'service-exited': { severity: 'warning', noun: 'service' },
+  'node-down': { severity: 'warning', noun: 'node' },
+  'node-resting': { severity: 'warning', noun: 'node' },
+  'release-failed': { severity: 'warning' },
+  'volume-left-behind': { severity: 'warning', next: 'natswarm volume ls' },
+  'backup-failed': { severity: 'warning', next: 'natswarm recovery status' },
+  'job-failed': { severity: 'warning' },
+  'run-missed': { severity: 'warning' },
+  'consumer-stalled': { severity: 'warning', next: 'natswarm client ls' },
+  'alert-failing': { severity: 'warning', next: 'natswarm alert ls' },
+  'recovery-warning': { severity: 'warning', next: 'natswarm recovery status' },
+  'not-backed-up': { severity: 'warning', next: 'natswarm recovery status' },
+  'proxy-outdated': { severity: 'warning', next: 'natswarm doctor' },
+  'volume-notice': { severity: 'warning', next: 'natswarm volume ls' },
+  'volume-warning': { severity: 'notice', next: 'natswarm volume ls' },
+} as const satisfies Readonly<Record<string, Kind>>;
+
+export type ProblemKind = keyof typeof kinds;
+/** The most urgent first. Alert rules and programs use these names. */
+export const problemKinds = Object.keys(kinds) as readonly ProblemKind[];
+export const kindOf = (kind: ProblemKind): Kind => kinds[kind];
+
+/** Something that is wrong. Alerts, `natswarm doctor`, the dashboard and the metrics all show these. */
 export interface Problem {
   readonly kind: ProblemKind;
+  readonly severity: Severity;
+  /** What it is about, as `NOUN/ID`. They stay the same when a problem changes its kind, or is grouped with others. */
+  readonly subjects: readonly string[];
   /** `search`, `node-17`, `6 nodes`. */
   readonly name: string;
   /** What is wrong, as a verb for the name: `has 9/12 replicas running`. */
@@ -36,18 +62,31 @@ export interface Problem {
   readonly since?: number;
   /** The cause, and what to do about it. */
   readonly why: string;
+  /** Takes the place of `why` in alerts, which never advise a step that gives data up. */
+  readonly alertText?: string;
+  /** The command to run next. It changes nothing that could be missed. */
+  readonly next: string;
   /** IDs of the services or nodes concerned; empty for the cluster and for this manager. */
   readonly ids: readonly string[];
-  /** The services whose failure would explain it. */
-  readonly serviceIds?: readonly string[];
+  /** The subjects whose problems would explain it. */
+  readonly causes?: readonly string[];
   /** Tasks that should run and do not. */
   readonly missing: number;
 }
+
+/** A problem as it is found. What it leaves out follows from its kind. */
+export type Found = Pick<Problem, 'kind' | 'name' | 'what' | 'why'> & Partial<Problem>;
+
+/** The subject of a service of which nothing works, beside `service/ID`. An alert about some of its tasks must not hide that. */
+export const downSubject = (serviceId: string): string => `down/${serviceId}`;
+export const volumeSubject = (word: string): string => `volume-unavailable/volume ${word}`;
 
 /** What one manager knows of its cluster. */
 export interface KnownState {
   /** Absent on a locked manager. */
   readonly view?: View;
+  /** Without it, the schedules of backups cannot be checked, and the warnings of recovery are left out. */
+  readonly nextRun?: NextRun;
   readonly isLocked?: boolean;
   /** When this manager lost the leader, ms; absent while it knows one. */
   readonly leaderLostAt?: number;
@@ -67,6 +106,5 @@ export interface CertificateTimes {
 
 /** How long a service may lack tasks, and a node be unknown, before that is a problem, ms. */
 export const patienceMs = 30_000;
-/** A slot that fails this often within `failureWindowMs` is a problem. */
-export const failuresMin = 3;
-export const failureWindowMs = 10 * 60_000;
+/** Of the services or nodes that share a problem, so many are named. */
+export const namesMax = 12;

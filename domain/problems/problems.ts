@@ -1,20 +1,26 @@
 import { errorText } from '../errors.ts';
+import { compareText } from '../ids.ts';
 import { isJob } from '../model/mode.ts';
+import type { Service } from '../model/objects.ts';
 import { domainsOf, errorsOf } from '../proxy/status.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
+import { hostOfNode } from '../volumes/copies.ts';
 import { alertProblems } from './alerts.ts';
 import { clusterProblems } from './cluster.ts';
 import { consumerProblems } from './consumers.ts';
 import { diskProblems } from './disks.ts';
-import { jobProblems } from './jobs.ts';
+import { jobProblems, retriedJobProblems } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
+import { proxyNotices, recoveryNotices, volumeNotices } from './notices.ts';
 import { PlaceSearch } from './place-search.ts';
 import { portProblems } from './ports.ts';
 import { recoveryProblems } from './recovery.ts';
+import { isUndone, releaseProblems } from './releases.ts';
 import { serviceProblems } from './services.ts';
 import { type Shortage, shortageProblems } from './shortage.ts';
-import { type KnownState, type Problem, problemKinds } from './problem.ts';
+import { type Found, kindOf, type KnownState, type Problem, problemKinds } from './problem.ts';
 import { backupProblems, volumeProblems } from './volumes.ts';
 
 /**
@@ -23,13 +29,14 @@ import { backupProblems, volumeProblems } from './volumes.ts';
  * @param now wall clock, ms
  */
 export function problems(state: KnownState, now: number): readonly Problem[] {
-  const { view } = state;
+  const { view, nextRun } = state;
   const found = [...clusterProblems(state, now)];
-  if (view !== undefined)
+  if (view !== undefined) {
     found.push(
       ...nodeProblems(view, now),
       ...diskProblems(view),
       ...ofServices(view, now),
+      ...releaseProblems(view, now),
       ...volumeProblems(view),
       ...recoveryProblems(view, now),
       ...domainProblems(view, now),
@@ -37,40 +44,74 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...consumerProblems(view),
       ...alertProblems(view),
     );
-  return found.sort(
-    (a, b) =>
-      problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
-      b.missing - a.missing ||
-      (a.name < b.name ? -1 : 1),
-  );
+    found.push(
+      ...volumeNotices(view, found),
+      ...(nextRun ? recoveryNotices(view, now, nextRun) : []),
+      ...proxyNotices(view),
+    );
+  }
+  return found
+    .map((one) => completed(view, one))
+    .sort(
+      (a, b) =>
+        problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
+        b.missing - a.missing ||
+        // these come in their own order, with the count of the omitted ones last
+        (a.kind === 'volume-notice' ? 0 : compareText(a.name, b.name)),
+    );
 }
 
-const domainProblems = (view: View, now: number): readonly Problem[] =>
-  domainsOf(view, now).flatMap((domain) =>
+export function completed(view: View | undefined, found: Found): Problem {
+  const { kind, name, ids = [] } = found;
+  const { severity, noun = kind, next } = kindOf(kind);
+  return {
+    severity,
+    subjects: (ids.length > 0 ? ids : [name]).map((id) => `${noun}/${id}`),
+    next: next ?? lookAt(view, ids[0] ?? ''),
+    ids,
+    missing: 0,
+    ...found,
+  };
+}
+
+function lookAt(view: View | undefined, id: string): string {
+  if (view?.node(id)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
+  const service = view?.service(id);
+  return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';
+}
+
+function domainProblems(view: View, now: number): readonly Found[] {
+  const proxyId = view.get('proxy', 'proxy')?.serviceId;
+  const causesOf = (serviceIds: readonly (string | undefined)[]): readonly string[] =>
+    serviceIds.flatMap((id = '') => [
+      `service/${id}`,
+      ...Array.from(view.tasksOfService(id), ({ nodeId }) => `node/${nodeId}`),
+    ]);
+  return domainsOf(view, now).flatMap((domain) =>
     domain.Error
       ? {
           kind: 'domain-failing',
           name: domain.ID,
           what: 'has a problem',
           why: `Cause: ${errorsOf(domain).join('. Also: ')}.`,
-          ids: [],
-          serviceIds: (domain.Routes ?? []).flatMap(
-            ({ Service }) => view.serviceByName(Service)?.id ?? [],
-          ),
-          missing: 0,
+          causes: causesOf([
+            proxyId,
+            ...(domain.Routes ?? []).map(({ Service }) => view.serviceByName(Service)?.id),
+          ]),
         }
       : [],
   );
+}
 
-function ofServices(view: View, now: number): readonly Problem[] {
+function ofServices(view: View, now: number): readonly Found[] {
   const places = new PlaceSearch(view);
   const shortages: Shortage[] = [];
-  const found: Problem[] = [];
+  const found: Found[] = [];
   for (const service of view.list('service'))
     try {
       if (backupPlanOf(service.spec.TaskTemplate))
         found.push(...backupProblems(view, service, now));
-      else if (isJob(service)) found.push(...jobProblems(view, service, now));
+      else if (isJob(service)) found.push(...ofJob(view, service, now));
       else {
         const own = serviceProblems(view, service, places, now);
         found.push(...own.problems);
@@ -78,9 +119,16 @@ function ofServices(view: View, now: number): readonly Problem[] {
       }
     } catch (error) {
       // an unreadable record must not hide the other problems
-      const about = { name: service.id, what: 'cannot be read', ids: [service.id], missing: 0 };
+      const about = { name: service.id, what: 'cannot be read', ids: [service.id] };
       const why = `${errorText(error)}. Update the service, or remove it.`;
       found.push({ ...about, kind: 'service-short', why });
     }
   return [...found, ...shortageProblems(shortages)];
+}
+
+function ofJob(view: View, job: Service, now: number): readonly Found[] {
+  const retried = retriedJobProblems(view, job, now);
+  // a rollback runs no jobs, but a schedule does
+  const isOver = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
+  return isOver ? retried : [...retried, ...jobProblems(view, job, now)];
 }

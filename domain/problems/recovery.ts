@@ -8,7 +8,7 @@ import { slotsMounting, volumePolicyOf } from '../volumes/claims.ts';
 import { homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { listed } from '../words.ts';
-import type { Problem } from './problem.ts';
+import type { Found } from './problem.ts';
 
 /** The upload of new images may take long, ms. */
 const overdueMs = 3_600_000;
@@ -16,18 +16,16 @@ const overdueMs = 3_600_000;
 export const isStateOverdue = ({ nextRunAt }: Recovery, now: number): boolean =>
   nextRunAt !== undefined && now - nextRunAt > overdueMs;
 
-const failed = (name: string, what: string, why: string, since?: number): Problem => ({
+const failed = (name: string, what: string, why: string, since?: number): Found => ({
   kind: 'backup-failed',
   name,
   what,
   why,
-  ids: [],
-  missing: 0,
   ...(since !== undefined && { since }),
 });
 
 /** Failed verifications, and failed backups of the state and the images. */
-export function recoveryProblems(view: View, now: number): readonly Problem[] {
+export function recoveryProblems(view: View, now: number): readonly Found[] {
   const problems = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
@@ -52,7 +50,7 @@ export function recoveryProblems(view: View, now: number): readonly Problem[] {
 }
 
 /** A volume that has become split or untracked has no job, so no backup of it can fail. */
-const lostCoverage = (view: View): readonly Problem[] =>
+const lostCoverage = (view: View): readonly Found[] =>
   [...view.list('home')]
     .filter(
       ({ id, lastBackupAt, isExcluded }) => lastBackupAt && !isExcluded && !backupJobOf(view, id),
@@ -80,7 +78,7 @@ function whyUncovered(view: View, home: VolumeHome): string | undefined {
     : undefined;
 }
 
-function outdatedFile(view: View, recovery: Recovery): readonly Problem[] {
+function outdatedFile(view: View, recovery: Recovery): readonly Found[] {
   if (recovery.exported === undefined || repositoryProblem(view, recovery) !== undefined) return [];
   if (recovery.exported === storageDigest(accessOf(view, recovery).settings)) return [];
   const why =
