@@ -1,31 +1,45 @@
-import { type Task, taskName } from '../model/objects.ts';
+import { type Task, type TaskExit, taskName } from '../model/objects.ts';
+import { currentIn, exitsIn } from '../orchestrate/exits.ts';
+import type { Slot } from '../orchestrate/slot.ts';
 import { isFailure } from '../task-state.ts';
-import { failuresMin, failureWindowMs } from './problem.ts';
 
-const hasFailed = ({ status }: Task): boolean => isFailure(status.state);
+export const lastFailure = (tasks: readonly Task[]): Task | undefined =>
+  tasks.findLast(({ status }) => isFailure(status.state));
 
-/** The recent failures of a slot with the present spec, oldest first; none if there are too few to matter. */
-export function repeatedFailures(
-  tasks: readonly Task[],
-  specVersion: number,
-  now: number,
-): readonly Task[] {
-  const recent = tasks.filter(
-    (task) =>
-      hasFailed(task) && task.specVersion === specVersion && task.status.at > now - failureWindowMs,
-  );
-  return recent.length < failuresMin ? [] : recent;
+/** The engine's codes for a container that it could not start. The task's error then has the cause, such as a mount. */
+const isStartError = (code: number): boolean => code >= 126 && code <= 128;
+
+function exitText(task: Task, exit: Omit<TaskExit, 'ranMs'>, error: string | undefined): string {
+  const [name, { state, reason, exitCode: code = 0 }] = [taskName(task), exit];
+  if (reason === 'unhealthy') return `${name} failed its health check`;
+  if (reason === 'out-of-memory') return `${name} ran out of memory`;
+  if (state === 'complete') return `${name} exited with code 0`;
+  if (code === 0 || (isStartError(code) && error && task.runningAt === undefined))
+    return `${name} failed${error ? `: ${error}` : ''}`;
+  // earlier nodes report no reason
+  const isKilled = code === 137 && (task.spec.Resources?.Limits?.MemoryBytes ?? 0) > 0;
+  const hint = isKilled ? ', possibly because it exceeded its memory limit' : '';
+  return `${name} exited with code ${code}${hint}`;
 }
-
-export const lastFailure = (tasks: readonly Task[]): Task | undefined => tasks.findLast(hasFailed);
 
 /** `api.6 exited with code 1`. */
 export function failureText(task: Task): string {
   const { container, err, message } = task.status;
-  const code = container?.exitCode ?? 0;
-  if (code === 0) return `${taskName(task)} failed: ${err ?? message}`;
-  const limit = task.spec.Resources?.Limits?.MemoryBytes ?? 0;
-  const isKilled = code === 137 && limit > 0;
-  const hint = isKilled ? ', possibly because it exceeded its memory limit' : '';
-  return `${taskName(task)} exited with code ${code}${hint}`;
+  return exitText(task, { ...task.status, exitCode: container?.exitCode ?? 0 }, err ?? message);
+}
+
+/** The same for the slot's last exit, also if the task history has dropped its task. */
+export function lastExitText(slot: Slot): string | undefined {
+  const [current, exit] = [currentIn(slot), exitsIn(slot).at(-1)];
+  if (current === undefined || exit === undefined) return undefined;
+  const task = slot.tasks.findLast(
+    ({ status }) => status.at === exit.at && status.state === exit.state,
+  );
+  return task ? failureText(task) : exitText(current, exit, undefined);
+}
+
+/** How often the slot's present spec has ended. */
+export function exitCount(slot: Slot): number {
+  const { restarts = 0, status } = currentIn(slot) ?? {};
+  return Math.max(exitsIn(slot).length, restarts + (status && isFailure(status.state) ? 1 : 0));
 }

@@ -1,22 +1,46 @@
 import { isGlobal, jobRunOf } from '../model/mode.ts';
 import { type Service, taskName } from '../model/objects.ts';
-import { completionOf, isIdle, slotsOf } from '../orchestrate/slot.ts';
+import { exitsIn, failuresMin } from '../orchestrate/exits.ts';
+import { completionOf, isIdle, type Slot, slotsOf } from '../orchestrate/slot.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
-import { failureText, lastFailure } from './failure.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from './failure.ts';
 import { counted } from '../words.ts';
-import { patienceMs, type Problem } from './problem.ts';
+import { patienceMs, type Found } from './problem.ts';
+
+/** A job's first failure is reported after this time, even if the attempts since are too slow for a restart loop, ms. */
+const retriedMs = 180_000;
+
+/** The default restart policy retries a job for ever, so it never counts as failed. */
+export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
+  const failing = runOf(view, job).filter((slot) => {
+    const exits = exitsIn(slot);
+    const isLong = exits.length >= failuresMin || now - (exits[0]?.at ?? now) >= retriedMs;
+    return isLong && !isIdle(slot) && completionOf(slot) === undefined;
+  });
+  const [first] = failing;
+  if (first === undefined) return [];
+  const { Name: name } = job.spec;
+  const why = `${lastExitText(first)}. It is retried after ${counted(exitCount(first), 'failure')}. Read docker service logs ${name}.`;
+  const since = exitsIn(first)[0]?.at ?? now;
+  const missing = failing.length;
+  return [{ kind: 'job-failed', name, what: 'keeps failing', since, why, ids: [job.id], missing }];
+}
+
+function runOf(view: View, job: Service): readonly Slot[] {
+  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  return [...slotsOf(job, run).values()];
+}
 
 /** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
-export function jobProblems(view: View, service: Service, now: number): readonly Problem[] {
-  const run = [...view.tasksOfService(service.id)].filter((task) => task.run === jobRunOf(service));
-  const slots = [...slotsOf(service, run).values()];
+export function jobProblems(view: View, service: Service, now: number): readonly Found[] {
+  const slots = runOf(view, service);
   const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
   const given = failed.flatMap(({ tasks }) => tasks).sort((a, b) => a.status.at - b.status.at);
   const failure = lastFailure(given);
   const last = failure ?? (isGlobal(service) ? undefined : given.at(-1));
   const about = { name: service.spec.Name, ids: [service.id] };
-  const problems: Problem[] = [];
+  const problems: Found[] = [];
   if (last !== undefined)
     problems.push({
       ...about,
@@ -37,7 +61,6 @@ export function jobProblems(view: View, service: Service, now: number): readonly
       why: isAtWork
         ? 'The previous run has not finished. The label natswarm.schedule.overlap sets the overlap policy.'
         : 'The run will start as soon as the swarm has a leader.',
-      missing: 0,
     });
   }
   return problems;

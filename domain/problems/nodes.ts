@@ -1,24 +1,28 @@
+import { dataPathsOf } from '../maintenance/bound-data.ts';
+import { isRebooting } from '../maintenance/labels.ts';
 import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
-import { isGlobal } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
-import type { Node } from '../model/objects.ts';
+import type { Node, Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
+import { isHome } from '../volumes/copies.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { counted, listed } from '../words.ts';
-import { patienceMs, type Problem } from './problem.ts';
+import { type Found, namesMax, patienceMs } from './problem.ts';
+import { runsIn } from './slots.ts';
 
 /** Nodes that were lost within this time have one cause, ms. */
 const togetherMs = 1_000;
 
-type Kind = Extract<Problem['kind'], 'manager-unreachable' | 'node-down' | 'node-resting'>;
+type Kind = Extract<Found['kind'], 'manager-unreachable' | 'node-down' | 'node-resting'>;
 interface Lost {
   readonly kind: Kind;
   readonly since: number;
   readonly node: Node;
 }
 
-/** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager. */
-export function nodeProblems(view: View, now: number): readonly Problem[] {
+/** Finds nodes that are lost, unknown or resting. A drained node was taken out on purpose, unless it is a manager or is being rebooted. */
+export function nodeProblems(view: View, now: number): readonly Found[] {
   const lost = [...view.list('node')].flatMap((node): Lost[] => {
     const kind = kindOf(node, now);
     return kind === undefined ? [] : [{ kind, since: sinceOf(node), node }];
@@ -41,7 +45,7 @@ const isTogether = (a: Lost, b: Lost): boolean =>
 function kindOf(node: Node, now: number): Kind | undefined {
   const { spec, status, manager, stoppedAt, restUntil = 0 } = node;
   if (manager?.reachability === 'unreachable') return 'manager-unreachable';
-  if (spec.Availability === 'drain') return undefined;
+  if (spec.Availability === 'drain' && !isRebooting(node)) return undefined;
   if (status.state === 'ready') return restUntil > now ? 'node-resting' : undefined;
   // a daemon that restarts, and a node that joins, need a moment
   const isBrief = status.state !== 'down' || stoppedAt !== undefined;
@@ -54,7 +58,7 @@ const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): n
   (status.state === 'unknown' ? undefined : outages?.at(-1)?.at) ??
   meta.updatedAt;
 
-function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Problem {
+function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Found {
   const [{ kind, since, node }] = group;
   const nodes = group.map((lost) => lost.node);
   const names = nodes.map((each) => nodeNameOf(each, 'hostname') || each.id).sort();
@@ -70,9 +74,9 @@ function problemOf(view: View, group: readonly [Lost, ...Lost[]]): Problem {
     name: isOne ? listed(names) : counted(nodes.length, noun),
     what: verbs[kind],
     since,
-    why: `${isOne ? '' : `${listed(names)}. `}${whyOf(view, kind, nodes, node)}`,
+    why: `${isOne ? '' : `${listed(names, namesMax)}. `}${whyOf(view, kind, nodes, node)}`,
+    ...(!isOne && { next: 'docker node ls' }),
     ids: nodes.map(({ id }) => id),
-    missing: 0,
   };
 }
 
@@ -85,6 +89,8 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
   }
   if (kind === 'node-resting')
     return `Disconnected ${first.outages?.length ?? 0} times within a few minutes, and temporarily excluded from scheduling. Check its network and power.`;
+  if (isRebooting(first))
+    return 'It has not returned from natswarm node reboot. Check its console, and then run that command again.';
   if (first.engineAwaySince !== undefined)
     return 'Docker Engine is not responding. Start it on that node.';
   if (first.stoppedAt !== undefined) return 'natswarm was stopped. Start it on that node.';
@@ -93,16 +99,27 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
   const moved = nodes.reduce((sum, node) => sum + replacedOn(view, node), 0);
   const it = nodes.length === 1 ? 'it' : 'them';
   const tasks = moved === 0 ? '' : `${counted(moved, 'task')} moved to other nodes. `;
-  return `${tasks}Start ${it} again, or remove ${it} with docker node rm --force.`;
+  const data = nodes.flatMap(({ id }) => dataOn(view, id));
+  return data.length > 0
+    ? `${tasks}Start ${it} again, and do not remove ${it}: no other node has ${listed(data)}.`
+    : `${tasks}Start ${it} again, or remove ${it} with docker node rm --force.`;
 }
 
-/** Tasks that the node had and that other nodes get in its place. */
+/** Its volumes, and the bind mounts of the tasks that it had. */
+function dataOn(view: View, nodeId: string): readonly string[] {
+  const volumes = [...view.list('home')]
+    .filter((home) => home.copies.some((copy) => copy.nodeId === nodeId && isHome(copy)))
+    .map(({ id }) => (isDirectory(id) ? `the files in ${volumeWord(id)}` : `volume ${id}`));
+  const paths = [...view.tasksOfNode(nodeId)].flatMap(({ spec }) => dataPathsOf(spec));
+  return [...new Set([...volumes, ...paths.map((path) => `the files in ${path}`)])];
+}
+
+/** Tasks that the node had, and whose slots run on other nodes now. */
 function replacedOn(view: View, { id }: Node): number {
-  let count = 0;
-  for (const { desired, status, serviceId } of view.tasksOfNode(id)) {
-    const service = view.service(serviceId);
-    if (service === undefined || isGlobal(service)) continue;
-    if (!isWanted(desired) && !isTerminal(status.state)) count += 1;
-  }
-  return count;
+  const hasMoved = ({ desired, status, serviceId, slot }: Task): boolean =>
+    slot > 0 &&
+    !isWanted(desired) &&
+    !isTerminal(status.state) &&
+    [...view.tasksOfService(serviceId)].some((other) => other.slot === slot && runsIn(view, other));
+  return [...view.tasksOfNode(id)].filter(hasMoved).length;
 }

@@ -1,34 +1,37 @@
 import type { Service } from '../model/objects.ts';
+import { loopIn } from '../orchestrate/exits.ts';
 import { newestOf, type Slot } from '../orchestrate/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
+import { httpRoutesOf } from '../spec/http-labels.ts';
+import { exitedServices } from '../stacks/progress.ts';
+import { apiService, apiTask } from '../stacks/stored-status.ts';
 import type { View } from '../store/view.ts';
-import { failureText, lastFailure, repeatedFailures } from './failure.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
+import { downSubject, type Found } from './problem.ts';
+import { isUndone } from './releases.ts';
 import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
-import type { Problem } from './problem.ts';
 
 const about = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
+const outage = ({ id }: Service) =>
+  ({ severity: 'critical', subjects: [`service/${id}`, downSubject(id)] }) as const;
 
-/** A slot counts for the first of these: a stopped update, repeated failures, a shortage. */
+/** A slot counts for a restart loop, or else for a shortage. A stopped update is a problem beside those, so it hides neither. */
 export function serviceProblems(
   view: View,
   service: Service,
   places: PlaceSearch,
   now: number,
-): { readonly problems: readonly Problem[]; readonly shortage: Shortage | undefined } {
+): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
-  const others = isPaused(service)
-    ? slots.filter((slot) => newestOf(slot)?.specVersion !== service.specVersion)
-    : slots;
-  const doesFail = ({ tasks }: Slot): boolean =>
-    repeatedFailures(tasks, service.specVersion, now).length > 0;
-  const failing = others.filter(doesFail);
-  const rest = others.filter((slot) => !doesFail(slot));
+  const failing = slots.filter((slot) => loopIn(slot, now).length > 0);
+  const rest = slots.filter((slot) => !failing.includes(slot));
   return {
     problems: [
-      ...stoppedUpdate(view, service, slots, doesFail),
-      ...(failing.length > 0 ? [failure(view, service, slots, failing, now)] : []),
+      ...stoppedUpdate(view, service, slots, failing, now),
+      ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
+      ...exited(view, service, slots),
     ],
     shortage: shortageOf(view, service, slots, rest, places, now),
   };
@@ -39,68 +42,97 @@ function stoppedUpdate(
   view: View,
   service: Service,
   slots: readonly Slot[],
-  doesFail: (slot: Slot) => boolean,
-): readonly Problem[] {
-  const { updateStatus, previousSpec, specVersion, meta, spec } = service;
+  failing: readonly Slot[],
+  now: number,
+): readonly Found[] {
+  const { updateStatus, previousSpec, specVersion, meta, spec, moving } = service;
   // a rollback that a client asked for has a previous spec, unless it ended an update before its gates
   const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isTakenBack) return [];
+  if (isTakenBack && isUndone(view, service, updateStatus?.startedAt)) return [];
   const tasks = slots.flatMap((slot) => slot.tasks).sort((a, b) => a.status.at - b.status.at);
   // a slot that fails again and again soon forgets the task that stopped the update
   const failed =
     lastFailure(tasks.filter(({ byUpdate }) => byUpdate === true)) ??
     lastFailure(tasks.filter((task) => task.specVersion === specVersion));
-  const cause = failed === undefined ? '' : `${failureText(failed)}. `;
+  // a failed check or job leaves no failed task of the service
+  const cause = failed ? failureText(failed) : `Cause: ${updateStatus?.message}`;
   const updated = slots.filter(
     (slot) =>
-      !doesFail(slot) &&
+      !failing.includes(slot) &&
       slot.tasks.some((task) => task.specVersion === specVersion && runsIn(view, task)),
   );
-  const progress = `stopped at ${updated.length} of ${slots.length}`;
-  return [
-    {
-      ...about(service),
-      kind: 'update-stopped',
-      what: isTakenBack
-        ? 'was rolled back'
-        : `${isRollback(service) ? 'rollback' : 'update'} ${progress}`,
-      since: updateStatus?.completedAt ?? meta.updatedAt,
-      why: isTakenBack
-        ? `${cause}The previous version is running. Fix the new version and update again.`
-        : `${cause}Update again, or use docker service rollback ${spec.Name}.`,
-      missing: slots.filter((slot) => isLacking(view, service, slot)).length,
-    },
-  ];
+  const missing = slots.filter((slot) => isLacking(view, service, slot, now)).length;
+  const found = {
+    ...about(service),
+    kind: 'update-stopped',
+    since: updateStatus?.completedAt ?? meta.updatedAt,
+    missing,
+  } as const;
+  if (isTakenBack) {
+    const state = missing + failing.length > 0 ? 'does not run either' : 'is running';
+    const why = `${cause}. The previous version ${state}. Fix the new version and update again.`;
+    return [{ ...found, what: 'was rolled back', why }];
+  }
+  const what = `${isRollback(service) ? 'rollback' : 'update'} stopped at ${updated.length} of ${slots.length}`;
+  // after a move or a rollback, `docker service rollback` would bring back a version that nobody has asked for
+  const advice =
+    moving || isRollback(service)
+      ? `Fix the cause, and run docker service update --force ${spec.Name}.`
+      : `Update again, or use docker service rollback ${spec.Name}.`;
+  return [{ ...found, what, why: `${cause}. ${advice}` }];
 }
 
-function failure(
+function restartLoop(
   view: View,
   service: Service,
   slots: readonly Slot[],
   failing: readonly Slot[],
   now: number,
-): Problem {
-  const failures = failing
-    .flatMap(({ tasks }) => repeatedFailures(tasks, service.specVersion, now))
-    .sort((a, b) => a.status.at - b.status.at);
-  // the history keeps only a few tasks of each slot
-  const count = failing.reduce(
-    (sum, { tasks }) =>
-      sum +
-      Math.max(
-        repeatedFailures(tasks, service.specVersion, now).length,
-        (lastFailure(tasks)?.restarts ?? 0) + 1,
-      ),
-    0,
-  );
-  const last = failures.at(-1);
-  const cause = last === undefined ? '' : `${failureText(last)}. `;
+): Found {
+  const lastAt = (slot: Slot): number => loopIn(slot, now).at(-1)?.at ?? 0;
+  const last = failing.reduce((a, b) => (lastAt(b) > lastAt(a) ? b : a));
+  const count = failing.reduce((sum, slot) => sum + exitCount(slot), 0);
+  const noun = loopIn(last, now).at(-1)?.state === 'complete' ? 'exits' : 'failures';
+  const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot));
   return {
     ...about(service),
+    ...(isDown && outage(service)),
     kind: 'tasks-failing',
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
-    since: failures[0]?.status.at ?? now,
-    why: `${cause}${count} failures since the last update. Read docker service logs ${service.spec.Name}.`,
+    since: Math.min(...failing.map((slot) => loopIn(slot, now)[0]?.at ?? now)),
+    why: `${lastExitText(last)}. ${count} ${noun} since the last update. Read docker service logs ${service.spec.Name}.`,
     missing: failing.filter((slot) => !isWorking(view, slot)).length,
   };
+}
+
+/** A task that ends after this time was probably not a one-off step of a deploy, ms. */
+const longRunMs = 10 * 60_000;
+
+/** Tasks that have exited and will not restart. That is an outage if they were serving. */
+function exited(view: View, service: Service, slots: readonly Slot[]): readonly Found[] {
+  if (slots.every((slot) => isWorking(view, slot))) return [];
+  const { Labels, EndpointSpec } = service.spec;
+  const tasks = slots.flatMap((slot) => slot.tasks);
+  const isReached = httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
+  // a task that has failed for good is a shortage
+  const server = slots
+    .flatMap((slot) => newestOf(slot) ?? [])
+    .find(
+      ({ status, runningAt = status.at }) =>
+        status.state === 'complete' && (isReached || status.at - runningAt >= longRunMs),
+    );
+  const isDown = !slots.some((slot) => isWorking(view, slot));
+  return exitedServices([apiService(service, tasks)], tasks.map(apiTask)).map(
+    ({ what, remedy }) => ({
+      ...about(service),
+      kind: 'service-exited',
+      what,
+      why: remedy,
+      ...(server
+        ? { ...(isDown && outage(service)), since: server.status.at }
+        : { severity: 'notice' }),
+      ...(server && { alertText: `${failureText(server)}. ${remedy}` }),
+    }),
+  );
 }

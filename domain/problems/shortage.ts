@@ -1,13 +1,21 @@
+import { isGivenUp } from '../assign/node-state.ts';
+import { isRebooting } from '../maintenance/labels.ts';
 import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
-import type { Service } from '../model/objects.ts';
-import { isIdle, newestOf, type Slot } from '../orchestrate/slot.ts';
+import type { Node, Service } from '../model/objects.ts';
+import { currentIn } from '../orchestrate/exits.ts';
+import { isIdle, type Slot } from '../orchestrate/slot.ts';
+import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { neededBy } from '../schedule/start-order.ts';
 import type { View } from '../store/view.ts';
-import { failureText, lastFailure } from './failure.ts';
+import { isTerminal } from '../task-state.ts';
+import { hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { awaitedVolume } from './awaited-volume.ts';
+import { failureText, lastExitText, lastFailure } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { isLacking, isWorking, lackingSince } from './slots.ts';
 import { counted, listed } from '../words.ts';
-import { patienceMs, type Problem } from './problem.ts';
+import { downSubject, type Found, namesMax, patienceMs } from './problem.ts';
 
 /** A service that has had too few tasks for a while. */
 export interface Shortage {
@@ -19,12 +27,16 @@ export interface Shortage {
   /** The most frequent cause, and how many tasks it concerns. */
   readonly cause: Cause;
   readonly concerned: number;
+  /** The subjects of the nodes and volumes that its idle slots had. */
+  readonly causes: readonly string[];
 }
 
 /** Follows the number of tasks. */
 interface Cause {
   readonly one: string;
   readonly many: string;
+  /** Without the advice in a task's error, which may be to give data up. */
+  readonly safe?: Cause;
 }
 const waitsFor = (what: string): Cause => isHow(`waiting for ${what}`);
 const isHow = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
@@ -38,35 +50,82 @@ export function shortageOf(
   places: PlaceSearch,
   now: number,
 ): Shortage | undefined {
-  const lacking = candidates.filter((slot) => isLacking(view, service, slot));
+  const lacking = candidates.filter((slot) => isLacking(view, service, slot, now));
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
-  const wanted = isGlobal(service) ? slots.length : replicas;
+  const lostNodes = isGlobal(service) && slots.length === 0 ? lostNodesOf(view, service) : [];
+  const wanted = isGlobal(service) ? slots.length + lostNodes.length : replicas;
   const absent = Math.max(0, wanted - slots.length);
+  const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
   const since = Math.min(
     ...lacking.map(lackingSince),
-    absent > 0 ? service.meta.updatedAt : Number.POSITIVE_INFINITY,
+    absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
   );
   if (now - since < patienceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot)).length;
   const [cause, concerned] = mostFrequent([
-    ...lacking.map((slot) => causeOf(slot, places)),
-    ...Array<Cause>(absent).fill(isHow('not created yet (requires a leader)')),
+    ...lacking.map((slot) => causeOf(view, slot, places)),
+    ...Array<Cause>(absent).fill(
+      lostNodes.length > 0
+        ? waitsFor('a node that is down')
+        : isHow('not created yet (requires a leader)'),
+    ),
   ]);
   const missing = lacking.length + absent;
-  return { service, running, wanted, missing, since, cause, concerned };
+  const causes = [
+    ...lostNodes.map(({ id }) => `node/${id}`),
+    ...lacking.flatMap((slot) => causesOf(view, slot)),
+  ];
+  return { service, running, wanted, missing, since, cause, concerned, causes };
 }
 
-function causeOf(slot: Slot, places: PlaceSearch): Cause {
-  const task = newestOf(slot);
+/** A global service wants no task on a node that is down, so it would be complete without any. */
+function lostNodesOf(view: View, { spec }: Service): readonly Node[] {
+  const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
+  return [...view.list('node')].filter(
+    (node) =>
+      isGivenUp(node) &&
+      (node.spec.Availability !== 'drain' || isRebooting(node)) &&
+      nodeMatches(constraints, node),
+  );
+}
+
+function causesOf(view: View, slot: Slot): readonly string[] {
+  const task = currentIn(slot);
+  const volume = task && awaitedVolume(view, task);
+  const nodeIds = [
+    ...slot.tasks.slice(-2).map(({ nodeId }) => nodeId),
+    volume?.nodeId,
+    task?.awaitedNodeId,
+  ];
+  return [
+    ...nodeIds.flatMap((id) => (id ? `node/${id}` : [])),
+    ...(volume?.subject ? [volume.subject] : []),
+    ...(task ? [...neededBy(task, view)].map((id) => `service/${id}`) : []),
+  ];
+}
+
+function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
+  const task = currentIn(slot);
   if (task === undefined || isIdle(slot)) {
     const failed = lastFailure(slot.tasks);
     const last = failed === undefined ? '' : `: ${failureText(failed)}`;
     return isHow(`not restarted because of the restart policy${last}`);
   }
   const { state, err } = task.status;
-  if (state === 'pending' && err !== undefined) return waitsFor(places.missingFor(task));
+  const volume = awaitedVolume(view, task);
+  const safe = volume && { safe: waitsFor(volume.text) };
+  if (task.nodeId === '' && task.awaitedNodeId && isRebooting(view.node(task.awaitedNodeId)))
+    return waitsFor(`the reboot of node ${hostOfNode(view, task.awaitedNodeId)}`);
+  if (state === 'pending' && err !== undefined)
+    return { ...waitsFor(places.missingFor(task)), ...safe };
   if (state === 'new' && err !== undefined) return waitsFor(`an address: ${err}`);
-  return task.desired === 'ready' ? waitsFor('the restart delay') : isHow(`still ${state}`);
+  if (task.nodeId !== '' && !isNodeUp(view, task.nodeId))
+    return { ...isHow(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
+  const last = lastExitText(slot);
+  if (task.desired === 'ready' || isTerminal(state))
+    return waitsFor(`the restart delay${last ? `: ${last}` : ''}`);
+  const detail = err ?? (state === 'starting' ? 'not healthy yet' : undefined);
+  return isHow(`still ${state}${detail ? ` (${detail})` : ''}`);
 }
 
 function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
@@ -76,23 +135,31 @@ function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
 }
 
 /** One line for each cause, however many services it concerns. */
-export function shortageProblems(shortages: readonly Shortage[]): readonly Problem[] {
+export function shortageProblems(shortages: readonly Shortage[]): readonly Found[] {
   return [...groupBy(shortages, ({ cause }) => cause.many).values()].map(problemOf);
 }
 
-function problemOf(group: readonly Shortage[]): Problem {
+function problemOf(group: readonly Shortage[]): Found {
   const sum = (of: 'missing' | 'concerned' | 'running' | 'wanted'): number =>
     group.reduce((total, shortage) => total + shortage[of], 0);
   const names = group.map(({ service }) => service.spec.Name).sort();
   const isOne = group.length === 1;
   const concerned = sum('concerned');
-  const cause = group[0]?.cause[concerned === 1 ? 'one' : 'many'] ?? '';
+  const textOf = (cause: Cause | undefined): string =>
+    `${isOne ? '' : `${listed(names, namesMax)}. `}${counted(concerned, 'task')} ${cause?.[concerned === 1 ? 'one' : 'many']}.`;
+  const { cause } = group[0] ?? {};
+  const down = group.flatMap(({ service, running }) => (running === 0 ? service.id : []));
   return {
     kind: 'service-short',
     name: isOne ? listed(names) : counted(group.length, 'service'),
     what: `${isOne ? 'has' : 'have'} ${sum('running')}/${sum('wanted')} replicas running`,
     since: Math.min(...group.map(({ since }) => since)),
-    why: `${isOne ? '' : `${listed(names)}. `}${counted(concerned, 'task')} ${cause}.`,
+    why: textOf(cause),
+    ...(cause?.safe && { alertText: textOf(cause.safe) }),
+    ...(down.length > 0 && { severity: 'critical' }),
+    ...(!isOne && { next: 'docker service ls' }),
+    subjects: [...group.map(({ service }) => `service/${service.id}`), ...down.map(downSubject)],
+    causes: group.flatMap(({ causes }) => causes),
     ids: group.map(({ service }) => service.id),
     missing: sum('missing'),
   };

@@ -1,6 +1,7 @@
 import { isGivenUp } from '../assign/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { isBetweenRuns } from '../orchestrate/exits.ts';
 import {
   completionOf,
   endedItself,
@@ -20,7 +21,7 @@ export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
   );
 
 /** False for the slot of a node that was drained, or no longer meets the constraints. */
-const isOfUse = (slot: Slot): boolean => !isIdle(slot) || slot.tasks.some(endedItself);
+const isOfUse = (slot: Slot): boolean => !isIdle(slot) || slot.tasks.slice(-1).some(endedItself);
 
 /** A task of the slot runs, on a node that is not given up. */
 export const isWorking = (view: View, { tasks }: Slot): boolean =>
@@ -31,12 +32,21 @@ export function runsIn(view: View, { nodeId, status }: Task): boolean {
   return status.state === 'running' && node !== undefined && !isGivenUp(node);
 }
 
+/** Its task has ended as it was meant to: for good, or until its next run. */
+export const isDone = (slot: Slot): boolean =>
+  (isIdle(slot) && completionOf(slot) === newestOf(slot)) || isBetweenRuns(slot);
+
+/** How long an update may leave a slot empty while its new task starts, ms. */
+const stepMs = 240_000;
+
 /** Nothing runs in the slot, it has not done its work, and no update is just replacing its task. */
-export function isLacking(view: View, service: Service, slot: Slot): boolean {
-  if (isWorking(view, slot)) return false;
+export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
-  if (newest === undefined || (isIdle(slot) && completionOf(slot) === newest)) return false;
-  const isStep = isActive(service) && newest.specVersion === service.specVersion;
+  if (newest === undefined || isWorking(view, slot) || isDone(slot)) return false;
+  const isStep =
+    isActive(service) &&
+    newest.specVersion === service.specVersion &&
+    now - lackingSince(slot) < stepMs;
   // a task that is being prepared shows there how far its image is
   const { state, err } = newest.status;
   return !isStep || (err !== undefined && state !== 'preparing');

@@ -1,5 +1,6 @@
 import { jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
 import { isDown } from '../network/table.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import type { View } from '../store/view.ts';
@@ -7,16 +8,18 @@ import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';
 import { copiesIn, homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
+import { protectionOf } from '../volumes/notices.ts';
 import { homeProblem } from '../volumes/outage.ts';
+import { awaitedVolume } from './awaited-volume.ts';
 import { failureText } from './failure.ts';
 import { jobProblems } from './jobs.ts';
-import { patienceMs, type Problem } from './problem.ts';
+import { type Found, patienceMs, volumeSubject } from './problem.ts';
 
-export const volumeProblems = (view: View): readonly Problem[] =>
+export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
     const word = volumeWord(id);
-    const about = { name: `volume ${word}`, ids: [], missing: 0 };
+    const about = { name: `volume ${word}` };
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>
@@ -26,13 +29,16 @@ export const volumeProblems = (view: View): readonly Problem[] =>
     const left =
       home.copies.find(({ leftBy }) => leftBy) ??
       (live.length > 0 ? copiesIn(home, 'found')[0] : undefined);
-    const found: Problem[] = [];
+    const found: Found[] = [];
     if (lost)
       found.push({
         ...about,
         kind: 'volume-unavailable',
         what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
         why: `The ${homeProblem(view, id, lost)}.`,
+        alertText: lossText(view, home, lost),
+        subjects: [volumeSubject(word)],
+        causes: [`node/${lost.nodeId}`],
       });
     if (left) {
       const host = hostOfCopy(view, left);
@@ -41,31 +47,44 @@ export const volumeProblems = (view: View): readonly Problem[] =>
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
         why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${word} --node ${host}", or discard it with "natswarm volume prune ${word}".`,
+        alertText: `${left.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
       });
     }
     return found;
   });
 
+function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
+  const [host, protection] = [hostOfCopy(view, copy), protectionOf(view, home, copy.nodeId)];
+  return copy.state === 'missing' && view.node(copy.nodeId)
+    ? `Node ${host} no longer has it (${protection}). Check whether its disk is mounted.`
+    : `It is on node ${host}, which ${view.node(copy.nodeId) ? 'is down' : 'was removed'} (${protection}). Bring that node back.`;
+}
+
 /** A backup that has failed, has missed its time, or finds no node. */
-export function backupProblems(view: View, job: Service, now: number): readonly Problem[] {
+export function backupProblems(view: View, job: Service, now: number): readonly Found[] {
   const waiting = [...view.tasksOfService(job.id)].filter(
     (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,
   );
-  const overdue = waiting.map(({ meta, status }) => ({
-    name: job.spec.Name,
-    ids: [job.id],
-    missing: 0,
-    what: 'is overdue',
-    since: meta.createdAt,
-    why: `It cannot start: ${status.err ?? 'its volume is in use'}.`,
-  }));
+  const overdue = waiting.map((task): Found => {
+    const { text, subject, nodeId } = awaitedVolume(view, task) ?? {};
+    return {
+      kind: 'backup-failed',
+      name: job.spec.Name,
+      ids: [job.id],
+      what: 'is overdue',
+      since: task.meta.createdAt,
+      why: `It cannot start: ${task.status.err ?? 'its volume is in use'}.`,
+      ...(text && { alertText: `It is waiting for ${text}.` }),
+      ...(subject && { causes: [subject, `node/${nodeId}`] }),
+    };
+  });
   return [...overdue, ...jobProblems(view, job, now), ...lastAttempt(view, job)]
     .slice(0, 1)
     .map((problem) => ({ ...problem, kind: 'backup-failed' }));
 }
 
 /** Reports a backup whose retry has failed too, without waiting for its last attempt. */
-function lastAttempt(view: View, job: Service): readonly Problem[] {
+function lastAttempt(view: View, job: Service): readonly Found[] {
   const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
   const [first, second] = run
     .filter(({ status }) => isFailure(status.state))

@@ -13,7 +13,9 @@ const minute = 60_000;
 const second = 1e9;
 
 const found = (world: World, more: KnownState = {}): readonly Problem[] =>
-  problems({ view: world.store, ...more }, world.now);
+  problems({ view: world.store, ...more }, world.now).filter(
+    ({ severity }) => severity !== 'notice',
+  );
 
 /** As a person reads them. */
 const lines = (world: World, more?: KnownState): readonly string[] =>
@@ -66,6 +68,7 @@ test.each<Scene>([
   [
     'an update stops',
     [
+      'service-short: web has 0/2 replicas running. 1 task is not restarted because of the restart policy: web.1 failed: failed.',
       'update-stopped: web update stopped at 0 of 2. web.2 failed: failed. Update again, or use docker service rollback web.',
     ],
     (world) => {
@@ -80,6 +83,7 @@ test.each<Scene>([
     'an update stops, and its tasks go on failing',
     [
       'update-stopped: web update stopped at 0 of 1. web.1 failed: failed. Update again, or use docker service rollback web.',
+      'tasks-failing: web is in a restart loop (1/1 tasks failing). web.1 failed: failed. 30 failures since the last update. Read docker service logs web.',
     ],
     (world) => {
       world.fate = failing('app:2');
@@ -154,7 +158,7 @@ test.each<Scene>([
   [
     'a job that is not restarted loses its node',
     [
-      'node-down: n1 is down. 1 task moved to other nodes. Start it again, or remove it with docker node rm --force.',
+      'node-down: n1 is down. Start it again, or remove it with docker node rm --force.',
       'job-failed: backup has 1 failed task. backup.n1 has lost its node. Run it again with docker service update --force backup.',
     ],
     (world) => {

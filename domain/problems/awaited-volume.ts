@@ -1,0 +1,37 @@
+import type { Task } from '../model/objects.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import type { View } from '../store/view.ts';
+import { claimsOf } from '../volumes/claims.ts';
+import { homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
+import { conditionOf } from '../volumes/notices.ts';
+import { volumeSubject } from './problem.ts';
+
+export interface AwaitedVolume {
+  /** Continues "waiting for". */
+  readonly text: string;
+  /** Of the volume's problem, if it is out of reach. */
+  readonly subject?: string;
+  readonly nodeId?: string;
+}
+
+/** The volume that keeps a task from running, if it has any. */
+export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
+  const { volume } = backupPlanOf(task.spec) ?? {};
+  const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
+    (name) => view.get('home', name) ?? [],
+  );
+  for (const home of homes)
+    for (const copy of homesOf(home)) {
+      const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
+      const condition = conditionOf(view.node(copy.nodeId));
+      if (copy.state !== 'missing' && condition === undefined) continue;
+      const where = condition
+        ? ` on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`
+        : `, which is missing on node ${host}`;
+      return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
+    }
+  // the task's error says why no node does, but may also advise to delete a copy
+  const unclear = homes.find((home) => home.copies.length !== 1 || homesOf(home).length !== 1);
+  return unclear && { text: `a node that can use volume ${volumeWord(unclear.id)}` };
+}
