@@ -9,7 +9,6 @@ import { problems } from '../../domain/problems/problems.ts';
 import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
 import { forecastPlacement } from '../../domain/volumes/forecast.ts';
 import { mountsOf } from '../../domain/volumes/mounts.ts';
-import { reviewVolumes } from '../../domain/volumes/review.ts';
 import { type Caller, type Deps, okObjects } from '../call.ts';
 import { findNode, required } from '../resolve.ts';
 import { listedHomes, localVolumeView } from '../view/local-volume.ts';
@@ -68,9 +67,9 @@ export const volumeHandlers: Handlers = {
   'volume.verify': change('verify'),
   'volume.snapshots': listSnapshots,
   async 'volume.notices'({ swarm, wallNow }) {
-    const view = await swarm.read();
-    const notices = reviewVolumes(view, problems({ view }, wallNow()));
-    return notices.map(({ name, what, remedy }) => ({ Name: name, Message: what, Remedy: remedy }));
+    return problems({ view: await swarm.read() }, wallNow())
+      .filter(({ kind }) => kind === 'volume-notice')
+      .map(({ name, what, why }) => ({ Name: name, Message: what, Remedy: why }));
   },
   async 'volume.placement'({ swarm, wallNow }, { services }) {
     const specs = services.map((spec) =>

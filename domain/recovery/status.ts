@@ -101,14 +101,67 @@ function volumeBackup(
   });
 }
 
-function warningsOf(view: View, recovery: Recovery): readonly (string | undefined)[] {
-  const { state, images, enabledAt, restore } = recovery;
-  if (enabledAt === undefined || restore?.isDrill) return [];
-  return [
-    repositoryProblem(view, recovery) ?? fileWarning(recovery, accessOf(view, recovery).settings),
-    state?.warning && `the last backup of the state is complete, but ${state.warning}`,
-    images?.warning && `the last backup of images is complete, but ${images.warning}`,
-  ];
+export interface RecoveryWarning {
+  /** `the swarm`, `volume data`. */
+  readonly of: string;
+  /** `backup` and `volume-backup` are remarks about a backup that has succeeded. */
+  readonly kind: 'settings' | 'outdated-file' | 'backup' | 'volume-backup';
+  readonly text: string;
+}
+
+const homesWithData = (view: View): readonly VolumeHome[] =>
+  [...view.list('home')].filter(hasData).sort((a, b) => (a.id < b.id ? -1 : 1));
+
+export function recoveryWarnings(
+  view: View,
+  now: number,
+  nextRun: NextRun,
+): readonly RecoveryWarning[] {
+  const warnings: RecoveryWarning[] = [];
+  const add = (of: string, kind: RecoveryWarning['kind'], text: string | undefined): void => {
+    if (text) warnings.push({ of, kind, text });
+  };
+  const remark = (of: string, kind: RecoveryWarning['kind'], text: string | undefined): void =>
+    add(of, kind, text && `the last backup of ${of} is complete, but ${text}`);
+  const recovery = recoveryOf(view);
+  if (recovery?.enabledAt !== undefined && !recovery.restore?.isDrill) {
+    const problem = repositoryProblem(view, recovery);
+    const kind = problem || recovery.exported === undefined ? 'settings' : 'outdated-file';
+    add('the swarm', kind, problem ?? fileWarning(recovery, accessOf(view, recovery).settings));
+    remark('the state', 'backup', recovery.state?.warning);
+    remark('images', 'backup', recovery.images?.warning);
+  }
+  const labels = new VolumeLabels(view, now, nextRun);
+  for (const { id, backup } of homesWithData(view)) {
+    const name = volumeWord(id);
+    for (const text of labels.of(id).problems)
+      add(`volume ${name}`, 'settings', `${name}: ${text}`);
+    remark(`volume ${name}`, 'volume-backup', backup?.warning);
+  }
+  return warnings;
+}
+
+/** Why the volume has no backup; undefined if it has a job, or is about to get one. */
+function whyUncovered(view: View, home: VolumeHome, labels: VolumeLabels): string | undefined {
+  if (scheduledJobOf(view, home.id)) return undefined;
+  const isOff = recoveryOf(view)?.enabledAt === undefined;
+  return exemptionOf(view, home, labels) ?? (isOff ? 'it has no scheduled backup' : undefined);
+}
+
+/** What a restore does not bring back. */
+export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonly Gap[] {
+  const labels = new VolumeLabels(view, now, nextRun);
+  const ofVolumes = homesWithData(view).flatMap((home): Gap[] => {
+    const [name, job] = [volumeWord(home.id), scheduledJobOf(view, home.id)];
+    if (job && (home.backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
+      return [
+        { name, reason: 'its backup is a dump, which you have to load yourself', isExcluded: true },
+      ];
+    const reason = whyUncovered(view, home, labels);
+    const isAccepted = isExcluded(home, labels) || isOrphanedVolume(view, home);
+    return reason ? [{ name, reason, isExcluded: isAccepted || undefined }] : [];
+  });
+  return [...ofVolumes, ...untrackedData(view)];
 }
 
 /** What is backed up, and what is not. Without recovery, it shows the volumes' own jobs. */
@@ -116,34 +169,12 @@ export function recoveryStatus(view: View, now: number, nextRun: NextRun): Recov
   const recovery = recoveryOf(view);
   const { enabledAt, settings, request, restore } = recovery ?? {};
   const labels = new VolumeLabels(view, now, nextRun);
-  const backups = recovery && enabledAt !== undefined ? [...swarmBackups(view, recovery, now)] : [];
-  const warnings = recovery ? [...warningsOf(view, recovery)] : [];
-  const gaps: Gap[] = [];
-  for (const home of [...view.list('home')]
-    .filter(hasData)
-    .sort((a, b) => (a.id < b.id ? -1 : 1))) {
-    const { id, backup } = home;
-    const [name, job] = [volumeWord(id), scheduledJobOf(view, id)];
-    const isOff = enabledAt === undefined ? 'it has no scheduled backup' : undefined;
-    const reason = job ? undefined : (exemptionOf(view, home, labels) ?? isOff);
-    if (reason === undefined) backups.push(volumeBackup(view, home, job, now));
-    else
-      gaps.push({
-        name,
-        reason,
-        isExcluded: isExcluded(home, labels) || isOrphanedVolume(view, home) || undefined,
-      });
-    if (job && (backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
-      gaps.push({
-        name,
-        reason: 'its backup is a dump, which you have to load yourself',
-        isExcluded: true,
-      });
-    warnings.push(
-      ...labels.of(id).problems.map((problem) => `${name}: ${problem}`),
-      backup?.warning && `the last backup of volume ${name} is complete, but ${backup.warning}`,
-    );
-  }
+  const backups = [
+    ...(recovery && enabledAt !== undefined ? swarmBackups(view, recovery, now) : []),
+    ...homesWithData(view)
+      .filter((home) => whyUncovered(view, home, labels) === undefined)
+      .map((home) => volumeBackup(view, home, scheduledJobOf(view, home.id), now)),
+  ];
   return compact({
     Enabled: enabledAt !== undefined,
     Drill: restore?.isDrill ?? false,
@@ -155,10 +186,10 @@ export function recoveryStatus(view: View, now: number, nextRun: NextRun): Recov
     },
     Requested: request !== undefined,
     Backups: backups,
-    NotCovered: [...gaps, ...untrackedData(view)].map((gap) =>
+    NotCovered: recoveryGaps(view, now, nextRun).map((gap) =>
       compact({ Name: gap.name, Reason: gap.reason, Remedy: gap.remedy, Excluded: gap.isExcluded }),
     ),
-    Warnings: warnings.filter((text) => typeof text === 'string' && text !== ''),
+    Warnings: recoveryWarnings(view, now, nextRun).map(({ text }) => text),
   }) as RecoveryStatus;
 }
 

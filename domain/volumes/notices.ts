@@ -10,13 +10,15 @@ import { copiesIn, type Home, hostOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { wayToMove } from './outage.ts';
 
-/** A volume or backup job that has lost its node or its service. Unlike a trouble it raises no alert, because that is usually intended. */
+/** A volume or backup job that has lost its node or its service. */
 export interface Notice {
   /** `volume data`, `backup job data-backup`. */
   readonly name: string;
   /** Continues the name: `cannot run: …`. */
   readonly what: string;
   readonly remedy: string;
+  /** The node with the volume, if it is down. All other notices are usually intended. */
+  readonly lostNodeId?: string;
 }
 
 /** Why a node starts no tasks. */
@@ -72,6 +74,7 @@ export function strandedVolume(
     name: `volume ${id}`,
     what: `${onNode(view, copy, condition)} (${protectionOf(view, home, copy.nodeId)})`,
     remedy: remedies[condition],
+    ...(condition === 'down' && { lostNodeId: copy.nodeId }),
   };
 }
 

@@ -4,7 +4,6 @@ import type { VolumeCopy } from '../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { nodeLossNote, swarmLossNote } from '../../../../domain/volumes/consequences.ts';
 import { type Home, newCopy, putHome } from '../../../../domain/volumes/copies.ts';
-import { reviewVolumes } from '../../../../domain/volumes/review.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../orchestrate/world.ts';
 
@@ -37,10 +36,12 @@ function setAvailability(Availability: string, id = 'n1'): readonly string[] {
   const { spec, meta } = world.store.node(id)!;
   return warnings('node.update', { id, version: meta.version, spec: { ...spec, Availability } });
 }
-const alerts = () => problems({ view: world.store }, world.now);
+const all = () => problems({ view: world.store }, world.now);
+const alerts = () =>
+  all().filter(({ kind }) => !['volume-notice', 'volume-warning'].includes(kind));
 const review = (): readonly string[] =>
-  reviewVolumes(world.store, alerts()).map(
-    ({ name, what, remedy }) => `${name} ${what}: ${remedy}`,
+  all().flatMap(({ kind, name, what, why }) =>
+    kind === 'volume-notice' ? `${name} ${what}: ${why}` : [],
   );
 const like = (...patterns: readonly RegExp[]): unknown[] =>
   patterns.map((pattern) => expect.stringMatching(pattern));

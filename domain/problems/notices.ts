@@ -1,0 +1,88 @@
+import { outdatedIn } from '../proxy/arguments.ts';
+import { isDrill } from '../recovery/drill.ts';
+import { recoveryGaps, recoveryWarnings } from '../recovery/status.ts';
+import { isRecoveryOn } from '../model/recovery.ts';
+import type { NextRun } from '../spec/schedule-labels.ts';
+import type { View } from '../store/view.ts';
+import { volumeWord } from '../volumes/directories.ts';
+import { reviewVolumes } from '../volumes/review.ts';
+import { volumeWarnings } from '../volumes/warnings.ts';
+import { type Found, volumeSubject } from './problem.ts';
+
+/** What still works, but will be missed one day. */
+
+/** @param others what they say already is not repeated */
+export function volumeNotices(view: View, others: readonly Found[]): readonly Found[] {
+  const isReported = (volume: string, jobId?: string): boolean =>
+    others
+      .filter(({ ids }) => jobId === undefined || ids?.includes(jobId))
+      .some(({ subjects = [], causes = [] }) =>
+        [...subjects, ...causes].includes(volumeSubject(volumeWord(volume))),
+      );
+  const notices = reviewVolumes(view, isReported).map(
+    ({ name, what, remedy, lostNodeId }): Found => ({
+      kind: 'volume-notice',
+      name,
+      what,
+      why: remedy,
+      ...(lostNodeId === undefined
+        ? { severity: 'notice' }
+        : { causes: [`node/${lostNodeId}`], alertText: 'Bring that node back.' }),
+    }),
+  );
+  const warnings = [...view.list('home')].flatMap((home) =>
+    (home.isShared ? [] : volumeWarnings(view, home)).map(
+      (what): Found => ({
+        kind: 'volume-warning',
+        name: `volume ${volumeWord(home.id)}`,
+        what,
+        why: '',
+      }),
+    ),
+  );
+  return [...notices, ...warnings];
+}
+
+/** A swarm without recovery may have other backups. */
+export function recoveryNotices(view: View, now: number, nextRun: NextRun): readonly Found[] {
+  if (!isRecoveryOn(view) || isDrill(view)) return [];
+  const gaps = recoveryGaps(view, now, nextRun)
+    .filter(({ isExcluded }) => !isExcluded)
+    .map(
+      ({ name, reason, remedy }): Found => ({
+        kind: 'not-backed-up',
+        name,
+        what: `is not backed up: ${reason}`,
+        why: remedy ?? '',
+        // natswarm could not back it up, so its owner probably does
+        ...(remedy === undefined
+          ? { severity: 'notice' }
+          : { alertText: `To back it up, ${remedy}.` }),
+      }),
+    );
+  const warnings = recoveryWarnings(view, now, nextRun).flatMap(({ of, text, kind }): Found[] =>
+    // these have problems of their own
+    kind === 'outdated-file' || kind === 'volume-backup'
+      ? []
+      : [
+          {
+            kind: 'recovery-warning',
+            name: `Recovery of ${of}`,
+            what: 'needs attention',
+            why: `Cause: ${text}.`,
+            ...(kind === 'backup' && { severity: 'notice' }),
+          },
+        ],
+  );
+  return [...warnings, ...gaps];
+}
+
+export function proxyNotices(view: View): readonly Found[] {
+  const service = view.service(view.get('proxy', 'proxy')?.serviceId ?? '');
+  return (service ? outdatedIn(service.spec) : []).map(({ Message: what, Remedy: why }) => ({
+    kind: 'proxy-outdated',
+    name: 'natswarm-proxy',
+    what,
+    why,
+  }));
+}

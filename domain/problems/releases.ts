@@ -1,0 +1,64 @@
+import { stackOf } from '../clients/rights.ts';
+import type { Service } from '../model/objects.ts';
+import type { Release } from '../model/release.ts';
+import { historyOf, previousGoodOf } from '../stacks/history.ts';
+import { gateOf } from '../stacks/standing.ts';
+import type { View } from '../store/view.ts';
+import { listed } from '../words.ts';
+import { failureText, lastFailure } from './failure.ts';
+import type { Found } from './problem.ts';
+
+/** A failed release is an event. It is an alert for `news`, and then a notice until the next release or for `shown`, ms. */
+const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
+
+export const releaseProblems = (view: View, now: number): readonly Found[] =>
+  [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
+    const newest = historyOf(view, stack).at(-1);
+    return newest ? problemOf(view, newest, now) : [];
+  });
+
+function problemOf(view: View, release: Release, now: number): readonly Found[] {
+  const { id, stack, number, outcome, failure, undone, endedAt = now, removedAt, meta } = release;
+  const hasFailed = outcome === 'failed' || outcome === 'rolled-back';
+  if (!hasFailed || !failure || removedAt || now - endedAt >= timeMs.shown) return [];
+  const services = failure.services.flatMap(({ name }) => view.serviceByName(name) ?? []);
+  // it has only outlasted its timeout, and becomes good when its gates have passed
+  if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
+  const failed = lastFailure(
+    services
+      .flatMap((one) => [...view.tasksOfService(one.id)])
+      .filter((task) => task.meta.createdAt >= meta.createdAt),
+  );
+  const names = listed(failure.services.map(({ name }) => name));
+  const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
+  const back = previousGoodOf(view, stack);
+  const [what, advice] =
+    outcome === 'rolled-back'
+      ? [
+          'was rolled back',
+          'The stack has its previous services again. Fix the cause, and deploy again.',
+        ]
+      : [
+          undone ? 'was only partly rolled back' : 'has failed',
+          `Deploy a fix${back && !undone ? `, or return to release ${back.number} with natswarm release rollback ${stack}` : ''}.`,
+        ];
+  return [
+    {
+      kind: 'release-failed',
+      ...(now - endedAt >= timeMs.news && { severity: 'notice' }),
+      subjects: [`release-failed/${id}`],
+      name: `Release ${number} of ${stack}`,
+      what,
+      since: endedAt,
+      why: `${cause} ${advice}`,
+      next: `natswarm release ls ${stack}`,
+      causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
+    },
+  ];
+}
+
+/** Whether a rollback of the service's stack has dealt with what began at this time. Nothing else would resolve that problem. */
+export function isUndone(view: View, { spec }: Service, beganAt = 0): boolean {
+  const { undone, restores, endedAt } = historyOf(view, stackOf(spec.Labels) ?? '').at(-1) ?? {};
+  return (undone ?? restores) !== undefined && beganAt <= (endedAt ?? beganAt);
+}
