@@ -1,3 +1,4 @@
+import { nextRun } from '../../actors/manager/leader/next-run.ts';
 import { groupBy } from '../../domain/maps.ts';
 import { isJob } from '../../domain/model/mode.ts';
 import { domainsOf } from '../../domain/proxy/status.ts';
@@ -37,9 +38,9 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     const { DesiredTasks, RunningTasks } = serviceStatus(service, view.tasksOfService(service.id));
     return Math.max(0, DesiredTasks - RunningTasks);
   });
-  const troubled = problems({ ...figures, view }, now).flatMap(({ kind, ids }) =>
+  const troubled = problems({ ...figures, view, nextRun }, now).flatMap(({ kind, ids, severity }) =>
     // troubles of the cluster or of this manager have no IDs
-    Array.from({ length: Math.max(1, ids.length) }, () => kind),
+    Array.from({ length: severity === 'notice' ? 0 : Math.max(1, ids.length) }, () => kind),
   );
   return {
     nodes: countBy(nodeStates, view.list('node'), ({ status }) => status.state),

@@ -36,6 +36,8 @@ export interface Whole {
   readonly networks: readonly PageNetwork[];
   readonly cells: CellColumns;
   readonly troubles: readonly TroubleRow[];
+  /** The problems that are often intended. Earlier managers send none. */
+  readonly notices?: readonly TroubleRow[] | undefined;
   readonly load: readonly LoadRow[];
 }
 
@@ -55,11 +57,14 @@ export interface Changes {
   readonly cells?: readonly (CellRow | readonly [cell: number])[];
   /** All of them. */
   readonly troubles?: readonly TroubleRow[];
+  readonly notices?: readonly TroubleRow[];
   readonly load?: readonly LoadRow[];
 }
 
 export interface SwarmRow {
   readonly id: string;
+  /** From the swarm's label `natswarm.name`. */
+  readonly name?: string;
   /** Name of the responding node. */
   readonly hostname: string;
   readonly version: string;
@@ -161,6 +166,9 @@ export interface TroubleRow {
   readonly since?: number;
   /** The reason, and what to do. */
   readonly why: string;
+  /** `critical`, `warning` or `notice`, and the command to run next. Earlier managers send neither. */
+  readonly severity?: string;
+  readonly next?: string;
 }
 
 /** Shares from 0 to 1. */

@@ -1,4 +1,5 @@
 import { sameData } from '../../domain/same-data.ts';
+import { swarmNameIn } from '../../domain/spec/cluster-labels.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { builtVersion } from '../../domain/version.ts';
@@ -87,7 +88,7 @@ export class WatchSession {
       at,
       swarm: this.#swarm as SwarmRow,
       ...this.#picture.whole,
-      troubles: this.#troubles.rows,
+      ...this.#troubles.rows,
       load: this.#loads.rows(this.#picture.numbers.node),
     });
   }
@@ -101,7 +102,7 @@ export class WatchSession {
     return load === undefined ? {} : { load };
   }
 
-  async #wrong(): Promise<Pick<Changes, 'troubles'>> {
+  async #wrong(): Promise<Pick<Changes, 'troubles' | 'notices'>> {
     if (!this.#troubles.isDue) return {};
     const { wallNow, figures } = this.#ports;
     const leaderLostAt = this.#leaderLostAt;
@@ -110,18 +111,19 @@ export class WatchSession {
       view: this.#view,
       ...(leaderLostAt && { leaderLostAt }),
     };
-    const troubles = this.#troubles.look(known, wallNow(), this.#picture.numbers);
-    return troubles === undefined ? {} : { troubles };
+    return this.#troubles.look(known, wallNow(), this.#picture.numbers) ?? {};
   }
 
   #leadership(): Pick<Changes, 'swarm'> {
     const { swarm } = this.#ports;
     const here = this.#view.node(swarm.local().nodeId);
     const leader = this.#picture.numbers.node(swarm.leaderId());
+    const name = swarmNameIn(this.#view.cluster()?.spec.Labels ?? {});
     const row = {
       id: this.#clusterId,
       hostname: here === undefined ? '' : nodeName(here),
       version: builtVersion,
+      ...(name !== undefined && { name }),
       ...(leader !== undefined && { leader }),
     };
     this.#leaderLostAt =

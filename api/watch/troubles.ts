@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { nextRun } from '../../actors/manager/leader/next-run.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { KnownState, Problem } from '../../domain/problems/problem.ts';
 import { problems } from '../../domain/problems/problems.ts';
@@ -17,10 +18,12 @@ export interface Numbered {
   readonly node: (id: string) => number | undefined;
 }
 
+type ProblemRows = Record<'troubles' | 'notices', readonly TroubleRow[]>;
+
 /** Finds troubles, as often as its share of CPU time allows. */
 export class TroubleWatch {
   readonly #now: () => number;
-  #rows: readonly TroubleRow[] = [];
+  #rows: ProblemRows = { troubles: [], notices: [] };
   #isOld = true;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
@@ -30,7 +33,7 @@ export class TroubleWatch {
     this.#now = now;
   }
 
-  get rows(): readonly TroubleRow[] {
+  get rows(): ProblemRows {
     return this.#rows;
   }
 
@@ -48,10 +51,14 @@ export class TroubleWatch {
    * Returns the rows if they have changed.
    * @param wallNow ms
    */
-  look(state: KnownState, wallNow: number, numbers: Numbered): readonly TroubleRow[] | undefined {
+  look(state: KnownState, wallNow: number, numbers: Numbered): ProblemRows | undefined {
     this.#isOld = false;
     const began = this.#now();
-    const rows = problems(state, wallNow).map((trouble) => troubleRow(trouble, numbers));
+    const all = problems({ ...state, nextRun }, wallNow).map((one) => troubleRow(one, numbers));
+    const rows = {
+      troubles: all.filter(({ severity }) => severity !== 'notice'),
+      notices: all.filter(({ severity }) => severity === 'notice'),
+    };
     this.#lookedAt = this.#now();
     this.#tookMs = this.#lookedAt - began;
     if (sameData(rows, this.#rows)) return undefined;
@@ -61,22 +68,24 @@ export class TroubleWatch {
 }
 
 function troubleRow(
-  { kind, name, what, since, why, ids, missing }: Problem,
+  { kind, severity, subjects, name, what, since, why, next, ids, missing }: Problem,
   numbers: Numbered,
 ): TroubleRow {
   const services = ids.flatMap((id) => numbers.service(id) ?? []);
   const nodes = ids.flatMap((id) => numbers.node(id) ?? []);
   const same = createHash('sha256')
-    .update([kind, missing, ...ids].join())
+    .update([kind, missing, ...(ids.length > 0 ? ids : subjects)].join())
     .digest('base64url');
   return {
     key: same.slice(0, 16),
     kind,
+    severity,
     ...(services.length > 0 && { services }),
     ...(nodes.length > 0 && { nodes }),
     title: name,
     what,
     ...(since !== undefined && { since }),
     why,
+    next,
   };
 }

@@ -6,14 +6,11 @@ import { errorText } from '../../domain/errors.ts';
 import { getJson, findHost } from '../../client/ask-daemon.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import { skewFindings } from './clocks.ts';
-import { exitedFindings } from './exited.ts';
 import { type Finding, renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
 import { managerFindings, nodeFindings } from './others.ts';
-import { proxyFindings } from './proxy.ts';
 import { programFindings } from './programs.ts';
 import { swarmFindings } from './swarm.ts';
-import { volumeFindings } from './volumes.ts';
 
 export interface DoctorOptions {
   readonly host?: string;
@@ -35,9 +32,6 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     const trees = getJson<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
     const checks = [
       findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm')),
-      findHost(host).then(exitedFindings).catch(unchecked('service-exited', 'services')),
-      findHost(host).then(proxyFindings).catch(unchecked('proxy-outdated', 'the proxy')),
-      findHost(host).then(volumeFindings).catch(unchecked('volume-notice', 'volumes')),
       trees.then((all) => skewFindings(all, info.Swarm.NodeID), unchecked('clock', 'clocks')),
     ];
     findings.push(...(await Promise.all(checks)).flat());

@@ -3,20 +3,36 @@ import { timeoutSignal } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { Daemon } from '../../client/daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import type { Finding } from './finding.ts';
+import { exitedFindings } from './exited.ts';
+import { type Finding, unchecked } from './finding.ts';
+import { proxyFindings } from './proxy.ts';
+import { volumeFindings } from './volumes.ts';
 
 const patienceMs = 10_000;
 
 /** Returns what is wrong in the swarm, as a manager shows it on the live page. */
 export async function swarmFindings(host: DaemonHost): Promise<readonly Finding[]> {
-  const { troubles } = await wholeState(host);
-  return troubles.map(({ kind, title, what, why }) => ({
-    id: kind,
-    of: title,
-    verdict: 'warning',
-    said: what,
-    todo: why,
-  }));
+  const { troubles, notices } = await wholeState(host);
+  const findings = [...troubles, ...(notices ?? [])].map(
+    ({ kind, title, what, why }): Finding => ({
+      id: kind,
+      of: title,
+      verdict: 'warning',
+      said: what,
+      ...(why !== '' && { todo: why }),
+    }),
+  );
+  return notices ? findings : [...findings, ...(await ofEarlierManager(host))];
+}
+
+/** A manager of 0.1 does not count these as problems, so each is asked for. */
+async function ofEarlierManager(host: DaemonHost): Promise<readonly Finding[]> {
+  const checks = [
+    exitedFindings(host).catch(unchecked('service-exited', 'services')),
+    proxyFindings(host).catch(unchecked('proxy-outdated', 'the proxy')),
+    volumeFindings(host).catch(unchecked('volume-notice', 'volumes')),
+  ];
+  return (await Promise.all(checks)).flat();
 }
 
 /** The first line of the endless stream. */

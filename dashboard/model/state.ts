@@ -38,6 +38,7 @@ export const withChanges = (state: State, changes: Changes): State => ({
   networks: changes.networks ?? state.networks,
   cells: withCells(state.cells, changes.cells),
   troubles: changes.troubles ?? state.troubles,
+  notices: changes.notices ?? state.notices,
   load: changes.load ? withLoad(state.load, changes.load) : state.load,
 });
 

@@ -74,7 +74,8 @@ export const plain = (text: string): string =>
 export function releaseNote(
   release: ResponseOf<'release.list'>[number]['Releases'][number],
 ): string {
-  const { Failure, Restores, Images } = release;
+  const { Failure, Restores, Images, RestartLoop } = release;
+  if (RestartLoop) return `${RestartLoop.Service} entered a restart loop`;
   if (Failure) return `${listed(Failure.Services.map(({ Name }) => Name))} ${Failure.What}`;
   if (Restores !== undefined) return `rollback to ${Restores}`;
   return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);

@@ -1,4 +1,5 @@
 import { type Place, RecentLines } from '../../api/watch/recent-lines.ts';
+import type { TroubleRow } from '../../api/watch/rows.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
@@ -120,13 +121,15 @@ export class Relay {
 
 const lineOf = (line: Whole | Changes | Status): string => `${JSON.stringify(line)}\n`;
 
-/** The reasons of a service’s troubles may quote errors of its tasks. */
+/** The reasons of the problems of services and releases may quote errors of tasks. */
+const withoutError = (row: TroubleRow): TroubleRow =>
+  row.services === undefined && row.kind !== 'release-failed' ? row : { ...row, why: '' };
+
 const withoutErrors = <T extends Whole | Changes>(line: T): T =>
   line.troubles === undefined
     ? line
     : {
         ...line,
-        troubles: line.troubles.map((trouble) =>
-          trouble.services === undefined ? trouble : { ...trouble, why: '' },
-        ),
+        troubles: line.troubles.map(withoutError),
+        ...(line.notices && { notices: line.notices.map(withoutError) }),
       };

@@ -66,7 +66,8 @@ setInterval(() => {
   if (!document.hidden) now.value = Date.now() + offset;
 }, 1000);
 effect(() => {
-  document.title = tabTitle(verdict.value, present.value?.swarm.hostname);
+  const { name, hostname } = present.value?.swarm ?? {};
+  document.title = tabTitle(verdict.value, name ?? hostname);
   root.classList.toggle('is-old', connection.value.kind !== 'live' && present.value !== undefined);
 });
 followAddress();

@@ -39,6 +39,13 @@ export function Overview() {
       <Releases />
       <Domains />
       <Volumes />
+      {state.notices && state.notices.length > 0 && (
+        <ol class="list" aria-label="Notices">
+          {state.notices.map((notice) => (
+            <Trouble key={notice.key + notice.what} trouble={notice} state={state} />
+          ))}
+        </ol>
+      )}
       <Recent />
     </>
   );
@@ -65,7 +72,7 @@ function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly st
     ? ({ kind: 'service', id: service.id } as const)
     : node && ({ kind: 'node', id: node.id } as const);
   return (
-    <li class={isMuted ? 'known' : undefined}>
+    <li class={isMuted || trouble.severity === 'notice' ? 'known' : undefined}>
       {view ? (
         <a class="row" href={hrefOf(view)}>
           {row}

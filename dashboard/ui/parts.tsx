@@ -81,8 +81,8 @@ export const ShowMore = (props: { readonly hidden: number; readonly isOpen: Sign
   );
 
 /** Services that lack tasks are pending; everything else has failed. */
-export const signOfTrouble = ({ kind }: TroubleRow): Kind =>
-  kind === 'service-short' ? 'waits' : 'failed';
+export const signOfTrouble = ({ kind, severity }: TroubleRow): Kind =>
+  kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
 
 /** A trouble in the view of its service or node, with the reason and what to do. */
 export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {

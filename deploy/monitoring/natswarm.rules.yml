@@ -104,7 +104,7 @@ groups:
         expr: max(natswarm_troubles{kind="job-failed"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value }} jobs have failed and will not be retried.'
+          summary: '{{ $value }} jobs have failed for good, or keep failing.'
           todo: Find them with natswarm doctor on a manager, and run them again with docker service update --force NAME.
       - alert: SwarmRunMissed
         expr: max(natswarm_troubles{kind="run-missed"}) > 0
@@ -118,6 +118,55 @@ groups:
         annotations:
           summary: '{{ $value }} consumers are not handling their events.'
           todo: Find them with natswarm doctor on a manager. natswarm client inspect NAME shows the holder and its error.
+      - alert: SwarmServiceExited
+        expr: max(natswarm_troubles{kind="service-exited"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} services have exited and will not restart.'
+          todo: Find them with natswarm doctor on a manager, and check their restart policy.
+      - alert: SwarmReleaseFailed
+        expr: max(natswarm_troubles{kind="release-failed"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} releases have failed or were rolled back.'
+          todo: natswarm release ls shows the cause.
+      - alert: SwarmDiskLow
+        expr: max(natswarm_troubles{kind="disk-low"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} disks are almost full.'
+          todo: natswarm node df shows the nodes, and natswarm doctor what fills them.
+      - alert: SwarmAlertsFail
+        expr: max(natswarm_troubles{kind="alert-failing"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} alert targets do not accept messages.'
+          todo: natswarm alert ls shows the cause.
+      - alert: SwarmRecoveryIncomplete
+        expr: max(natswarm_troubles{kind=~"not-backed-up|recovery-warning"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Recovery misses data, or its settings need attention.
+          todo: natswarm recovery status shows the details.
+      - alert: SwarmVolumeStranded
+        expr: max(natswarm_troubles{kind="volume-notice"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} unused volumes are on nodes that are down.'
+          todo: natswarm volume ls shows them. Bring their nodes back.
+      - alert: SwarmProxyOutdated
+        expr: max(natswarm_troubles{kind="proxy-outdated"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The HTTPS proxy lags behind this release.
+          todo: natswarm doctor on a manager shows the command that updates it.
       - alert: NatswarmDiskLow
         # the limits of docs/troubleshooting.md: 512 MiB, or a tenth of a small disk
         expr: natswarm_disk_free_bytes < clamp_max(natswarm_disk_size_bytes / 10, 512 * 2 ^ 20)

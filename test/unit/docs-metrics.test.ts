@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gauges } from '../../api/metrics/gauges.ts';
 import { timers } from '../../api/metrics/metrics.ts';
+import { kindOf, type ProblemKind, problemKinds } from '../../domain/problems/problem.ts';
 import { projectRoot } from '../support/project-files.ts';
 
 const names = [...Object.keys(gauges), ...timers.map(({ name }) => name)].toSorted();
@@ -28,4 +29,19 @@ test('alert rules use metrics that exist, and the page names each alert', () => 
   const page = read('docs/monitoring.md');
   for (const [, alert = ''] of rules.matchAll(/alert: (\w+)/g))
     expect(page).toContain(`\`${alert}\``);
+});
+
+/** These rules read other metrics, which workers and managers without a leader have too. */
+const ownRules: Partial<Record<ProblemKind, string>> = {
+  'no-leader': 'SwarmHasNoLeader',
+  'manager-unreachable': 'SwarmManagerUnreachable',
+  'manager-locked': 'NatswarmNotActive',
+  'certificate-ending': 'NatswarmCertificateEnds',
+};
+
+test.each(problemKinds)('the rule for %s has the severity of that kind', (kind) => {
+  const rule = read('deploy/monitoring/natswarm.rules.yml')
+    .split('- alert: ')
+    .find((text) => text.startsWith(ownRules[kind] ?? '-') || RegExp(`["|]${kind}["|]`).test(text));
+  expect(/severity: (\w+)/.exec(rule ?? '')?.[1] ?? 'notice').toBe(kindOf(kind).severity);
 });

@@ -108,7 +108,16 @@ function settle({ present, nodes, services, at }: Then, all: readonly Cell[]): S
     state: column('state'),
     since: column('since'),
   };
-  const then: State = { ...present, nodes, services, cells, at, load: new Map(), troubles: [] };
+  const then: State = {
+    ...present,
+    nodes,
+    services,
+    cells,
+    at,
+    load: new Map(),
+    troubles: [],
+    notices: [],
+  };
   return { ...then, troubles: troublesThen(then) };
 }
 

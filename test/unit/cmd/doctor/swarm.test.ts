@@ -15,10 +15,11 @@ test('the troubles of the swarm are warnings, and the stream ends after its firs
     what: 'has 1/2 replicas running',
   };
   const troubles = [{ ...trouble, why: 'Add a node.' }];
+  const notices = [{ kind: 'volume-warning', title: 'volume data', what: 'is split', why: '' }];
   const server = createServer((req, res) => {
     res.writeHead(req.url === '/natswarm/watch' ? 200 : 404);
     // a manager goes on sending changes
-    res.write(`${JSON.stringify({ kind: 'whole', troubles })}\n`);
+    res.write(`${JSON.stringify({ kind: 'whole', troubles, notices })}\n`);
   });
   try {
     const path = join(dir, 'socket');
@@ -32,6 +33,7 @@ test('the troubles of the swarm are warnings, and the stream ends after its firs
         said: 'has 1/2 replicas running',
         todo: 'Add a node.',
       },
+      { id: 'volume-warning', of: 'volume data', verdict: 'warning', said: 'is split' },
     ]);
     await closed;
   } finally {
