@@ -18,9 +18,10 @@ export const alertHandlers: Handlers = {
           Test: test && compact({ ID: test.id, Done: test.isDone, Error: test.error }),
         }),
       ),
-      Alerts: open.map(({ id, kind, title, text, next, since }) => ({
+      Alerts: open.map(({ id, kind, severity = 'warning', title, text, next, since }) => ({
         ID: id,
         Kind: kind,
+        Severity: severity,
         Title: title,
         Text: text,
         Next: next,

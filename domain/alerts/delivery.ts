@@ -29,10 +29,17 @@ const alertsPerMessage = 5;
 const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
   some.filter(({ id }) => !others.some((other) => other.id === id));
 
+/** It reports an event, not a state, so no message follows. */
+const isEvent = ({ kind }: Alert): boolean => kind === 'release-failed';
+
 function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
-  const resolved = beside(told, open);
-  const status = resolved.length > 0 ? 'resolved' : 'firing';
-  const alerts = (resolved.length > 0 ? resolved : beside(open, told)).slice(0, alertsPerMessage);
+  const resolved = beside(told, open).filter((alert) => !isEvent(alert));
+  const firing = beside(open, told);
+  // bad news comes first, so that an outage that passes to another alert is named at all times; but `told` stays bounded
+  const isFiring =
+    firing.length > 0 && (resolved.length === 0 || told.length < limits.alertsOpenMax);
+  const status = isFiring ? 'firing' : 'resolved';
+  const alerts = (isFiring ? firing : resolved).slice(0, alertsPerMessage);
   const id = `${status}-${textDigest(alerts.map((alert) => alert.id).join()).toString(36)}`;
   return alerts.length > 0 ? { id, status, alerts } : undefined;
 }
@@ -74,7 +81,8 @@ function delivered(
     ? target.test && compact({ ...target.test, isDone: true, error })
     : target.test;
   if (error === undefined) {
-    const known = [...beside(told, alerts), ...(status === 'firing' ? alerts : [])];
+    const ended = [...alerts, ...beside(told, open).filter(isEvent)];
+    const known = [...beside(told, ended), ...(status === 'firing' ? alerts : [])];
     // only the first of a series of heartbeats is written to the state
     const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
     return compact({ ...target, test, told: known, sentAt, failure: undefined });

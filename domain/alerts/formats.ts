@@ -12,10 +12,14 @@ export interface Envelope extends Message {
 const timeText = (at: number): string =>
   `${new Date(at).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 
+const verdictOf = ({ ending }: Alert): string => (ending ? 'Closed' : 'Resolved');
+
 export function subjectOf({ status, alerts, swarm }: Envelope): string {
   const [first, ...others] = alerts;
   const more = others.length > 0 ? `, and ${others.length} more` : '';
-  const what = first ? `${status === 'resolved' ? 'Resolved: ' : ''}${first.title}${more}` : 'Test';
+  const what = first
+    ? `${status === 'resolved' ? `${verdictOf(first)}: ` : ''}${first.title}${more}`
+    : 'Test';
   return `[${swarm.name}] ${what}`;
 }
 
@@ -28,11 +32,14 @@ export function bodyOf(
   if (alerts.length === 0) return 'This is a test. Alerts of this swarm will arrive here.';
   const cut = (text: string, most: number): string =>
     text.length > most ? `${text.slice(0, most).replace(/\p{Cs}$/u, '')}…` : text;
-  const paragraph = ({ title, text, next, since }: Alert, most: number): string =>
-    status === 'resolved'
-      ? `Resolved: ${cut(title, most)}\nFrom ${timeText(since)} until ${timeText(at)}.`
-      : `${cut(title, most)}\nSince ${timeText(since)}. ${cut(text, most)}\nNext: ${cut(next, Math.max(most, 100))}`;
-  for (let most = 1_000; ; most = Math.floor(most * 0.8)) {
+  const paragraph = (alert: Alert, most: number): string => {
+    const { title, text, next, since, ending } = alert;
+    if (status !== 'resolved')
+      return `${cut(title, most)}\nSince ${timeText(since)}. ${cut(text, most)}\nNext: ${cut(next, Math.max(most, 100))}`;
+    const times = `From ${timeText(since)} until ${timeText(at)}.`;
+    return `${verdictOf(alert)}: ${cut(title, most)}\n${ending ?? times}`;
+  };
+  for (let most = 1_200; ; most = Math.floor(most * 0.8)) {
     const text = alerts.map((alert) => paragraph(alert, most)).join('\n\n');
     if (measure(text) <= lengthMax || most === 0) return text;
   }
@@ -46,10 +53,12 @@ export const webhookBody = ({ id, status, swarm, at, alerts }: Envelope): object
   alerts: alerts.map((alert) => ({
     id: alert.id,
     kind: alert.kind,
+    severity: alert.severity ?? 'warning',
     title: alert.title,
     text: alert.text,
     next: alert.next,
     since: new Date(alert.since).toISOString(),
+    ...(alert.ending && { closed: alert.ending }),
   })),
 });
 

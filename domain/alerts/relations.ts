@@ -1,71 +1,75 @@
+import { isRebooting } from '../maintenance/labels.ts';
 import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import type { Service } from '../model/objects.ts';
+import { currentIn, exitsIn, failureWindowMs } from '../orchestrate/exits.ts';
+import type { Slot } from '../orchestrate/slot.ts';
+import { replicasOf } from '../orchestrate/sleep.ts';
+import { isActive } from '../orchestrate/update-state.ts';
+import { isDone, isWorking, slotsInUse } from '../problems/slots.ts';
+import type { Problem } from '../problems/problem.ts';
+import { domainsOf } from '../proxy/status.ts';
+import { awaitedBy } from '../schedule/start-order.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../task-state.ts';
-import { failureWindowMs, type Problem, type ProblemKind } from '../problems/problem.ts';
 import { activeBackupOf } from '../volumes/backup.ts';
-import { hostOfNode } from '../volumes/copies.ts';
+import { homesOf, isNodeUp } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 
-/** What alerts need to know about a problem. */
-export interface Problem extends Problem {
-  /** What it is about. They stay the same when a problem changes its kind, or is grouped with others. */
-  readonly subjects: readonly string[];
-  /** Routine work may cause it for a while. */
-  readonly isPlanned: boolean;
+/** What the state says about a problem: whether routine work explains it, and whether it is really over. */
+
+/** `interrupted` ends early enough for a message within five minutes. `unstarted` is for what has never run, and so is not down, ms. */
+export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
+
+function parts(subject: string): readonly [noun: string, id: string] {
+  const at = subject.indexOf('/');
+  return [subject.slice(0, at), subject.slice(at + 1)];
 }
 
-const ofNode: readonly string[] = [
-  'manager-unreachable',
-  'node-down',
-  'node-resting',
-] satisfies ProblemKind[];
-const ofTasks: readonly ProblemKind[] = ['service-short', 'tasks-failing', 'update-stopped'];
-const ofLostNode: readonly ProblemKind[] = [
-  'service-short',
-  'volume-unavailable',
-  'domain-failing',
-];
-/** A problem that begins within this time of another event may follow from it, ms. */
-const togetherMs = 180_000;
-
-function subjectsOf({ kind, ids, name }: Problem): readonly string[] {
-  const noun = ofNode.includes(kind) ? 'node' : ofTasks.includes(kind) ? 'service' : kind;
-  return (ids.length > 0 ? ids : [name]).map((id) => `${noun}/${id}`);
-}
+/** Its idle slots wait for their first image, health check or dependency. */
+const isFirstStart = (view: View, service: Service): boolean =>
+  slotsInUse(view, service).every((slot) => {
+    const task = currentIn(slot);
+    if (task === undefined || isWorking(view, slot)) return true;
+    const isNew = !task.replaces && !task.byUpdate && task.runningAt === undefined;
+    const isOnItsWay = isNodeUp(view, task.nodeId) || awaitedBy(task, view) !== undefined;
+    return isNew && isOnItsWay && isWanted(task.desired);
+  });
 
 /** It was just deployed or scaled, or waits for the backup or the move of a volume. */
-function isBusy(view: View, id: string, since: number): boolean {
-  const service = view.service(id);
-  const tasks = [...view.tasksOfService(id)];
+function isBusy(view: View, service: Service, since: number): boolean {
+  const tasks = [...view.tasksOfService(service.id)];
   // its restart policy has given up
   if (tasks.length > 0 && !tasks.some(({ desired }) => isWanted(desired))) return false;
-  if (service === undefined || since - service.meta.updatedAt < 60_000) return true;
+  if (isActive(service) || since - service.meta.updatedAt < 60_000) return true;
   return mountsOf(service).some(
     ({ Source = '' }) => view.get('home', Source)?.transfer ?? activeBackupOf(view, Source),
   );
 }
 
-function isPlanned(view: View, { kind, ids, missing, since = 0 }: Problem): boolean {
-  if (ofNode.includes(kind)) return ids.every((id) => isRebooting(view.node(id)));
-  if (ofLostNode.includes(kind) || kind === 'no-leader')
-    if ([...view.list('node')].some(isRebooting)) return true;
-  if (kind === 'service-short') return ids.every((id) => isBusy(view, id, since));
+/** How long routine work may cause the problem without an alert, ms; undefined if there is no such work. */
+export function graceOf(view: View, problem: Problem): number | undefined {
+  const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
+  const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
+  const isOfReboot =
+    kind === 'no-leader' || kind === 'domain-failing'
+      ? [...view.list('node')].some(isRebooting)
+      : nodes.some(([, id]) => isRebooting(view.node(id)));
+  if (isOfReboot) return plannedMs.interrupted;
   // it waits for its turn
-  return kind === 'backup-failed' && ids.length > 0 && missing === 0;
+  if (kind === 'backup-failed' && ids.length > 0 && missing === 0) return plannedMs.unstarted;
+  if (kind !== 'service-short') return undefined;
+  const services = ids.flatMap((id) => view.service(id) ?? []);
+  if (!services.every((one) => isBusy(view, one, since))) return undefined;
+  return services.every((one) => isFirstStart(view, one) && slotsInUse(view, one).length > 0)
+    ? plannedMs.unstarted
+    : plannedMs.interrupted;
 }
 
-export const problemOf = (view: View, problem: Problem): Problem => ({
-  ...problem,
-  subjects: subjectsOf(problem),
-  isPlanned: isPlanned(view, problem),
-});
-
-/** Whether it is a job whose next run has begun. That hides its failure, but does not resolve it. */
-function isAtWork(view: View, subject: string): boolean {
-  const job = view.service(/^(?:backup|job)-failed\/(.*)/.exec(subject)?.[1] ?? '');
-  if (job === undefined || !isJob(job) || jobRunOf(job) === 0) return false;
+/** A job's next run hides its failure, but does not resolve it. */
+function isAtWork(view: View, job: Service): boolean {
+  if (!isJob(job) || jobRunOf(job) === 0) return false;
   const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
   return (
     run.length === 0 ||
@@ -73,48 +77,60 @@ function isAtWork(view: View, subject: string): boolean {
   );
 }
 
-/** Whether the service's tasks have yet to show that they keep running. */
-function isOnProbation(view: View, subject: string, now: number): boolean {
-  const service = view.service(subject.slice('service/'.length));
-  return [...view.tasksOfService(service?.id ?? '')].some(({ desired, status, specVersion }) =>
-    isFailure(status.state)
-      ? specVersion === service?.specVersion && now - status.at < failureWindowMs
-      : isWanted(desired) && (status.state !== 'running' || now - status.at < 60_000),
+/** Whether the slot has yet to show that it keeps running. An update also ends a problem, until its tasks have failed in turn. */
+function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
+  if (isDone(slot)) return false;
+  const { status } = currentIn(slot) ?? {};
+  if (!isWorking(view, slot)) return true;
+  if (status?.state === 'running' && now - status.at < 60_000) return true;
+  const last = exitsIn(slot).at(-1);
+  return (
+    wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs
   );
 }
 
-/** Whether its absence proves nothing yet: an update also ends a restart loop, until the new tasks have failed as often. */
-export const isUndecided = (view: View, { kind, subjects }: Alert, now: number): boolean =>
-  subjects.some((one) =>
-    kind === 'tasks-failing' ? isOnProbation(view, one, now) : isAtWork(view, one),
-  );
-
-type Cause = Pick<Alert, 'kind' | 'subjects' | 'since'>;
-
-/** @param since when the problem began */
-export function followsFrom(problem: Problem, since: number, cause: Cause): boolean {
-  if (ofNode.includes(cause.kind))
-    return ofLostNode.includes(problem.kind) && Math.abs(since - cause.since) <= togetherMs;
-  return problem.serviceIds?.some((id) => cause.subjects.includes(`service/${id}`)) === true;
-}
-
-/** The errors of tasks that have run may quote their output. */
-export function withoutOutput(view: View, text: string): string {
-  const errors = [...view.list('task')].flatMap(({ status }) =>
-    status.state === 'failed' && status.err ? status.err : [],
-  );
-  return errors
-    .sort((a, b) => b.length - a.length)
-    .reduce((rest, error) => rest.replaceAll(error, 'see its task'), text);
-}
-
-export function nextCommand(view: View, { kind, ids: [id = ''] }: Problem): string {
-  if (ofNode.includes(kind)) return `docker node inspect --pretty ${hostOfNode(view, id)}`;
-  if (kind === 'backup-failed') return 'natswarm recovery status';
-  if (kind === 'domain-failing') return 'natswarm proxy ls';
-  if (kind === 'alert-failing') return 'natswarm alert ls';
-  if (kind === 'consumer-stalled') return 'natswarm client ls';
-  if (kind.startsWith('volume-')) return 'natswarm volume ls';
+/**
+ * Whether the absence of its problem proves nothing yet.
+ * @param kind that of its last problem
+ */
+export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
+  const [noun, id] = parts(subject);
+  // a drain silences a node, but does not bring it back
+  if (noun === 'node') return view.node(id) !== undefined && !isNodeUp(view, id);
   const service = view.service(id);
-  return service ? `docker service ps --no-trunc ${service.spec.Name}` : 'natswarm doctor';
+  if (service === undefined) return false;
+  if (noun === 'update') return isActive(service);
+  if (noun === 'job-failed' || noun === 'backup-failed') return isAtWork(view, service);
+  if (noun !== 'service' && noun !== 'down') return false;
+  const isLoop = kind === 'tasks-failing';
+  return slotsInUse(view, service).some((slot) => isOnProbation(view, slot, isLoop, now));
 }
+
+function endingOfService(view: View, service: Service | undefined): string | undefined {
+  if (service === undefined) return 'The service was removed.';
+  if (isJob(service)) return undefined;
+  if (service.spec.Mode.Replicated && replicasOf(service) === 0)
+    return 'The service was scaled to zero.';
+  return slotsInUse(view, service).some((slot) => isWorking(view, slot))
+    ? undefined
+    : 'The service has no running task, and needs none now.';
+}
+
+function endingOfSubject(view: View, subject: string, now: number): string | undefined {
+  const [noun, id] = parts(subject);
+  if (noun === 'node') return view.node(id) ? undefined : 'The node was removed.';
+  if (['service', 'down', 'update', 'job-failed', 'run-missed'].includes(noun))
+    return endingOfService(view, view.service(id));
+  if (noun === 'domain-failing')
+    return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';
+  if (noun !== 'volume-unavailable') return undefined;
+  const home = [...view.list('home')].find((one) => `volume ${volumeWord(one.id)}` === id);
+  const isBack = (home ? homesOf(home) : []).some(
+    ({ state, nodeId }) => state === 'live' && isNodeUp(view, nodeId),
+  );
+  return isBack ? undefined : 'The volume has not returned, but no service waits for it now.';
+}
+
+/** Why an alert has ended, unless everything in it works again. */
+export const endingOf = (view: View, { subjects }: Alert, now: number): string | undefined =>
+  subjects.map((one) => endingOfSubject(view, one, now)).find(Boolean);

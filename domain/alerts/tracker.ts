@@ -1,112 +1,132 @@
 import { limits } from '../limits.ts';
 import type { Alert } from '../model/alerting.ts';
-import { textDigest } from '../network/table-digest.ts';
-import { printableLine } from '../printable.ts';
-import type { View } from '../store/view.ts';
-import { listed } from '../words.ts';
 import type { Problem } from '../problems/problem.ts';
-import {
-  followsFrom,
-  isUndecided,
-  nextCommand,
-  type Problem,
-  problemOf,
-  withoutOutput,
-} from './problems.ts';
+import type { View } from '../store/view.ts';
+import { alertOf, nameable } from './describe.ts';
+import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
 /**
- * ms. A problem is sent when it has lasted for `lasted`, of which this manager has seen `seen`; after routine work, for `planned`. An
- * alert is resolved after `gone` without it.
+ * ms. A problem is sent when it has lasted for `lasted`, of which this manager has seen `seen`. It is over after `gone` without it, and
+ * its effects then get until `lasted` to recover.
  */
-export const waitMs = { lasted: 60_000, seen: 30_000, planned: 900_000, gone: 20_000 } as const;
+export const waitMs = { lasted: 60_000, seen: 30_000, gone: 20_000 } as const;
+/** Of the open alerts, so many are kept free for outages. */
+const reserved = 10;
 
-const titleOf = ({ name, what }: Problem): string => `${name} ${what}`;
+interface Sighting {
+  readonly firstAt: number;
+  /** The last time at which it had a problem, or had not shown that it works. */
+  readonly lastAt: number;
+  readonly kind: string;
+}
+type Dated = Problem & { readonly since: number };
 
-/** Turns problems into alerts. It remembers only since when it has seen them, so a new one continues with the stored alerts. */
+/** 0.1 gave a stopped update the subject of its service, where it hid every later outage. */
+const upgraded = (alert: Alert): Alert =>
+  alert.kind === 'update-stopped'
+    ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
+    : alert;
+
+/**
+ * Turns problems into alerts. An alert covers only what its message has named, and only until that works again, so it hides nothing.
+ * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts.
+ */
 export class AlertTracker {
-  #seenAt = new Map<string, number>();
-  #goneAt = new Map<string, number>();
+  readonly #sightings = new Map<string, Sighting>();
+  #lookedAt = 0;
 
   /** The alerts that are open from now on. */
   next(
     view: View,
     found: readonly Problem[],
-    before: readonly Alert[],
+    stored: readonly Alert[],
     now: number,
     isSilenced: boolean,
   ): readonly Alert[] {
-    const problems = found.map((problem) => problemOf(view, problem));
-    const present = new Set(problems.flatMap(({ subjects }) => subjects));
-    this.#seenAt = new Map([...present].map((one) => [one, this.#seenAt.get(one) ?? now]));
-    const open = this.#unresolved(view, before, present, now);
-    // what outlasts its cause gets time to recover
-    for (const { effects } of before.filter((alert) => !open.includes(alert)))
-      for (const subject of effects) this.#seenAt.set(subject, now);
+    const problems = found.filter(({ severity }) => severity !== 'notice');
+    const before = stored.map(upgraded);
+    this.#observe(view, problems, before, now);
+    const open = before.flatMap((alert) => this.#remainder(alert, now));
+    if (isSilenced) return open;
     const covered = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
     const fresh = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)
       .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#firstSeen(one)) }));
-    const effectsOf = (cause: Parameters<typeof followsFrom>[2]): readonly Problem[] =>
-      fresh.filter((one) => followsFrom(one, one.since, cause));
-    const explained = new Set([...open, ...fresh].flatMap(effectsOf));
-    const added = fresh
-      .filter((one) => !isSilenced && !explained.has(one) && this.#isDue(one, now))
-      .map((one) => alertOf(view, one, effectsOf(one), now));
-    const grown = open.map((alert) => ({
-      ...alert,
-      effects: [...alert.effects, ...subjectsIn(effectsOf(alert))],
-    }));
-    return [...grown, ...added].slice(0, limits.alertsOpenMax);
+    for (const alert of this.#due(view, fresh, now)) {
+      const room = limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reserved);
+      if (open.length < room) open.push(alert);
+    }
+    return open;
   }
 
-  #unresolved(
-    view: View,
-    alerts: readonly Alert[],
-    present: ReadonlySet<string>,
-    now: number,
-  ): readonly Alert[] {
-    const gone = alerts.filter(
-      (alert) => !alert.subjects.some((one) => present.has(one)) && !isUndecided(view, alert, now),
-    );
-    this.#goneAt = new Map(gone.map(({ id }) => [id, this.#goneAt.get(id) ?? now]));
-    return alerts.filter(({ id }) => now - (this.#goneAt.get(id) ?? now) < waitMs.gone);
+  #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
+    const sightings = this.#sightings;
+    for (const { subjects, effects, kind } of open)
+      for (const subject of [...subjects, ...effects])
+        if (!sightings.has(subject)) sightings.set(subject, { firstAt: now, lastAt: now, kind });
+    for (const [subject, one] of sightings)
+      if (!this.#isOver(subject, now, waitMs.gone) && isUndecided(view, subject, one.kind, now))
+        sightings.set(subject, { ...one, lastAt: now });
+    for (const { subjects, kind } of problems)
+      for (const subject of subjects) {
+        const known = this.#isOver(subject, now, waitMs.gone) ? undefined : sightings.get(subject);
+        sightings.set(subject, { firstAt: known?.firstAt ?? now, lastAt: now, kind });
+      }
+    const stored = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
+    for (const subject of sightings.keys())
+      if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
+        sightings.delete(subject);
+    this.#lookedAt = now;
+  }
+
+  /** It takes a look without the problem, too: a long pause between two looks proves nothing. */
+  #isOver(subject: string, now: number, ms: number): boolean {
+    const { lastAt = Number.NEGATIVE_INFINITY } = this.#sightings.get(subject) ?? {};
+    return lastAt < this.#lookedAt && now - lastAt >= ms;
+  }
+
+  /** The alert without what has recovered; nothing if it is resolved. */
+  #remainder(alert: Alert, now: number): Alert[] {
+    const lasting = (some: readonly string[], ms: number): readonly string[] =>
+      some.filter((one) => !this.#isOver(one, now, ms));
+    const [subjects, effects] = [
+      lasting(alert.subjects, waitMs.gone),
+      lasting(alert.effects, waitMs.gone),
+    ];
+    if (subjects.length > 0) return [{ ...alert, subjects, effects }];
+    // an effect that outlasts this wait gets its own alert in the same step
+    const isRecovering = effects.length > 0 && lasting(alert.subjects, waitMs.lasted).length > 0;
+    return isRecovering ? [{ ...alert, effects }] : [];
+  }
+
+  /** Problems that follow from another new one are named in its alert. */
+  #due(view: View, fresh: readonly Dated[], now: number): readonly Alert[] {
+    const effectsOf = (cause: Problem): readonly Problem[] =>
+      nameable(fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))));
+    const due = fresh.filter((one) => this.#isDue(view, one, now));
+    const explained = new Set(fresh.flatMap(effectsOf));
+    const roots = due.filter((one) => !explained.has(one));
+    const named = new Set(roots.flatMap(effectsOf));
+    // its cause is not due, or is itself only an effect; it does not wait for that for long
+    const isLeft = (one: Dated): boolean =>
+      !named.has(one) &&
+      (now - one.since >= plannedMs.interrupted ||
+        !fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one)));
+    return [
+      ...roots.map((one) => alertOf(view, one, effectsOf(one), now)),
+      ...due
+        .filter((one) => explained.has(one) && isLeft(one))
+        .map((one) => alertOf(view, one, [], now)),
+    ];
   }
 
   #firstSeen({ subjects }: Problem): number {
-    return Math.min(...subjects.map((one) => this.#seenAt.get(one) ?? Number.POSITIVE_INFINITY));
+    return Math.min(...subjects.map((one) => this.#sightings.get(one)?.firstAt ?? 0));
   }
 
-  #isDue(problem: Problem & { readonly since: number }, now: number): boolean {
-    const seenMs = now - this.#firstSeen(problem);
-    if (problem.isPlanned) return seenMs >= waitMs.planned;
-    return (
-      seenMs >= waitMs.lasted || (seenMs >= waitMs.seen && now - problem.since >= waitMs.lasted)
-    );
+  #isDue(view: View, problem: Dated, now: number): boolean {
+    const isSeen = now - this.#firstSeen(problem) >= waitMs.seen;
+    return isSeen && now - problem.since >= (graceOf(view, problem) ?? waitMs.lasted);
   }
-}
-
-const subjectsIn = (problems: readonly Problem[]): readonly string[] =>
-  problems.flatMap(({ subjects }) => subjects);
-
-function alertOf(
-  view: View,
-  problem: Problem & { readonly since: number },
-  effects: readonly Problem[],
-  now: number,
-): Alert {
-  const { kind, since, why, subjects } = problem;
-  const also = effects.length > 0 ? ` As a result, ${listed(effects.map(titleOf))}.` : '';
-  const clean = (text: string, lengthMax: number): string =>
-    printableLine(withoutOutput(view, text).slice(0, lengthMax));
-  return {
-    id: textDigest(`${subjects.join()} ${now}`).toString(36),
-    kind,
-    title: printableLine(titleOf(problem).slice(0, 200)),
-    text: clean(why, 700) + clean(also, 300),
-    next: printableLine(nextCommand(view, problem)),
-    since,
-    subjects,
-    effects: subjectsIn(effects),
-  };
 }

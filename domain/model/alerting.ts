@@ -17,8 +17,9 @@ export interface AlertState {
 /** One cause, as it was described when it became an alert. */
 export interface Alert {
   readonly id: string;
-  /** That of its trouble. */
+  /** Those of its problem. Alerts of 0.1 have no severity. */
   readonly kind: string;
+  readonly severity?: string;
   readonly title: string;
   readonly text: string;
   /** The next command to run. */
@@ -27,8 +28,10 @@ export interface Alert {
   readonly since: number;
   /** It is resolved when none of these has a problem. */
   readonly subjects: readonly string[];
-  /** Subjects whose problems follow from it, and get no alert of their own meanwhile. */
+  /** Subjects whose problems its text names. They get no alert of their own meanwhile. */
   readonly effects: readonly string[];
+  /** In the message about its end only: why it has ended, unless it works again. */
+  readonly ending?: string | undefined;
 }
 
 export interface AlertTarget {

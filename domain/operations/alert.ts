@@ -34,6 +34,8 @@ export const alertOperations = {
         v.object({
           ID: v.string(),
           Kind: v.string(),
+          /** `critical` or `warning`. */
+          Severity: optionalText,
           Title: v.string(),
           Text: v.string(),
           Next: v.string(),

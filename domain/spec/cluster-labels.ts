@@ -20,7 +20,17 @@ const stopGraceSDefault = 60;
 type Setting = keyof typeof settings;
 export const clusterLabels = Object.keys(settings) as readonly Setting[];
 
+export const swarmNameLabel = 'natswarm.name';
+
+/** It becomes part of the subjects of messages, so it has no markup. Docker allows only `default` as a swarm's own name. */
+export const swarmNameIn = (labels: Labels): string | undefined =>
+  /^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,39}$/u.exec(labelOf(labels, swarmNameLabel) ?? '')?.[0];
+
 export function checkClusterLabels(labels: Labels): void {
+  if (Object.hasOwn(labels, swarmNameLabel) && swarmNameIn(labels) === undefined)
+    throw invalid(
+      `label ${swarmNameLabel} must have 1 to 40 letters, digits, spaces, dots, dashes or underscores, and begin with a letter or digit`,
+    );
   checkVolumeLabels(labels);
   for (const name of clusterLabels) {
     if (!Object.hasOwn(labels, name) || numberOf(labels, name) !== undefined) continue;

@@ -7,7 +7,7 @@ import { accessLabels } from './access-labels.ts';
 import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';
 import { clientLabel } from './client-label.ts';
-import { clusterLabels } from './cluster-labels.ts';
+import { clusterLabels, swarmNameLabel } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
@@ -50,7 +50,7 @@ export const knownLabels = {
     ...Object.values(engineLabels),
     ...Object.values(backupLabels),
   ],
-  cluster: [...clusterLabels, volumeLabels.policy],
+  cluster: [...clusterLabels, swarmNameLabel, volumeLabels.policy],
   node: [zoneLabel, satisfiesLabel],
   volume: Object.values(volumeBackupLabels),
   network: [],

@@ -321,6 +321,10 @@ export const labelDescriptions = {
     description:
       'Node joins per second that each manager accepts. Bursts can be ten times as large.',
   },
+  'natswarm.name': {
+    value: 'up to 40 letters, digits, spaces, dots, dashes and underscores',
+    description: 'Names the swarm in [alerts](alerts.md) and in the title of the dashboard.',
+  },
   'natswarm.stops.grace': {
     value: '0 to 86,400; default 60',
     description:

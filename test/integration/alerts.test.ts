@@ -99,7 +99,7 @@ test('a crash loop gives each target one alert without the output, and one resol
   await until(async () => (await pushed()).length > 1, 120_000, 'the alert');
   await node.daemon.mustDocker('service', 'rm', 'crash');
   await until(
-    async () => (await pushed()).length > 2 && output.mail.includes('Resolved'),
+    async () => (await pushed()).length > 2 && output.mail.includes('Closed'),
     60_000,
     'the resolution',
   );
@@ -110,7 +110,7 @@ test('a crash loop gives each target one alert without the output, and one resol
         /^crash is in a restart loop.*\nSince .* code 3.*\nNext: docker service ps/,
       ),
     },
-    { title: expect.stringContaining('Resolved: crash') },
+    { title: expect.stringContaining('Closed: crash') },
   ]);
   expect(output.mail.match(/^Subject: /gm)).toHaveLength(3);
   expect(['webhook', 'slack', 'discord'].map((name) => requests(name).length)).toEqual([3, 3, 3]);

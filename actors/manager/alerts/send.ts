@@ -4,15 +4,18 @@ import {
   messageFor,
   type Sent,
 } from '../../../domain/alerts/delivery.ts';
+import type { Envelope } from '../../../domain/alerts/formats.ts';
+import { endingOf } from '../../../domain/alerts/relations.ts';
 import { destinationOf } from '../../../domain/alerts/target.ts';
 import { errorText } from '../../../domain/errors.ts';
 import { alertingOf, type AlertState, type AlertTarget } from '../../../domain/model/alerting.ts';
 import { isRestoring } from '../../../domain/model/recovery.ts';
 import { isDrill } from '../../../domain/recovery/drill.ts';
+import { swarmNameIn } from '../../../domain/spec/cluster-labels.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { ManagerOptions } from '../ports.ts';
 
-/** How often troubles are looked for, ms. That costs a pass over all tasks. */
+/** How often problems are looked for, ms. That costs a pass over all tasks. */
 export const lookEveryMs = (view: View): number => Math.max(5_000, view.count('task'));
 
 export const isAlerting = (view: View): boolean =>
@@ -27,13 +30,16 @@ export function sendDue(
   isBeatDue = false,
 ): Promise<readonly Sent[]> {
   const { id = '', spec } = view.cluster() ?? {};
-  const swarm = {
-    id,
-    name: spec?.Name && spec.Name !== 'default' ? spec.Name : `swarm ${id.slice(0, 6)}`,
+  const swarm = { id, name: swarmNameIn(spec?.Labels ?? {}) ?? `swarm ${id.slice(0, 6)}` };
+  const envelopeOf = (message: Message): Envelope => {
+    const alerts = message.alerts.map((alert) =>
+      message.status === 'resolved' ? { ...alert, ending: endingOf(view, alert, now) } : alert,
+    );
+    return { ...message, alerts, swarm, at: now };
   };
   const send = async ({ name, secret, type }: AlertTarget, message: Message): Promise<Sent> => {
     const attempt = async (): Promise<Delivery> =>
-      sendAlert?.(destinationOf(view, secret, type), { ...message, swarm, at: now }) ?? {
+      sendAlert?.(destinationOf(view, secret, type), envelopeOf(message)) ?? {
         error: 'this manager cannot send alerts',
       };
     const result = await attempt().catch((error: unknown) => ({ error: errorText(error) }));

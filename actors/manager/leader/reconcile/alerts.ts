@@ -6,6 +6,7 @@ import { patchOf } from '../../../../domain/store/changes.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { isAlerting, lookEveryMs, sendDue } from '../../alerts/send.ts';
 import type { ManagerOptions } from '../../ports.ts';
+import { nextRun } from '../next-run.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 interface AlertsPorts extends ReconcilerPorts, Pick<ManagerOptions, 'sendAlert'> {
@@ -32,7 +33,13 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   };
   const work = async ({ open: before, silencedUntil = 0 }: Alerting): Promise<void> => {
     const at = now();
-    const open = tracker.next(view, problems({ view }, at), before, at, at < silencedUntil);
+    const open = tracker.next(
+      view,
+      problems({ view, nextRun }, at),
+      before,
+      at,
+      at < silencedUntil,
+    );
     await record(() => ({ open }));
     const isBeatDue = at >= beatAt + heartbeatMs;
     if (isBeatDue) beatAt = at;

@@ -119,7 +119,11 @@ describe('alerts', () => {
     const world = new RecoveryWorld();
     world.serve('db', [volume('data')], 'n1', { Mode: { Replicated: { Replicas: 0 } } });
     world.enable();
-    world.task(world.named('data-backup'), 'failed', { desired: 'shutdown' }, 'dump: card 4111');
+    const job = world.named('data-backup');
+    const { ContainerSpec } = job.spec.TaskTemplate;
+    const Labels = { ...ContainerSpec.Labels, 'natswarm.backup': 'dump' };
+    const spec = { ...job.spec.TaskTemplate, ContainerSpec: { ...ContainerSpec, Labels } };
+    world.task(job, 'failed', { desired: 'shutdown', spec }, 'dump: card 4111');
     const after = watch(world);
     expect(after(0.5)).toEqual([]);
     const open = after(1);
@@ -143,8 +147,13 @@ describe('alerts', () => {
     world.task(job, 'failed', { desired: 'shutdown' });
     world.task(job, 'ready');
     expect(after(1)).toEqual([]);
-    world.task(job, 'failed', { desired: 'shutdown' });
-    expect(after(0.6)).toMatchObject([{ title: 'data-backup has failed twice' }]);
+    world.task(job, 'failed', { desired: 'shutdown' }, 'the bucket is full');
+    expect(after(0.6)).toMatchObject([
+      {
+        title: 'data-backup has failed twice',
+        text: expect.stringContaining('the bucket is full'),
+      },
+    ]);
   });
 
   test.each([
@@ -182,7 +191,12 @@ describe('alerts', () => {
       const id = world.serve(`job${i}`, [], 'n1', { Mode: { ReplicatedJob: {} } });
       world.task(world.service(id), 'failed', { desired: 'shutdown' });
     }
-    expect(watch(world)(2)).toHaveLength(limits.alertsOpenMax);
+    const after = watch(world);
+    expect(after(2)).toHaveLength(40);
+    // the failed jobs leave room for outages
+    for (let i = 0; i < 60; i++)
+      world.task(world.service(world.serve(`web${i}`, [])), 'failed', { desired: 'shutdown' });
+    expect(after(2)).toHaveLength(limits.alertsOpenMax);
   });
 });
 

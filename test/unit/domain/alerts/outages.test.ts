@@ -1,0 +1,209 @@
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import { sendDue } from '../../../../actors/manager/alerts/send.ts';
+import { subjectOf } from '../../../../domain/alerts/formats.ts';
+import { alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import { failureText } from '../../../../domain/problems/failure.ts';
+import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
+import { patchOf } from '../../../../domain/store/changes.ts';
+import { forever, replicas, seconds, type World } from '../orchestrate/world.ts';
+import { service } from '../stacks/world.ts';
+import { Pager } from './pager.ts';
+
+let pager: Pager;
+let world: World;
+beforeEach(() => {
+  pager = new Pager();
+  world = pager.world;
+});
+
+const crashes = { runsMs: 2_000, ends: 'failed' } as const;
+const quits = { runsMs: 2_000, ends: 'complete' } as const;
+const job = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
+const loop = (count: number): string =>
+  `web is in a restart loop (${count}/${count} tasks failing)`;
+
+describe('an open alert hides no outage', () => {
+  test.each([
+    ['rollback', 'web was rolled back'],
+    ['pause', 'web update stopped at 0 of 1'],
+  ] as const)('after the failure action %s', async (FailureAction, title) => {
+    const UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, Order: 'start-first' } as const;
+    world.create('web', { UpdateConfig: { ...UpdateConfig, FailureAction } });
+    await pager.after(1);
+    world.update('web', { image: 'broken:1' });
+    expect(await pager.titlesAfter(3)).toEqual([title]);
+    pager.fates.set('app:1', crashes);
+    expect(await pager.titlesAfter(3)).toEqual([loop(1)]);
+  });
+
+  test('nor does one that 0.1 has stored', async () => {
+    const UpdateConfig = { Parallelism: 1, MaxFailureRatio: 0, FailureAction: 'rollback' } as const;
+    world.create('web', { UpdateConfig });
+    await pager.after(1);
+    world.update('web', { image: 'broken:1' });
+    await pager.after(3);
+    const { id = '', open = [] } = alertingOf(world.store) ?? {};
+    const old = open.map((alert) => ({ ...alert, subjects: ['service/web'] }));
+    world.apply([patchOf('alerting', id, { open: old })]);
+    pager.fates.set('app:1', crashes);
+    expect(await pager.titlesAfter(3)).toEqual([loop(1)]);
+  });
+
+  test('when a service that lacks one replica loses the others', async () => {
+    world.create('web', { ...replicas(3), task: { Placement: { MaxReplicas: 1 } } });
+    expect(await pager.titlesAfter(6)).toEqual(['web has 2/3 replicas running']);
+    for (const id of ['n1', 'n2']) world.node(id, { spec: { Availability: 'drain' } });
+    expect(await pager.titlesAfter(5)).toEqual(['web has 0/3 replicas running']);
+  });
+
+  test('when an update leaves its slot empty, because the new task never starts', async () => {
+    world.create('web');
+    await pager.after(1);
+    world.stopMs = () => 3_600_000;
+    world.update('web', { image: 'app:2', task: { Placement: { Constraints: ['node.id==n9'] } } });
+    for (const task of world.tasks('web')) world.report(task, 'shutdown');
+    expect(await pager.titlesAfter(5)).toEqual(['web has 0/1 replicas running']);
+  });
+});
+
+describe('restarts', () => {
+  test.each([5, 2, 1, 0])('a crash loop is reported with a task history of %i', async (limit) => {
+    pager.keepTasks(limit);
+    world.create('web', { image: 'crashing:1' });
+    expect(await pager.titlesAfter(18)).toEqual([loop(1)]);
+  });
+
+  test('a service that exits with 0 at each start', async () => {
+    pager.fates.set('app:1', quits);
+    world.create('web');
+    expect(await pager.after(18)).toEqual([
+      expect.stringMatching(/restart loop.*\n.*web.1 exited with code 0\. \d+ exits/),
+    ]);
+  });
+
+  test.each([
+    ['a clean exit with a long delay is a schedule', quits, 300],
+    ['a worker may limit its lifetime', { ...quits, runsMs: 60_000 }, 1],
+  ])('%s', async (_, fate, delayS) => {
+    pager.fates.set('app:1', fate);
+    world.create('web', { task: { RestartPolicy: { Delay: delayS * seconds } } });
+    expect(await pager.after(30)).toEqual([]);
+  });
+
+  test('a failure with a long delay is none', async () => {
+    world.create('web', {
+      image: 'crashing:1',
+      task: { RestartPolicy: { Delay: 3_600 * seconds } },
+    });
+    expect(await pager.after(5)).toEqual([expect.stringMatching(/0\/1.*\n.*delay: web.1 failed/)]);
+  });
+
+  test.each([2, 600])('a job that fails after %i s, and is retried for ever', async (runsS) => {
+    pager.fates.set('app:1', { ...crashes, runsMs: runsS * 1_000 });
+    world.create('nightly', { Mode: job });
+    expect(await pager.titlesAfter(5 + runsS / 60)).toEqual(['nightly keeps failing']);
+    pager.fates.set('app:1', quits);
+    expect(await pager.titlesAfter(2)).toEqual(['Resolved: nightly keeps failing']);
+  });
+
+  test.each([
+    [2_000, []],
+    [3_600_000, ['web exited and will not restart (1/1 tasks)']],
+  ])('a clean exit after %i ms that is not restarted', async (runsMs, titles) => {
+    pager.fates.set('app:1', { ...quits, runsMs });
+    world.create('web', { task: { RestartPolicy: { Condition: 'on-failure' } } });
+    world.run(runsMs);
+    expect(await pager.titlesAfter(3)).toEqual(titles);
+  });
+});
+
+describe('a release that rolls back', () => {
+  const title = 'Release 2 of shop was rolled back';
+
+  test('is one message', async () => {
+    pager.deploy([service('web', 'web:1')]);
+    pager.submit([service('web', 'broken:1')], { rollbackOnFailure: true });
+    expect(await pager.titlesAfter(30)).toEqual([title]);
+    expect(alertingOf(world.store)?.open).toEqual([]);
+  });
+
+  test('is one message if its pre-update job has failed', async () => {
+    const stack = (web: string, migrate: string) => [
+      service('web', web, {}, { Labels: { 'natswarm.update.before': 'migrate' } }),
+      {
+        spec: {
+          Name: 'shop_migrate',
+          Mode: job,
+          TaskTemplate: { ContainerSpec: { Image: migrate }, RestartPolicy: { Condition: 'none' } },
+        },
+      },
+    ];
+    pager.deploy(stack('web:1', 'job:1'));
+    pager.submit(stack('web:2', 'broken:1'), { rollbackOnFailure: true });
+    expect(await pager.titlesAfter(30)).toEqual([title]);
+    expect(alertingOf(world.store)?.open).toEqual([]);
+  });
+});
+
+describe('a dead worker', () => {
+  const Mounts = [{ Type: 'volume', Source: 'data', Target: '/data' }] as const;
+
+  test('is not resolved by a drain, and is closed by its removal', async () => {
+    world.lose('n2');
+    expect(await pager.titlesAfter(2)).toEqual(['n2 is down']);
+    world.node('n2', { spec: { Availability: 'drain' } });
+    expect(await pager.after(5)).toEqual([]);
+    world.send('node.remove', { id: 'n2' });
+    expect(await pager.after(1)).toEqual(['Closed: n2 is down\nThe node was removed.']);
+  });
+
+  test('with the only copy of a volume is not to be removed', async () => {
+    const task = { ContainerSpec: { Image: 'db:1', Mounts } };
+    world.create('db', { Labels: { 'natswarm.volumes': 'pinned' }, task });
+    await pager.after(2);
+    const { nodeId } = world.tasks('db')[0] as Task;
+    world.lose(nodeId);
+    expect(await pager.after(10)).toEqual([
+      `${nodeId} is down\nSince T. Start it again, and do not remove it: no other node has volume data. As a result, volume data is unavailable and db has 0/1 replicas running.\nNext: docker node inspect --pretty ${nodeId}`,
+    ]);
+    pager.fates.set('db:1', crashes);
+    world.back(nodeId);
+    expect(await pager.titlesAfter(3)).toEqual([
+      loop(1).replace('web', 'db'),
+      `Resolved: ${nodeId} is down`,
+    ]);
+    pager.fates.set('db:1', forever);
+    expect(await pager.titlesAfter(12)).toEqual([`Resolved: ${loop(1).replace('web', 'db')}`]);
+  });
+});
+
+test.each([
+  [{ reason: 'unhealthy' }, 137, 'web.1 failed its health check'],
+  [{ reason: 'out-of-memory' }, 137, 'web.1 ran out of memory'],
+  [{ err: 'error mounting "/srv/a"' }, 128, 'web.1 failed: error mounting "/srv/a"'],
+  [{ err: 'task: non-zero exit (3)' }, 3, 'web.1 exited with code 3'],
+] as const)('the cause of %j', (fields, exitCode, text) => {
+  world.create('web', { image: 'broken:1' });
+  world.run(0);
+  const task = world.tasks('web')[0] as Task;
+  const status = { ...task.status, ...fields, container: { id: 'c', pid: 0, exitCode } };
+  expect(failureText({ ...task, status })).toBe(text);
+});
+
+test('messages have the name of the swarm, which is plain text', async () => {
+  const { id = '', spec } = world.store.cluster() ?? {};
+  const Labels = { 'natswarm.name': 'staging EU' };
+  world.apply([patchOf('cluster', id, { spec: { ...spec, Labels } } as never)]);
+  world.send('alert.test', { id: 'ops' });
+  const subjects: string[] = [];
+  await sendDue(
+    { report: () => undefined, sendAlert: async (_, one) => (subjects.push(subjectOf(one)), {}) },
+    world.store,
+    alertingOf(world.store) as AlertState,
+    world.now,
+  );
+  expect(subjects).toEqual(['[staging EU] Test']);
+  for (const name of ['', 'a\r\nBcc: b', '<!channel>', 'x'.repeat(41)])
+    expect(() => checkClusterLabels({ 'natswarm.name': name })).toThrow('1 to 40 letters');
+});
