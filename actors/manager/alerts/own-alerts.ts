@@ -1,11 +1,13 @@
 import { subjects } from '../../../bus/subjects.ts';
 import { withResults } from '../../../domain/alerts/delivery.ts';
 import { AlertTracker } from '../../../domain/alerts/tracker.ts';
+import { errorText } from '../../../domain/errors.ts';
 import { type Alerting, alertingOf, type AlertState } from '../../../domain/model/alerting.ts';
+import { completed } from '../../../domain/problems/problems.ts';
 import { compact } from '../../../domain/spec/compact.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { clusterProblems } from '../../../domain/problems/cluster.ts';
-import type { Problem } from '../../../domain/problems/problem.ts';
+import { clusterProblems, isOfSwarm } from '../../../domain/problems/cluster.ts';
+import type { Found, Problem } from '../../../domain/problems/problem.ts';
 import { hostOfNode } from '../../../domain/volumes/copies.ts';
 import { tick } from '../../../lib/clock.ts';
 import { managersOf } from '../leadership/quorum.ts';
@@ -36,19 +38,24 @@ export class OwnAlerts {
 
   /** Until the scope ends. */
   async run(scope: AbortSignal): Promise<void> {
-    const { bus, nodeId, clock, view } = this.#ports;
+    const { bus, nodeId, clock, view, report } = this.#ports;
     const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) => reply?.({}));
     try {
       for (; !scope.aborted; await tick(clock, lookEveryMs(view), scope))
-        if (isAlerting(view)) await this.#look(alertingOf(view) as Alerting);
+        // nothing else would report a lost quorum, so a failure ends only this look
+        await this.#look().catch((error: unknown) =>
+          report('alerts_not_watched', { error: errorText(error) }, 'warn'),
+        );
     } finally {
       end();
     }
   }
 
-  async #look({ targets: stored, silencedUntil = 0 }: Alerting): Promise<void> {
+  async #look(): Promise<void> {
     const { view, wallNow } = this.#ports;
-    const [found, now] = [await this.#troubles(), wallNow()];
+    if (!isAlerting(view)) return;
+    const { targets: stored, silencedUntil = 0 } = alertingOf(view) as Alerting;
+    const [found, now] = [await this.#problems(), wallNow()];
     const open = this.#tracker.next(view, found, this.#state.open, now, now < silencedUntil);
     const targets = stored.map(({ name, type, secret }) => ({
       told: [],
@@ -61,23 +68,28 @@ export class OwnAlerts {
     this.#state = { open, targets: withResults({ open, targets }, results, wallNow()) };
   }
 
-  async #troubles(): Promise<readonly Problem[]> {
-    const { view, nodeId, wallNow, hasLeader, ownFigures } = this.#ports;
+  async #problems(): Promise<readonly Problem[]> {
+    const { view, nodeId, wallNow, hasLeader, ownFigures, report } = this.#ports;
     this.#leaderLostAt = hasLeader() ? undefined : (this.#leaderLostAt ?? wallNow());
-    const known = compact({ ...(await ownFigures?.()), view, leaderLostAt: this.#leaderLostAt });
+    // a lost quorum is reported even if the disk cannot be read
+    const figures = await ownFigures?.().catch((error: unknown) =>
+      report('alerts_not_watched', { error: errorText(error) }, 'warn'),
+    );
+    const known = compact({ ...figures, view, leaderLostAt: this.#leaderLostAt });
     // the leader reports a disk that the engine shares
     const found = clusterProblems(known, wallNow()).filter(
       ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
     );
-    const isShared = ({ name }: Problem): boolean => name === 'The swarm';
-    const isSent = ({ kind }: Problem): boolean =>
+    const isSent = ({ kind }: Found): boolean =>
       this.#state.open.some((alert) => alert.kind === kind);
-    const isFirst = found.some(isShared) && (await this.#isFirst());
+    const isFirst = found.some(isOfSwarm) && (await this.#isFirst());
     const host = hostOfNode(view, nodeId);
-    return found.flatMap((one) => {
-      if (!isShared(one)) return { ...one, name: `Manager ${host}` };
-      return isFirst || isSent(one) ? { ...one, why: `${one.why} Reported by ${host}.` } : [];
-    });
+    return found
+      .flatMap((one) => {
+        if (!isOfSwarm(one)) return { ...one, name: `Manager ${host}` };
+        return isFirst || isSent(one) ? { ...one, why: `${one.why} Reported by ${host}.` } : [];
+      })
+      .map((one) => completed(view, one));
   }
 
   /** Of the managers that reach each other, the one with the lowest ID speaks for all. */
