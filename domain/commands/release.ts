@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { stackLabel, stackOf } from '../clients/rights.ts';
 import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
-import type { Release, StackContent } from '../model/release.ts';
+import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
@@ -11,21 +11,28 @@ import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts'
 import { Deploy } from '../stacks/deploy.ts';
 import { Draft } from '../stacks/draft.ts';
 import {
+  attendanceMs,
   authorOf,
   currentOf,
   historyOf,
   holderOf,
   isGood,
-  previousGoodOf,
   queueOf,
+  ranWell,
   releasesOf,
-  trimmed,
   unfinishedOf,
 } from '../stacks/history.ts';
-import { ended, failureOf } from '../stacks/plan-release.ts';
+import { ended } from '../stacks/plan-release.ts';
+import {
+  addRelease,
+  defaultTargetOf,
+  type OwnFields,
+  recordDrift,
+  recordFirst,
+} from '../stacks/record.ts';
 import { Restore } from '../stacks/restore.ts';
 import { brokenServices } from '../stacks/standing.ts';
-import { type Draft as Unstored, patchOf } from '../store/changes.ts';
+import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { type Command, command, type Decision, field } from './command.ts';
 
@@ -37,29 +44,10 @@ interface Submitter {
   readonly replace?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
 }
-type Own = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
 const defaultTimeoutMs = 600_000;
 const shortText = (text: string | undefined): string | undefined =>
   text ? printableLine(text.slice(0, limits.senderLengthMax)) : undefined;
-
-function add(draft: Draft, stack: string, own: Own): Release {
-  const { number = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
-  if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
-  const id = draft.ctx.newId();
-  const first = { id, stack, number: number + (own.isRepeat ? 0 : 1), outcome: 'running' } as const;
-  draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
-  draft.apply(...trimmed(draft.view, stack));
-  return draft.view.get('release', id) as Release;
-}
-
-/** Begins the history with what runs now. */
-function record(draft: Draft, stack: string, content: StackContent): void {
-  const release = add(draft, stack, { content, outcome: 'recorded' });
-  const open = brokenServices(draft.view, release, draft.ctx.now);
-  const failure = failureOf('did not run before the first release', open);
-  if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
-}
 
 /** Throws if a rollback or a replacement has overtaken this deploy: it would undo that. */
 function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
@@ -75,20 +63,21 @@ function waitersBefore(view: View, stack: string, key: string | undefined, now: 
 
 function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
   const [holder, [first]] = [holderOf(view, stack, now), waitersBefore(view, stack, key, now)];
-  const busy = (why: string) => daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`);
+  const busy = (why: string) =>
+    daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`, 'stack-busy');
   if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
   if (first) throw busy('other deploys are waiting');
 }
 
 /** Adds a release in place of the unfinished one. */
-function begin(draft: Draft, given: Submitter, own: Own, steps: readonly string[]): Decision {
+function begin(draft: Draft, given: Submitter, own: OwnFields, steps: readonly string[]): Decision {
   const { now, sender } = draft.ctx;
   const unfinished = unfinishedOf(draft.view, given.id);
   if (unfinished) draft.apply(ended(unfinished, 'replaced', now));
   const waiters = queueOf(draft.view, given.id, now).filter(
     ({ key }) => key !== shortText(given.key),
   );
-  const { id, number } = add(draft, given.id, {
+  const { id, number } = addRelease(draft, given.id, {
     ...compact({
       author: shortText(given.author),
       key: shortText(given.key),
@@ -114,7 +103,7 @@ function repeated(view: View, { id: stack, key }: Submitter): Decision | undefin
 function wayBackOf(view: View, replaced: Release | undefined, current: Release | undefined) {
   if (replaced?.work?.before)
     return { stable: replaced.work.before, returnsTo: replaced.returnsTo };
-  const good = replaced && historyOf(view, replaced.stack).findLast(isGood);
+  const good = replaced && historyOf(view, replaced.stack).findLast(ranWell);
   return { stable: good?.content, returnsTo: (good ?? current)?.number };
 }
 
@@ -136,17 +125,19 @@ export const releaseSubmit: Command = command(
     const draft = new Draft(view, ctx);
     const found = contentOf(view, stack);
     if (historyOf(view, stack).length === 0 && found.services.length > 0)
-      record(draft, stack, found);
+      recordFirst(draft, stack, found);
+    const recorded = recordDrift(draft, stack);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
     const broken =
       rollbackOnFailure && current && !unfinished
-        ? brokenServices(view, current, ctx.now).map(({ name }) => name)
+        ? brokenServices(view, stack, ctx.now).map(({ name }) => name)
         : [];
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
       current &&
       isGood(current) &&
+      recorded.length === 0 &&
       [found, content].every((one) => isSameContent(one, current.content));
     const { stable, returnsTo } = wayBackOf(view, unfinished, current);
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
@@ -185,6 +176,17 @@ export const releaseWait: Command = command(
   },
 );
 
+/** Notes that a client still follows the release, which therefore keeps its turn. */
+export const releaseAttend: Command = command(
+  'release.attend',
+  { id: field.id },
+  (view, { now }, { id }) => {
+    const { work, attendedAt = 0 } = view.get('release', id) ?? {};
+    const isDue = work !== undefined && now - attendedAt >= attendanceMs.noted / 2;
+    return { changes: isDue ? [patchOf('release', id, { attendedAt: now })] : [], result: {} };
+  },
+);
+
 export function numbered(view: View, stack: string, number: number): Release {
   const history = historyOf(view, stack);
   const found = history.find((one) => one.number === number);
@@ -195,21 +197,29 @@ export function numbered(view: View, stack: string, number: number): Release {
 
 /** Decides a rollback. Throws if a part of it is impossible. */
 export function rollbackOf(view: View, ctx: Context, stack: string, to: number | undefined) {
-  const target = to === undefined ? previousGoodOf(view, stack) : numbered(view, stack, to);
+  const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
+  // the recorded drift may push the oldest release out of the history
+  const known = historyOf(view, stack).find(({ number }) => number === to);
+  const recorded = recordDrift(draft, stack);
+  const target =
+    to === undefined
+      ? current && defaultTargetOf(draft, current, recorded)
+      : (known ?? numbered(draft.view, stack, to));
   if (target === undefined)
     throw daemonFault(
       'FailedPrecondition',
       `stack ${stack} has no earlier good release; see "natswarm release ls ${stack}"`,
     );
-  const draft = new Draft(view, ctx);
-  const current = currentOf(view, stack)?.content;
-  const { steps, refusals } = new Restore(draft, stack, target.content, current);
+  const { steps, refusals } = new Restore(draft, stack, target.content, current?.content);
   if (refusals.length > 0)
     throw daemonFault(
       'FailedPrecondition',
       `release ${target.number} cannot be restored, so nothing was changed: ${refusals.map(({ message }) => message).join('; ')}`,
     );
   if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
+  for (const { number, loop } of historyOf(view, stack))
+    if (loop && (number === target.number || (to === undefined && number > target.number)))
+      draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
   return { target, draft, steps, content: contentOf(draft.view, stack) };
 }
 

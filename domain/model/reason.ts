@@ -19,7 +19,7 @@ const texts = {
   'update-queued': 'queued for update',
   'update-starting': 'waiting for the updated tasks to run',
   'update-monitored': 'monitoring the updated tasks',
-  'update-canary': ({ canaries }: { readonly canaries: number }) =>
+  'update-canary': ({ canaries }: { readonly canaries: number; readonly until?: number }) =>
     `monitoring ${canaries === 1 ? 'the canary task' : `${canaries} canary tasks`}`,
   'update-job': ({ job }: OfJob) => `waiting for job ${job} to complete`,
   'update-job-missing': ({ job }: OfJob) => `waiting for job ${job}, which does not exist`,

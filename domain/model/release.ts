@@ -2,7 +2,7 @@ import type { DependencyKind } from './dependency.ts';
 import type { Network, Stored } from './objects.ts';
 import type { ServiceSpec } from './spec.ts';
 
-/** `recorded`: it ran before the stack's history began. `cancelled`: the stack was removed, or the swarm restored, meanwhile. */
+/** `recorded`: it ran before the stack's history began, or as drift. `cancelled`: the stack was removed, or the swarm restored, meanwhile. */
 export const outcomes = [
   'running',
   'rolling-back',
@@ -51,6 +51,12 @@ export interface Release extends Stored {
   readonly failure?: ReleaseFailure;
   /** What the rollback after a failure has done, and what it could not do. */
   readonly undone?: { readonly steps: readonly string[]; readonly errors: readonly string[] };
+  /** It has entered a restart loop after it had succeeded. */
+  readonly loop?: { readonly service: string; readonly at: number };
+  /** On the current release: the last changes by other commands that ran well, the oldest first. */
+  readonly drifts?: readonly StackContent[];
+  /** When a client last asked for its progress. */
+  readonly attendedAt?: number;
   /** Present until it has ended. This is the stack's lock. */
   readonly work?: ReleaseWork;
   /** When its present phase times out. All times are in ms. */

@@ -24,6 +24,8 @@ const release = {
   CreatedAt: v.string(),
   EndedAt: optionalText,
   Images: v.record(v.string(), v.string()),
+  /** It has entered a restart loop after it had succeeded, so the default rollback skips it. */
+  RestartLoop: v.exactOptional(v.object({ Service: v.string(), At: v.string() })),
   Failure: v.exactOptional(
     v.object({
       What: v.string(),
@@ -136,7 +138,7 @@ export const releaseOperations = {
     http: { route: 'POST /natswarm/stacks/{id}/rollback' },
     request: {
       id,
-      to: takes(whole, 'default: the previous good release'),
+      to: takes(whole, 'default: the last version that ran well'),
       ignoreImages: takes(flag, 'do not check that its images still exist'),
       dryRun: takes(flag, 'only check it, and return `Restores`, `Changes` and `Warnings`'),
       ...submitter,

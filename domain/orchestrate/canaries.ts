@@ -103,7 +103,8 @@ function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting
   }
   if (until <= now) return true;
   builder.wake(until);
-  builder.note({ kind: 'update-canary', canaries: canaries.length }, waiting);
+  const end = Number.isFinite(until) && { until: until + builder.wallNow - now };
+  builder.note({ kind: 'update-canary', canaries: canaries.length, ...end }, waiting);
   return false;
 }
 

@@ -99,3 +99,32 @@ export function isSameContent(a: StackContent, b: StackContent): boolean {
   ];
   return sameData(essence(a), essence(b));
 }
+
+/** A rollback keeps the scale and the present values of secrets, so they are not part of a version. */
+function versionIn(spec: ServiceSpec): unknown {
+  const { Secrets, ...container } = spec.TaskTemplate.ContainerSpec;
+  const bare = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: container } };
+  return [
+    comparable(bare, true),
+    (Secrets ?? []).map(({ SecretName, File }) => [SecretName, File]),
+  ];
+}
+
+/** The services that are in only one of both, or differ. */
+export function driftedIn(
+  from: StackContent,
+  to: StackContent,
+): readonly { readonly name: string; readonly hasOtherImage: boolean }[] {
+  const names = new Set([...from.services, ...to.services].map(({ spec }) => spec.Name));
+  return [...names].flatMap((name) => {
+    const [a, b] = [from, to].map(
+      (one) => one.services.find(({ spec }) => spec.Name === name)?.spec,
+    );
+    if (a && b && sameData(versionIn(a), versionIn(b))) return [];
+    const images = [a, b].flatMap((spec) => spec?.TaskTemplate.ContainerSpec.Image ?? []);
+    return { name, hasOtherImage: new Set(images).size > 1 };
+  });
+}
+
+export const hasDrifted = (from: StackContent, to: StackContent): boolean =>
+  driftedIn(from, to).length > 0;

@@ -6,6 +6,8 @@ import type { View } from '../store/view.ts';
 export const kept = { releases: 10, removedStacks: 50, removedStackMs: 7 * 86_400_000 } as const;
 /** A detached release holds the lock only for so long, ms. */
 const detachedMs = 60_000;
+/** A client's attendance is noted every `noted`, and it is gone after `gone`, ms. */
+export const attendanceMs = { noted: 10_000, gone: 30_000 } as const;
 /** So that their clients can still read the outcome. */
 const repeatsKept = 3;
 
@@ -21,6 +23,8 @@ export const historyOf = (view: View, stack: string): readonly Release[] =>
 export const isGood = ({ outcome }: Release): boolean =>
   outcome === 'succeeded' || outcome === 'recorded';
 
+export const ranWell = (release: Release): boolean => isGood(release) && !release.loop;
+
 /** The release that the stack's services should match. */
 export function currentOf(view: View, stack: string): Release | undefined {
   const history = historyOf(view, stack);
@@ -30,7 +34,7 @@ export function currentOf(view: View, stack: string): Release | undefined {
 
 export const previousGoodOf = (view: View, stack: string): Release | undefined => {
   const { number = 0 } = currentOf(view, stack) ?? {};
-  return historyOf(view, stack).findLast((one) => one.number < number && isGood(one));
+  return historyOf(view, stack).findLast((one) => one.number < number && ranWell(one));
 };
 
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>
@@ -39,8 +43,10 @@ export const unfinishedOf = (view: View, stack: string): Release | undefined =>
 /** The release that a deploy has to wait for. */
 export function holderOf(view: View, stack: string, now: number): Release | undefined {
   const release = unfinishedOf(view, stack);
-  const yields = release?.work?.isDetached && now - release.meta.createdAt >= detachedMs;
-  return yields ? undefined : release;
+  if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
+  // a program that has never asked may be waiting for the release's event
+  const isAbandoned = now - (release.attendedAt ?? now) >= attendanceMs.gone;
+  return release.work?.isDetached || isAbandoned ? undefined : release;
 }
 
 export const queueOf = (view: View, stack: string, now: number): NonNullable<Release['queue']> =>
@@ -48,10 +54,14 @@ export const queueOf = (view: View, stack: string, now: number): NonNullable<Rel
 
 export const authorOf = ({ author, sender }: Release): string => author ?? sender ?? '';
 
-/** Deletes the oldest releases beyond the limit, but never the last good one. */
+/** Deletes the oldest releases beyond the limit, but never one that a rollback may need. */
 export function trimmed(view: View, stack: string): readonly Change[] {
   const history = historyOf(view, stack);
-  const needed = [history.findLast(isGood)?.number, history.at(-1)?.returnsTo];
+  const needed = [
+    history.findLast(isGood)?.number,
+    history.findLast(ranWell)?.number,
+    history.at(-1)?.returnsTo,
+  ];
   const excess = Math.max(0, history.length - kept.releases);
   const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
   return [
@@ -62,6 +72,8 @@ export function trimmed(view: View, stack: string): readonly Change[] {
 
 /** All that a rollback may restore. */
 export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
-  [...view.list('release')].flatMap(({ content, work }) =>
-    work?.before ? [content, work.before] : [content],
-  );
+  [...view.list('release')].flatMap(({ content, work, drifts = [] }) => [
+    content,
+    ...drifts,
+    ...(work?.before ? [work.before] : []),
+  ]);

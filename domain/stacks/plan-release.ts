@@ -16,6 +16,7 @@ import { contentOf, isSameContent, newestOf, servicesOf } from './content.ts';
 import { Draft, inAnyOrder } from './draft.ts';
 import { currentOf, historyOf, kept, releasesOf, unfinishedOf } from './history.ts';
 import { Restore } from './restore.ts';
+import { planReview } from './review.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 
 /**
@@ -34,10 +35,11 @@ export const ended = ({ id, isRepeat }: Release, outcome: Outcome, now: number):
     deadline: undefined,
     runningSince: undefined,
     failingSince: undefined,
+    attendedAt: undefined,
     ...(isRepeat && { content: nothing }),
   });
 
-/** Carries the stack's unfinished release one step further, or expires the history of a removed stack. */
+/** Carries the stack's unfinished release one step further. Without one, it reviews the last release, or expires the history of a removed stack. */
 export function planStack(view: View, stack: string, ctx: Context): Plan {
   const release = unfinishedOf(view, stack);
   if (release === undefined) return planExpiry(view, stack, ctx.now);
@@ -177,7 +179,9 @@ function planExpiry(view: View, stack: string, now: number): Plan {
   if (newest === undefined) return { changes: [] };
   const { id, removedAt } = newest;
   if (servicesOf(view, stack).length > 0)
-    return { changes: removedAt ? [patchOf('release', id, { removedAt: undefined })] : [] };
+    return removedAt
+      ? { changes: [patchOf('release', id, { removedAt: undefined })], wakeAt: now }
+      : planReview(view, stack, now);
   if (removedAt !== undefined) {
     const wakeAt = removedAt + kept.removedStackMs;
     return now < wakeAt ? { changes: [], wakeAt } : { changes: forgotten(view, stack) };
@@ -190,9 +194,4 @@ function planExpiry(view: View, stack: string, now: number): Plan {
   return { changes: [...dropped, patchOf('release', id, { removedAt: now })], wakeAt: now };
 }
 
-export function needsPlan(view: View, stack: string): boolean {
-  const newest = historyOf(view, stack).at(-1);
-  if (newest === undefined) return false;
-  const isOpen = unfinishedOf(view, stack) !== undefined || newest.removedAt !== undefined;
-  return isOpen || servicesOf(view, stack).length === 0;
-}
+export const needsPlan = (view: View, stack: string): boolean => historyOf(view, stack).length > 0;

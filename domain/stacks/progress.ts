@@ -16,11 +16,17 @@ export interface ServiceProgress {
   readonly text: string;
 }
 
+interface ProgressContext extends StatusContext {
+  readonly isRollback?: boolean;
+  /** What its update waits for. */
+  readonly gate?: string | undefined;
+}
+
 /** What a service's status means for a deploy. `tasks` are its own. */
 export function progressOf(
   service: ApiService,
   tasks: readonly ApiTask[],
-  { isRollback = false, ...context }: StatusContext & { readonly isRollback?: boolean },
+  { isRollback = false, gate, ...context }: ProgressContext,
 ): ServiceProgress {
   const { Spec: spec, UpdateStatus: update } = service;
   const status = serviceStatusOf(service, tasks, context);
@@ -38,13 +44,16 @@ export function progressOf(
   if (Reason === 'paused' || (update?.State === 'rollback_completed' && !isRollback))
     return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
   const latest = slotsOf(service, tasks).flatMap(([task]) => task?.Status ?? []);
-  const dead = latest.find(({ State, Err = '' }) => State === 'starting' && isDeadRoute(Err));
+  const dead = latest.find(isDeadRoute);
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Err ?? '' };
   const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
   const warning = latest.find(({ State, Err }) => State === 'running' && Err)?.Err;
   const remark = warning === undefined ? '' : ` (${warning})`;
   if (Reason === 'updating' || Reason === 'rolling-back')
-    return { state: 'waiting', text: `${text}, updating${cause || remark}` };
+    return {
+      state: 'waiting',
+      text: `${text}, updating${cause || (gate ? ` (${gate})` : remark)}`,
+    };
   if (areTasksDone(TaskReason)) return { state: 'done', text: text + remark };
   const seemsToRun = Reason === 'restart-loop' && Running >= Desired;
   return {

@@ -2,8 +2,11 @@ import { stackOf } from '../clients/rights.ts';
 import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { serviceReasons } from '../orchestrate/reasons.ts';
+import { isActive } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
@@ -18,6 +21,17 @@ export interface Standing extends ServiceProgress {
   readonly name: string;
 }
 
+/** What an update waits for by design, and until when; undefined if that is not what holds it up. */
+export function gateOf(view: View, service: Service, now: number): string | undefined {
+  if (!isActive(service)) return undefined;
+  for (const { count: _, ...reason } of serviceReasons(view, service.id, now)) {
+    if (reason.kind === 'update-window-closed') return reasonText(reason);
+    if (reason.kind === 'update-canary' && reason.until !== undefined)
+      return `${reasonText(reason)} until ${new Date(reason.until).toJSON()}`;
+  }
+  return undefined;
+}
+
 function standingOf(view: View, service: Service, isRollback: boolean, now: number): Standing {
   const tasks = [...view.tasksOfService(service.id)];
   const check = new DirtyCheck(service);
@@ -26,7 +40,7 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
     isWanted(task.desired) &&
     check.isDirty(task, view.node(task.nodeId));
   const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
-  const context = { isRollback, isBehind, now };
+  const context = { isRollback, isBehind, now, gate: gateOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
   return { name: service.spec.Name, ...progress };
 }
@@ -45,18 +59,31 @@ export function serviceStandings(view: View, release: Release, now: number): rea
   return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
 }
 
-/** The services that do not run, or have failed within the last minute. */
-export function brokenServices(view: View, release: Release, now: number): readonly Standing[] {
-  const hasJustFailed = (service: Service | undefined): boolean =>
-    service !== undefined &&
+/** The services that do not run, or have failed within the last minute. An update that was rolled back does not count. */
+export function brokenServices(view: View, stack: string, now: number): readonly Standing[] {
+  const hasJustFailed = (service: Service): boolean =>
     !isJob(service) &&
     [...view.tasksOfService(service.id)].some(
       ({ status, specVersion }) =>
         isFailure(status.state) && specVersion === service.specVersion && now - status.at < 60_000,
     );
-  return serviceStandings(view, release, now).filter(
-    ({ name, state }) => state !== 'done' || hasJustFailed(view.serviceByName(name)),
-  );
+  return servicesOf(view, stack).flatMap((service) => {
+    const standing = standingOf(view, service, true, now);
+    return standing.state !== 'done' || hasJustFailed(service) ? standing : [];
+  });
+}
+
+/** How long all tasks of the stack have run, ms; undefined if a service is broken. */
+export function ranForMs(view: View, stack: string, now: number): number | undefined {
+  const services = servicesOf(view, stack).filter((service) => !isJob(service));
+  const broken = brokenServices(view, stack, now).map(({ name }) => name);
+  if (services.length === 0 || services.some(({ spec }) => broken.includes(spec.Name)))
+    return undefined;
+  let startedAt = 0;
+  for (const { id } of services)
+    for (const { runningAt = 0, status } of view.tasksOfService(id))
+      if (status.state === 'running') startedAt = Math.max(startedAt, runningAt);
+  return now - startedAt;
 }
 
 function stoppingNodes(view: View, stack: string): readonly Standing[] {

@@ -2,7 +2,7 @@ import { stackOf } from '../../../../domain/clients/rights.ts';
 import { needsPlan, planStack } from '../../../../domain/stacks/plan-release.ts';
 import type { ObjectReconciler } from './reconciler.ts';
 
-/** Carries releases through, and expires the histories of removed stacks. */
+/** Carries releases through, reviews them, and expires the histories of removed stacks. */
 export const stacks: ObjectReconciler = {
   name: 'stacks',
   field: 'stack',
@@ -10,8 +10,10 @@ export const stacks: ObjectReconciler = {
   *keys(applied) {
     for (const { kind, before, after } of applied) {
       if (kind === 'release' && !(before && after)) yield (after ?? before)?.stack ?? '';
-      if (kind === 'service' && before?.spec.Labels !== after?.spec.Labels)
+      if (kind === 'service' && before?.spec !== after?.spec)
         yield* [before, after].flatMap((one) => stackOf(one?.spec.Labels) ?? []);
+      if (kind === 'task' && !before && after?.exits)
+        yield* [stackOf(after.serviceLabels) ?? []].flat();
     }
   },
   needsActor: needsPlan,

@@ -471,7 +471,9 @@ describe('canaries', () => {
     world.update('web', { image: 'app:2' });
     world.run(5 * minute - 1);
     expect(updated(world)).toBe(2);
-    expect(world.plan('web').reasons).toEqual([{ kind: 'update-canary', canaries: 2, count: 8 }]);
+    expect(world.plan('web').reasons).toEqual([
+      { kind: 'update-canary', canaries: 2, count: 8, until: 1_300_000 },
+    ]);
     world.run(minute);
     expect(updated(world)).toBe(10);
     expect(status(world)?.state).toBe('completed');

@@ -1,0 +1,72 @@
+import type { Release, StackContent } from '../model/release.ts';
+import { compact } from '../spec/compact.ts';
+import { patchOf, type Draft as Unstored } from '../store/changes.ts';
+import { contentOf, driftedIn, hasDrifted } from './content.ts';
+import type { Draft } from './draft.ts';
+import { currentOf, historyOf, isGood, ranWell, trimmed, unfinishedOf } from './history.ts';
+import { failureOf } from './plan-release.ts';
+import { driftsKept, isReviewed, reviewMs } from './review.ts';
+import { brokenServices, ranForMs } from './standing.ts';
+
+/** Adds releases to a history, also those that no deploy has made. */
+
+export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
+
+export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
+  const { number = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
+  if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
+  const id = draft.ctx.newId();
+  const first = { id, stack, number: number + (own.isRepeat ? 0 : 1), outcome: 'running' } as const;
+  draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
+  draft.apply(...trimmed(draft.view, stack));
+  return draft.view.get('release', id) as Release;
+}
+
+/** Begins the history with what runs now. */
+export function recordFirst(draft: Draft, stack: string, content: StackContent): void {
+  const release = addRelease(draft, stack, { content, outcome: 'recorded' });
+  const open = brokenServices(draft.view, stack, draft.ctx.now);
+  const failure = failureOf('did not run before the first release', open);
+  if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
+}
+
+/** Turns the drift that ran well into releases, before another release replaces it. */
+export function recordDrift(draft: Draft, stack: string): readonly Release[] {
+  const { view, ctx } = draft;
+  const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
+  if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
+  const { drifts = [] } = current;
+  if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
+  const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
+  if (isWell && ranWell(current) && !hasDrifted(current.content, present)) return [];
+  const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  return well.slice(-driftsKept).flatMap((content) => {
+    // a service that has rolled itself back has a version that the history has already
+    const last = historyOf(view, stack).findLast(isGood);
+    if (last && !hasDrifted(last.content, content)) return [];
+    return addRelease(draft, stack, { content, outcome: 'recorded' });
+  });
+}
+
+/**
+ * The last version that ran well before the present one.
+ * @param current as it was before the drift was `recorded`
+ */
+export function defaultTargetOf(
+  { view, ctx }: Draft,
+  current: Release,
+  recorded: readonly Release[],
+): Release | undefined {
+  const { stack } = current;
+  const present = contentOf(view, stack);
+  const latest = recorded.findLast(({ content }) => hasDrifted(content, present)) ?? current;
+  const broken = brokenServices(view, stack, ctx.now).map(({ name }) => name);
+  // a setting that somebody has adjusted, and that works, does not make another version
+  const isReplaced = driftedIn(latest.content, present).some(
+    ({ name, hasOtherImage }) => hasOtherImage || broken.includes(name),
+  );
+  const earlier = historyOf(view, stack).filter(
+    ({ number }) => number < latest.number || (isReplaced && number === latest.number),
+  );
+  return earlier.findLast(ranWell) ?? earlier.findLast(isGood);
+}

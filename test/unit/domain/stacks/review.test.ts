@@ -1,0 +1,209 @@
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import { changesBetween } from '../../../../api/view/release.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import { contentOf } from '../../../../domain/stacks/content.ts';
+import { currentOf, historyOf } from '../../../../domain/stacks/history.ts';
+import { serviceStandings } from '../../../../domain/stacks/standing.ts';
+import { range } from '../../../support/tier.ts';
+import { forever } from '../orchestrate/world.ts';
+import { file, service, Shop, withFiles } from './world.ts';
+
+let shop: Shop;
+beforeEach(() => {
+  shop = new Shop();
+});
+
+const web = (image: string, spec: object = {}) => service('web', image, {}, spec);
+const pass = (seconds: number): void => range(0, seconds, 5).forEach(() => shop.step(5_000));
+function byCli(image: string, seconds = 90): void {
+  shop.world.request(shop.service('web').id, { image });
+  pass(seconds);
+}
+/** Containers of this image crash after 10 s, until the result is called. */
+function spoil(image: string): () => void {
+  const usual = shop.world.fate;
+  shop.world.fate = (task) =>
+    task.spec.ContainerSpec.Image === image ? { runsMs: 10_000, ends: 'failed' } : usual(task);
+  return () => (shop.world.fate = () => forever);
+}
+
+describe('the default rollback', () => {
+  test.each([10, 90])('reaches a change by the docker CLI that ran for %i s', (seconds) => {
+    shop.deploy([web('web:1')]);
+    byCli('web:2', seconds);
+    shop.deploy([web('broken:3')]);
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:2']);
+    expect(shop.history()).toEqual(['1 succeeded', '2 recorded', '3 failed', '4 succeeded']);
+  });
+
+  test('reaches it behind a later change that has failed, also while a node is down', () => {
+    shop.deploy([web('web:1')]);
+    byCli('web:2');
+    byCli('broken:3');
+    shop.world.lose('n2');
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:2']);
+  });
+
+  test.each(['broken:3', 'web:3'])('returns from %s to the current release', (image) => {
+    for (const version of ['web:1', 'web:2']) shop.deploy([web(version)]);
+    byCli(image);
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:2']);
+  });
+
+  test('does not take an adjusted setting, or a rotated secret, for a version', () => {
+    const files = { secrets: [file('key', 'a')], configs: [file('page', 'b')] };
+    for (const image of ['web:1', 'web:2']) shop.deploy([service('web', image, withFiles)], files);
+    shop.world.send('secret.renew', { spec: file('key', 'rotated') });
+    shop.world.request(shop.service('web').id, { task: { RestartPolicy: { MaxAttempts: 9 } } });
+    pass(90);
+    shop.rollBack();
+    expect(shop.running()).toEqual(['web:1 rotated b']);
+  });
+
+  test('skips a release that has entered a restart loop', () => {
+    shop.deploy([web('web:1')]);
+    spoil('web:2');
+    expect(shop.deploy([web('web:2')]).outcome).toBe('succeeded');
+    pass(60);
+    expect(currentOf(shop.store, 'shop')?.loop?.service).toBe('shop_web');
+    shop.deploy([web('broken:3')]);
+    expect(shop.world.send('release.rollback', { id: 'shop' }).warnings).toEqual([
+      'in release 2, shop_web has entered a restart loop',
+    ]);
+    pass(30);
+    expect(shop.running()).toEqual(['web:1']);
+  });
+
+  test('reaches that release if it has recovered, or is the only one', () => {
+    shop.deploy([web('web:1')]);
+    const heal = spoil('web:1');
+    pass(60);
+    shop.deploy([web('broken:2')]);
+    expect(shop.rollBack().restores).toBe(1);
+    pass(60);
+    heal();
+    pass(700);
+    expect(historyOf(shop.store, 'shop').at(-1)).not.toHaveProperty('loop');
+  });
+
+  test('the noted drift is bounded', () => {
+    shop.deploy([web('web:1')]);
+    for (const version of range(2, 8)) byCli(`web:${version}`);
+    expect(currentOf(shop.store, 'shop')?.drifts).toHaveLength(2);
+  });
+});
+
+describe('a release that outlasts its timeout', () => {
+  const canary = { 'natswarm.update.canary': '1', 'natswarm.update.canary.wait': '15m' };
+  const twice = { Mode: { Replicated: { Replicas: 2 } } };
+
+  test('names the end of its canary, and becomes good', () => {
+    shop.deploy([web('web:1', { Labels: canary, ...twice })]);
+    const { failure } = shop.deploy([web('web:2', { Labels: canary, ...twice })], { detach: true });
+    expect(failure?.services[0]?.text).toMatch(/monitoring the canary task until 1970-01-01T00:3/);
+    pass(900);
+    expect(shop.history()).toEqual(['1 succeeded', '2 succeeded']);
+    shop.deploy([web('broken:3')]);
+    expect(shop.rollBack().restores).toBe(2);
+  });
+
+  test('names its update window', () => {
+    const Labels = { 'natswarm.update-window': '0 3 * * *' };
+    shop.deploy([web('web:1', { Labels })]);
+    const id = shop.submit([web('web:2', { Labels })]);
+    const updateWindow = { from: 10_800_000, until: 14_400_000 };
+    const { id: serviceId } = shop.service('web');
+    shop.world.apply([{ op: 'patch', kind: 'service', id: serviceId, fields: { updateWindow } }]);
+    expect(serviceStandings(shop.store, shop.finish(id), shop.world.now)[0]?.text).toBe(
+      '1/1 running, updating (waiting for the update window, which opens at 1970-01-01T03:00:00.000Z)',
+    );
+    shop.world.run(updateWindow.from - shop.world.now);
+    pass(30);
+    expect(shop.history()).toEqual(['1 succeeded', '2 succeeded']);
+  });
+});
+
+describe('a release that cannot succeed', () => {
+  const stuck = { spec: { ...web('web:2').spec, Mode: { Replicated: { Replicas: 3 } } } };
+  const TaskTemplate = { ...stuck.spec.TaskTemplate, Placement: { MaxReplicas: 1 } };
+  /** The seconds until the next deploy is accepted. */
+  function blockedS(followedS: number, flags: object): number {
+    const id = shop.submit([{ spec: { ...stuck.spec, TaskTemplate } }], {
+      timeoutMs: 600_000,
+      ...flags,
+    });
+    for (let seconds = 0; ; seconds += 5) {
+      if (seconds < followedS) shop.world.send('release.attend', { id });
+      try {
+        shop.submit([web('web:3')]);
+        return seconds;
+      } catch (error) {
+        expect(error).toHaveProperty('reason', 'stack-busy');
+      }
+      shop.step(5_000);
+    }
+  }
+
+  test.each([
+    ['is killed at once', 5, {}, 60],
+    ['is killed, and had asked for a rollback', 5, { rollbackOnFailure: true }, 60],
+    ['is killed later', 205, {}, 230],
+    ['waits for events only', 0, {}, 600],
+  ])('blocks others while its client lives, which %s', (_, followedS, flags, seconds) => {
+    expect(blockedS(followedS, flags)).toBe(seconds);
+  });
+});
+
+test.each([
+  ['a release', () => shop.rollBack(), 1],
+  ['Docker', () => (shop.world.request(shop.service('web').id, {}, 'previous'), pass(30)), 0],
+])('a rollback by %s without a rollback_config', (_, rollBack, least) => {
+  const spec = { UpdateConfig: { Order: 'start-first' }, RollbackConfig: undefined };
+  for (const image of ['web:1', 'web:2']) shop.deploy([web(image, spec)]);
+  const counts: number[] = [];
+  shop.world.onApplied = () => counts.push(shop.running().length);
+  rollBack();
+  expect([Math.min(...counts), shop.running()]).toEqual([least, ['web:1']]);
+});
+
+test('a rollback after a failure waits for a service that has once rolled itself back', () => {
+  const spec = { UpdateConfig: { FailureAction: 'rollback', Monitor: 1e9 } };
+  shop.deploy([web('web:1', spec)]);
+  shop.deploy([web('broken:2', spec)]);
+  shop.world.stopMs = () => 20_000;
+  const { outcome, undone } = shop.deploy([web('broken:3')], { rollbackOnFailure: true });
+  expect([outcome, undone?.errors, shop.running()]).toEqual(['rolled-back', [], ['web:1']]);
+});
+
+test('a plan names secrets, configs and networks', () => {
+  const deploy = (text: string, network: string, container: object) => {
+    const { spec } = service('web', 'web:1', container);
+    const TaskTemplate = { ...spec.TaskTemplate, Networks: [{ Target: network }] };
+    const networks = [{ Name: network, Driver: 'overlay' }];
+    const files = { secrets: [file('key', text)], configs: [file('page', text)] };
+    shop.deploy([{ spec: { ...spec, TaskTemplate } }], { ...files, networks });
+    return contentOf(shop.store, 'shop');
+  };
+  const from = deploy('a', 'shop_front', { Secrets: withFiles.Secrets });
+  const { Details } = changesBetween(from, deploy('b', 'shop_back', withFiles))[1] ?? {};
+  expect(Details).toEqual([
+    'TaskTemplate.ContainerSpec.Secrets.shop_key: another version',
+    expect.stringMatching(
+      /^TaskTemplate.ContainerSpec.Configs.shop_page: none → {"File":{[^}]*}}$/,
+    ),
+    'TaskTemplate.Networks.shop_front: {} → none',
+    'TaskTemplate.Networks.shop_back: none → {}',
+  ]);
+});
+
+test('a task that was stranded on a dead node does not keep its successor from counting', () => {
+  shop.deploy([web('web:1')]);
+  const [old] = shop.world.tasks(shop.service('web').id) as [Task];
+  shop.world.lose(old.nodeId);
+  pass(60);
+  shop.world.apply([{ op: 'patch', kind: 'task', id: old.id, fields: { isStranded: true } }]);
+  expect(shop.deploy([web('web:2')]).outcome).toBe('succeeded');
+});
