@@ -31,8 +31,17 @@ export function rolloutOf(service: Service): Rollout {
     monitorMs: delayMs >= monitorMs ? delayMs + 1_000 : monitorMs,
     action: config?.FailureAction ?? 'pause',
     failureRatioMax: config?.MaxFailureRatio ?? 0,
-    startFirst: config?.Order === 'start-first',
+    startFirst: (config ?? orderOfRelease(service))?.Order === 'start-first',
   };
+}
+
+/**
+ * Without a `RollbackConfig`, the rollback of a release loses no more requests than its deploy. Docker's own rollbacks keep Swarm's
+ * default. The version that it leaves may not tolerate a second task beside it.
+ */
+function orderOfRelease({ spec, previousSpec = spec, restoredVersion, specVersion }: Service) {
+  const isTolerated = previousSpec.UpdateConfig?.Order === 'start-first';
+  return restoredVersion === specVersion && isTolerated ? spec.UpdateConfig : undefined;
 }
 
 const stateOf = (service: Service) => service.updateStatus?.state;
