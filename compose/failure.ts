@@ -1,27 +1,73 @@
 import { stripVTControlCharacters } from 'node:util';
+import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../domain/model/spec.ts';
 import { printableText } from '../domain/printable.ts';
+import { ownerNameOf } from '../domain/spec/compose-labels.ts';
+import { volumeSourcesIn } from '../domain/spec/engine-labels.ts';
+import { startsAfter } from '../domain/spec/labels.ts';
+import { jobBefore } from '../domain/spec/release-labels.ts';
 import type { ServiceProgress } from '../domain/stacks/progress.ts';
+import { hasFailed } from '../domain/stacks/service-status.ts';
 import type { StackApi } from './stack-api.ts';
 
 export type Named = readonly [name: string, ServiceProgress];
 
-const shown = { services: 3, lines: 10, lineLength: 500 } as const;
+const shown = { services: 3, tasks: 3, lines: 10, lineLength: 500 } as const;
+
+type Service = ApiService & { readonly Spec: ServiceSpec };
+
+/** The tasks that the deploy has made, the newest first. If some have failed, the others are those of a rollback, or are well. */
+function ownTasks(
+  { ID, UpdateStatus, JobStatus }: Service,
+  all: readonly ApiTask[],
+): readonly ApiTask[] {
+  const since = Date.parse(UpdateStatus?.StartedAt ?? JobStatus?.LastExecution ?? '') || 0;
+  const own = all
+    .filter(({ ServiceID, CreatedAt }) => ServiceID === ID && Date.parse(CreatedAt) >= since)
+    .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
+  const ended = own.filter((task) => hasFailed(task) || task.Status.State === 'complete');
+  return ended.length > 0 ? ended : own;
+}
+
+const namesNeededBy = ({
+  Labels = {},
+  TaskTemplate,
+}: ServiceSpec): readonly (string | undefined)[] => [
+  ...startsAfter(Labels),
+  jobBefore(Labels),
+  ownerNameOf(TaskTemplate),
+  ...volumeSourcesIn(TaskTemplate.ContainerSpec?.Labels).map(({ name }) => name),
+];
 
 /** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
 export async function failureReport(
-  api: Pick<StackApi, 'logs'>,
+  api: Pick<StackApi, 'stack' | 'list' | 'logs'>,
   outcome: string,
   services: readonly Named[],
 ): Promise<string> {
-  const isBlocked = ([, { text }]: Named): boolean => {
-    const awaited = /waiting for (?:service|job) ([\w.-]+)/.exec(text)?.[1];
-    return services.some(([name]) => name === awaited);
+  // the report is needed most when the swarm does not respond
+  const [known, tasks] = await Promise.all([
+    api.list<Service>('services').catch(() => []),
+    api.list<ApiTask>('tasks').catch(() => []),
+  ]);
+  // an entry may also be a node, a site or the swarm itself
+  const serviceOf = (name: string) => known.find(({ Spec }) => Spec.Name === name);
+  const isListed = (name: string | undefined): boolean =>
+    services.some(([one]) => one === name || one === `${api.stack}_${name}`);
+  const isBlocked = ([name]: Named): boolean => {
+    const service = serviceOf(name);
+    if (service === undefined || !namesNeededBy(service.Spec).some(isListed)) return false;
+    return ownTasks(service, tasks).every(
+      ({ NodeID, Status }) => !NodeID || Status.State === 'pending',
+    );
   };
   const causes = services.every(isBlocked) ? services : services.filter((one) => !isBlocked(one));
   const names = causes.map(([name]) => name);
   const details = names.slice(0, shown.services).map(async (name) => {
-    // an entry may also be a node or the swarm itself, and logs may be unavailable
-    const lines = await api.logs(name, shown.lines).catch(() => []);
+    const service = serviceOf(name);
+    if (service === undefined) return [];
+    const ids = ownTasks(service, tasks).flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
+    const lines = await api.logs(service.Spec, ids.slice(0, shown.tasks), shown.lines);
     const quoted = lines.map(
       (line) =>
         `  ${printableText(stripVTControlCharacters(line).trimEnd().slice(0, shown.lineLength))}`,

@@ -32,20 +32,22 @@ export class StackApi {
     return askJson(this.#host, { method: 'GET', path });
   }
 
-  /** The newest log lines across all tasks of a service. */
-  async logs(service: string, count: number): Promise<readonly string[]> {
-    const path = `/services/${encodeURIComponent(service)}`;
+  /** The newest log lines across these tasks of a service. */
+  async logs(
+    spec: ServiceSpec,
+    taskIds: readonly string[],
+    count: number,
+  ): Promise<readonly string[]> {
     const signal = timeoutSignal(logsTimeoutMs);
-    const { Spec } = await askJson<{ readonly Spec: ServiceSpec }>(this.#host, {
-      method: 'GET',
-      path,
-      signal,
-    });
     const query = `stdout=1&stderr=1&timestamps=1&tail=${count}`;
-    const stream = await new Daemon(this.#host).stream(`${path}/logs?${query}`, signal);
     const lines: string[] = [];
-    for await (const { text } of rawLines(stream, Spec.TaskTemplate.ContainerSpec?.TTY !== true))
-      if (/^\d{4}-/.test(text)) lines.push(text);
+    const read = async (id: string): Promise<void> => {
+      const stream = await new Daemon(this.#host).stream(`/tasks/${id}/logs?${query}`, signal);
+      for await (const { text } of rawLines(stream, spec.TaskTemplate.ContainerSpec?.TTY !== true))
+        if (/^\d{4}-/.test(text)) lines.push(text);
+    };
+    // a task's node may be down, or its container gone
+    await Promise.allSettled(taskIds.map(read));
     const time = (line: string): string => line.slice(0, line.indexOf(' ') + 1);
     return lines
       .toSorted((a, b) => compareText(time(a), time(b)))

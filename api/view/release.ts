@@ -12,7 +12,7 @@ const timeOf = (at: number): string => new Date(at).toISOString();
 const imageOf = ({ spec }: Service): string => spec.TaskTemplate.ContainerSpec.Image;
 
 export function releaseView(release: Release) {
-  const { id, number, outcome, sender, commit, restores, meta, endedAt, content, failure } =
+  const { id, number, outcome, sender, commit, restores, meta, endedAt, content, failure, loop } =
     release;
   return compact({
     ID: id,
@@ -25,6 +25,7 @@ export function releaseView(release: Release) {
     CreatedAt: timeOf(meta.createdAt),
     EndedAt: endedAt === undefined ? undefined : timeOf(endedAt),
     Images: Object.fromEntries(content.services.map((one) => [one.spec.Name, imageOf(one)])),
+    RestartLoop: loop && { Service: loop.service, At: timeOf(loop.at) },
     Failure: failure && {
       What: failure.what,
       Services: failure.services.map(({ name, text }) => ({ Name: name, Text: text })),
@@ -34,7 +35,7 @@ export function releaseView(release: Release) {
 
 /** Compose puts the values of variables into any text, so only these are shown. */
 const harmless =
-  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
+  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
 
 const showing: Showing = {
   valueLengthMax: 200,
@@ -46,10 +47,16 @@ const showing: Showing = {
 export function changesBetween(from: StackContent, to: StackContent): Changes {
   const namesake = (content: StackContent, { spec }: Service): Service | undefined =>
     content.services.find((one) => one.spec.Name === spec.Name);
+  const networkNames = new Map(
+    [...from.networks, ...to.networks].map(({ id, spec }) => [id, spec.Name]),
+  );
   const services = to.services.flatMap((one): Changes => {
     const [before, Text] = [namesake(from, one), `service ${one.spec.Name}`];
     if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(one)}`, Details: [] }];
-    const Details = changedFields(comparable(before.spec), comparable(one.spec), showing);
+    const Details = changedFields(comparable(before.spec), comparable(one.spec), {
+      ...showing,
+      networkNames,
+    });
     return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];
   });
   const removed = from.services.filter((one) => !namesake(to, one));

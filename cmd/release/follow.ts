@@ -3,15 +3,16 @@ import { userMessage } from '../../client/user-message.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import { Narrator } from '../../compose/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
+import { hasReason } from '../../domain/fault-reasons.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
+import { followRelease, historyIn, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 
 export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 
 export const isTooLarge = (error: unknown): boolean =>
-  (error instanceof HttpError && error.status === 413) || /too large/.test(userMessage(error));
+  (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
 /** Repeats a request for up to `limitMs` while no manager responds: that is not a failure of the release. */
 export function patiently({ call }: StackApi, limitMs: number): ReleaseCall {
@@ -29,12 +30,25 @@ export function patiently({ call }: StackApi, limitMs: number): ReleaseCall {
 }
 
 /** Refusals that Docker's API sends with a status of 500 or more. */
-const isFinal = ({ status, message }: HttpError): boolean =>
-  status !== 503 && !/have a leader|lost leader|deadline exceeded/.test(message);
+const isFinal = (error: HttpError): boolean =>
+  error.status !== 503 && !hasReason(error, 'no-leader', 'lost-leadership', 'no-answer');
 
 function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Failure']>) {
   const named = Services.map(({ Name, Text: text }): Named => [Name, { state: 'failed', text }]);
   return failureReport(api, What, named);
+}
+
+async function wayBack({ call, stack }: StackApi, number: number): Promise<readonly string[]> {
+  const { Releases = [] } = (await historyIn(call, stack).catch(() => undefined)) ?? {};
+  const hasGood = Releases.some(
+    (one) => one.Number < number && ['succeeded', 'recorded'].includes(one.Outcome),
+  );
+  return [
+    `Release ${number} stays in place, and counts as succeeded if its services converge later.`,
+    ...(hasGood
+      ? [`To return to the last good release, run "natswarm release rollback ${stack}".`]
+      : []),
+  ];
 }
 
 /** Shows the progress of a release. Rejects unless it succeeds. */
@@ -47,7 +61,8 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
   )) {
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
-      if (Outcome === 'failed' && !Undone) throw new Error(report);
+      if (Outcome === 'failed' && !Undone)
+        throw new Error([report, ...(await wayBack(api, number))].join('\n'));
       warn(`natswarm: ${report}`);
     }
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);

@@ -28,7 +28,10 @@ const changeLines = (changes: ResponseOf<'release.diff'>): readonly string[] =>
     ...Details.map((detail) => `    ${detail}`),
   ]);
 
-function historyLines({ ID, Current, Drift, Releases }: StackHistory): readonly string[] {
+function historyLines(
+  { ID, Current, Drift, Releases }: StackHistory,
+  waits: readonly string[],
+): readonly string[] {
   const rows = Releases.map((release) => [
     ID,
     `${release.Number}${release.Number === Current ? ' *' : ''}`,
@@ -40,6 +43,7 @@ function historyLines({ ID, Current, Drift, Releases }: StackHistory): readonly 
   ]);
   return [
     ...columns([['STACK', 'RELEASE', 'CREATED', 'AUTHOR', 'COMMIT', 'OUTCOME', 'NOTE'], ...rows]),
+    ...section(`Release ${Releases[0]?.Number} is waiting for:`, waits),
     ...section(
       `Drift from release ${Current}; see "natswarm release diff ${ID}":`,
       Drift.map(({ Mark, Text }) => `${Mark} ${Text}`),
@@ -47,12 +51,29 @@ function historyLines({ ID, Current, Drift, Releases }: StackHistory): readonly 
   ];
 }
 
+async function waitsOf(
+  { Releases: [newest] }: StackHistory,
+  { host }: ReleaseOptions,
+): Promise<readonly string[]> {
+  if (newest === undefined || !['running', 'failed'].includes(newest.Outcome)) return [];
+  const { Progress } = await operationsAt(host)('release.get', { id: newest.ID });
+  return Progress.flatMap(({ Name, State, Text }) =>
+    State === 'waiting' ? `${Name}: ${Text}` : [],
+  );
+}
+
 export async function list(stack: string | undefined, options: ReleaseOptions): Promise<string> {
   const found = await operationsAt(options.host)('release.list', { stack });
   if (stack !== undefined && found.length === 0)
     throw new Error(`stack ${stack} has no releases; "natswarm deploy" records them`);
   if (options.format === 'json') return JSON.stringify(found);
-  const texts = found.map((one) => historyLines(one).map(printableLine).join('\n'));
+  const texts = [];
+  for (const one of found)
+    texts.push(
+      historyLines(one, await waitsOf(one, options))
+        .map(printableLine)
+        .join('\n'),
+    );
   return texts.join('\n\n') || 'No stack has releases; "natswarm deploy" records them.';
 }
 

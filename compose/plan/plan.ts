@@ -52,7 +52,8 @@ export function planRow(
       checkHttpLabels(spec.Labels);
       envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
       if (before === undefined) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`);
-      const change = serviceChange(before, withProxyNetwork(spec, before, networks));
+      const names = new Map([...networks].map(([network, id]) => [id, network]));
+      const change = serviceChange(before, withProxyNetwork(spec, before, networks), names);
       return change && row('~', `: ${change.effect}`, change.fields);
     } catch (error) {
       return row('!', `: ${userMessage(error)}`);

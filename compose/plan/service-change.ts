@@ -12,8 +12,12 @@ export interface ServiceChange {
 }
 
 /** What a new spec changes in a service; undefined for nothing. */
-export function serviceChange(before: ServiceSpec, after: ServiceSpec): ServiceChange | undefined {
-  const fields = changedFields(before, after, { valueLengthMax: 60 });
+export function serviceChange(
+  before: ServiceSpec,
+  after: ServiceSpec,
+  networkNames: ReadonlyMap<string, string> = new Map(),
+): ServiceChange | undefined {
+  const fields = changedFields(before, after, { valueLengthMax: 60, networkNames });
   const isNothing = fields.length === 0 && !runsAnew(after);
   return isNothing ? undefined : { effect: effectOf(before, after), fields };
 }

@@ -109,6 +109,35 @@ test('a deploy whose client is killed is rolled back, and the next one waits for
   ]);
 }, 180_000);
 
+test('a canceled deploy that cannot succeed blocks its fix for a minute, and the rollback reaches a change by the docker CLI', async () => {
+  const nowhere = { deploy: { placement: { constraints: ['node.labels.absent==1'] } } };
+  await manager.daemon.mustDocker(
+    'service',
+    'update',
+    '--quiet',
+    '--env-add=VALUE=byhand',
+    'shop_web',
+  );
+  const child = spawn(process.execPath, [builtEntry, ...(await withValue('stuck', nowhere))]);
+  let output = '';
+  child.stdout.on('data', (data: Buffer) => (output += data.toString()));
+  await until(() => output.includes('shop_web: '), 20_000, 'its progress');
+  child.kill('SIGKILL');
+  await once(child, 'close');
+  const crashing = await withValue('bad', {
+    entrypoint: ['sh', '-c', 'echo broken $$VALUE; exit 1'],
+  });
+  const failed = await manager.daemon.natswarm(
+    { timeoutMs: 120_000 },
+    ...crashing,
+    '--timeout=15s',
+  );
+  expect(failed.stderr).toMatch(/ {2}broken bad\n[^]*"natswarm release rollback shop"/);
+  expect(await outcomes()).toMatch(/^8 failed,7 replaced,6 recorded/);
+  expect(await natswarm('release', 'rollback', 'shop')).toMatchObject({ code: 0 });
+  expect(await value()).toBe('byhand');
+}, 240_000);
+
 test('a rollback to an image that is gone changes nothing', async () => {
   const { engine } = manager;
   await engine.mustDocker('commit', await engine.mustDocker('create', SLEEP), 'gone:1');

@@ -42,9 +42,29 @@ test('a failed deploy blames the dependency and shows its logs in order', async 
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-logs-'));
   const log = '2026-01-02T00:00:00Z no password\n2026-01-01T00:00:00Z starting\n';
   const frame = Buffer.concat([Buffer.from([2, 0, 0, 0, 0, 0, 0, log.length]), Buffer.from(log)]);
+  const UpdateStatus = { StartedAt: '2026-01-01T00:00:00Z' };
+  const services = ['app', 'db', 'cache'].map((Name) => {
+    const Labels = Name === 'app' ? { 'natswarm.start-after': 'db' } : {};
+    return { ID: Name, UpdateStatus, Spec: { Name, Labels, TaskTemplate: { ContainerSpec: {} } } };
+  });
+  const task = (ID: string, ServiceID: string, year: number, State: string) => ({
+    ID,
+    ServiceID,
+    NodeID: 'n1',
+    CreatedAt: `${year}-01-01T00:00:00Z`,
+    Status: { State },
+  });
+  // of the previous release, of this one, and of the service's own rollback
+  const tasks = [
+    task('earlier', 'db', 2025, 'failed'),
+    task('own', 'db', 2026, 'failed'),
+    task('restored', 'db', 2027, 'running'),
+    task('unreachable', 'cache', 2026, 'starting'),
+  ];
   const server = createServer(({ url = '' }, response) => {
-    response.statusCode = url.startsWith('/services/db') ? 200 : 500;
-    response.end(url.includes('/logs') ? frame : '{"Spec":{"TaskTemplate":{}}}');
+    response.statusCode = url.startsWith('/tasks/unreachable') ? 500 : 200;
+    const list = url.startsWith('/services') ? services : tasks;
+    response.end(url.includes('/logs') ? frame : JSON.stringify(list));
   });
   await once(server.listen(join(dir, 'sock')), 'listening');
   const report = await failureReport(
