@@ -1,6 +1,7 @@
 import { mayRunOn } from '../assign/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
+import { nodeToAwait } from '../maintenance/bound-data.ts';
 import { entryIn } from '../maps.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
@@ -123,7 +124,9 @@ export class ServicePlanBuilder {
 
   /** Adds a `newTask` to the slot. */
   create(slot: Slot, extras: TaskExtras, template?: Template): Task {
-    const draft = newTask(this.#service, slot.key, this.now, extras, template);
+    const awaitedNodeId = nodeToAwait(this.view, this.#service, slot.tasks.at(-1));
+    const all = awaitedNodeId ? { ...extras, awaitedNodeId } : extras;
+    const draft = newTask(this.#service, slot.key, this.now, all, template);
     const object: Draft<'task'> = { id: this.#newId(), ...draft };
     this.#taskChanges.set(object.id, { op: 'put', kind: 'task', object });
     const task = { ...object, meta: { version: 0, createdAt: this.now, updatedAt: this.now } };

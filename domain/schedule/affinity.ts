@@ -1,4 +1,6 @@
 import { limits } from '../limits.ts';
+import { dataPathsOf } from '../maintenance/bound-data.ts';
+import { isRebooting } from '../maintenance/labels.ts';
 import { containerName, type Node, type Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { isHere } from '../network/table.ts';
@@ -28,6 +30,7 @@ import {
   volumesAround,
   type Wait,
 } from '../volumes/homes.ts';
+import { conditionOf } from '../volumes/notices.ts';
 import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
 import { donorsOf, isDonor } from '../volumes/takeover.ts';
 import { explainRefusal } from './explain.ts';
@@ -56,15 +59,23 @@ interface Need extends VolumeClaim {
 const followsOtherService = ({ spec }: Task): boolean =>
   ownerNameOf(spec) !== undefined || volumeSourcesIn(spec.ContainerSpec.Labels).length > 0;
 
+const awaitsNode = (task: Task | undefined): boolean =>
+  task?.nodeId === '' && task.awaitedNodeId !== undefined;
+
 /** Whether the task is placed by its volumes or its owner, and not like any other task of its service. */
 export const hasAffinity = (view: View, task: Task): boolean =>
-  followsOtherService(task) || localClaimsOf(view, task).length > 0 || isDonor(view, task);
+  awaitsNode(task) ||
+  followsOtherService(task) ||
+  localClaimsOf(view, task).length > 0 ||
+  isDonor(view, task);
 
 /** The same for waiting tasks with the spec of `first`. Only anonymous volumes and sidecars differ between slots. */
 export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
   if (!tracksVolumes(view)) return false;
   if (followsOtherService(first)) return true;
   if (first.nodeId !== '') return false;
+  if (dataPathsOf(first.spec).length > 0 && ids.some((id) => awaitsNode(view.task(id))))
+    return true;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
   const donors = donorsOf(view, first.serviceId);
   if (donors.size > 0 && ids.some((id) => donors.has((view.task(id) ?? first).slot))) return true;
@@ -93,22 +104,31 @@ export function affinityOf(
   const donor = donorsOf(view, task.serviceId).get(task.slot);
   const wait = donor && waitForDonor(view, donor, now);
   if (wait) return wait;
+  const awaited = view.node(task.awaitedNodeId ?? '');
+  if (awaited && isRebooting(awaited) && conditionOf(awaited) !== undefined)
+    return {
+      err: `waiting for the reboot of node ${hostOfNode(view, awaited.id)}, which has its data`,
+    };
+  // whoever gives the reboot up has the usual rules again, but the node is still the best place
+  const nearData = awaited ? [onNode(({ id }) => id === awaited.id, 'its data is not on')] : [];
   const placed = needs.filter(({ copies }) => copies.length > 0);
   const pinned = placed.filter(({ isPinned }) => isPinned);
   const required = [
     ...filters.map((filter) =>
-      filter === readyFilter ? readyOrHome(placed, owner, donor) : filter,
+      filter === readyFilter ? readyOrHome(placed, owner, [donor?.nodeId, awaited?.id]) : filter,
     ),
     ...(owner
       ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
       : []),
     ...shared.required,
+    ...(isRebooting(awaited) ? nearData : []),
     ...pinned.map(atHome),
     ...needs.map(avoidLeftovers),
   ];
   const preferred = [
     ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
     ...shared.preferred,
+    ...nearData,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
   const wishes = [
@@ -205,7 +225,7 @@ const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
 const readyOrHome = (
   needs: readonly Need[],
   owner: Task | undefined,
-  donor: Task | undefined,
+  formerIds: readonly (string | undefined)[],
 ): Filter => ({
   ...readyFilter,
   accepts: ({ isReady, recordError, node }) =>
@@ -214,7 +234,7 @@ const readyOrHome = (
       node.status.state === 'ready' &&
       node.spec.Availability === 'active' &&
       (owner !== undefined ||
-        node.id === donor?.nodeId ||
+        formerIds.includes(node.id) ||
         needs.some(({ copies }) => isOn(copies, node)))),
 });
 
