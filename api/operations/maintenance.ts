@@ -1,7 +1,9 @@
 import { lackOf } from '../../domain/engine-disk.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
+import { hasBoundData } from '../../domain/maintenance/bound-data.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
+import { evacuationOf } from '../../domain/maintenance/evacuation.ts';
 import { isActive } from '../../domain/orchestrate/update-state.ts';
 import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';
@@ -33,6 +35,7 @@ export const maintenanceHandlers: Handlers = {
         Name: service.spec.Name,
         Tasks: tasks.length,
         Kind: kind,
+        ...(hasBoundData(view, service) && { HasData: true }),
       })),
       Volumes: volumesOn(view, id),
       Unmovable: unmovableData(view, id, present ?? new Map()).map(({ name, reason }) => ({
@@ -41,12 +44,17 @@ export const maintenanceHandlers: Handlers = {
       })),
     };
   },
-  async 'node.evacuate'({ swarm }, request, caller) {
+  async 'node.evacuate'({ swarm, wallNow }, request, caller) {
     const view = await swarm.read();
     const { id, spec } = getNode(view, request.id);
-    if (spec.Availability === 'active')
+    if (spec.Availability === 'active' && !request.cancel)
       throw daemonFault('FailedPrecondition', `node ${request.id} is active: pause it first`);
-    const leaving = tenantsOf(view, id).filter(({ kind }) => kind === 'stateless');
+    const { leaving, moving, obstacle } = evacuationOf(view, id, wallNow());
+    if (request.cancel || obstacle !== undefined)
+      for (const service of moving)
+        await swarm.command('service.stay', { id: service.id, ...senderIn(caller) });
+    if (request.cancel) return { Services: [] };
+    if (obstacle !== undefined) throw daemonFault('FailedPrecondition', obstacle);
     for (const { service, tasks } of leaving) {
       const ids = tasks.slice(0, limits.movesMax).map((task) => task.id);
       const isMoving =
@@ -55,6 +63,7 @@ export const maintenanceHandlers: Handlers = {
       if (!isMoving)
         await swarm.command('service.move', { id: service.id, tasks: ids, ...senderIn(caller) });
     }
-    return { Services: leaving.map(({ service }) => service.spec.Name) };
+    const services = [...leaving.map(({ service }) => service), ...moving.filter(isActive)];
+    return { Services: [...new Set(services.map((service) => service.spec.Name))] };
   },
 };

@@ -5,9 +5,10 @@ import { groupBy } from '../../domain/maps.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mod.ts';
-import { isJob, serviceStatusOf } from '../../domain/stacks/service-status.ts';
+import { type Extent, extentOf, provenMs, RunWatch } from '../../domain/stacks/run-watch.ts';
+import { isJob, type ServiceStatus, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { counted, listed } from '../../domain/words.ts';
-import { type Ask, asker, progress, waitFor } from '../migrate/ask.ts';
+import { type Ask, asker, progress, waitFor, WaitTimeout } from '../migrate/ask.ts';
 import { type Member, nameOfMember } from './members.ts';
 
 export interface MaintenanceOptions {
@@ -24,6 +25,16 @@ export const servicesText = ({ Services }: Dependents, ...kinds: readonly string
   Services.filter(({ Kind }) => kinds.includes(Kind))
     .map(({ Name }) => Name)
     .join(', ');
+
+/** How far each service runs. Those that do not run at all are missing. */
+export type Health = ReadonlyMap<string, Extent>;
+
+interface Look {
+  readonly name: string;
+  readonly runs: Extent | undefined;
+  readonly hasLasted: boolean;
+  readonly status: ServiceStatus;
+}
 
 /** The swarm and the clock, as the steps see them. */
 export interface SwarmAccess {
@@ -54,6 +65,7 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
   readonly ask: Ask;
   readonly call: Call<HttpOperation>;
   readonly #limitS: number;
+  readonly #watch = new RunWatch();
 
   constructor(access: Access, { timeout }: MaintenanceOptions) {
     [this.access, this.ask, this.call] = [access, access.ask, access.call];
@@ -82,43 +94,53 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     });
   }
 
-  /** The services that lack tasks, are in a restart loop, or are being updated. */
-  async unsettled(): Promise<readonly string[]> {
+  async #look(): Promise<readonly Look[]> {
     const services = await this.ask<readonly ApiService[]>('GET', '/services?status=true');
-    const all = await this.ask<readonly ApiTask[]>('GET', '/tasks');
-    const tasks = groupBy(all, ({ ServiceID }) => ServiceID);
+    const tasks = groupBy(
+      await this.ask<readonly ApiTask[]>('GET', '/tasks'),
+      (one) => one.ServiceID,
+    );
     const now = this.access.now();
     return services
       .filter(({ Spec }) => !isJob(Spec))
-      .filter((service) => {
-        const status = serviceStatusOf(service, tasks.get(service.ID) ?? [], { now });
-        // a global service wants no task on a node where one has ended for good
-        const isFinal =
-          ['exited', 'failed'].includes(status.TaskReason) && status.Running >= status.Desired;
-        const runs = status.TaskReason === 'running' || isFinal;
-        return !runs || status.Reason === 'updating' || status.Reason === 'rolling-back';
-      })
-      .map(({ Spec }) => Spec.Name);
+      .map((service) => {
+        const own = tasks.get(service.ID) ?? [];
+        const hasLasted = this.#watch.haveLasted(own, now);
+        const status = serviceStatusOf(service, own, { now });
+        return { name: service.Spec.Name, runs: extentOf(service, own, status), hasLasted, status };
+      });
   }
 
-  /** The services that run on the node and lack nothing. */
-  async healthyOn({ ID: id }: Member): Promise<readonly string[]> {
-    const [{ Services }, unsettled] = [
-      await this.call('node.dependents', { id }),
-      await this.unsettled(),
-    ];
-    return Services.map(({ Name }) => Name).filter((name) => !unsettled.includes(name));
+  /** The services that lack tasks, or are in a restart loop. */
+  async unsettled(): Promise<readonly string[]> {
+    return (await this.#look()).flatMap(({ name, runs }) => (runs === 'wholly' ? [] : name));
   }
 
-  untilHealthy(names: readonly string[]): Promise<void> {
-    return this.#until('to run', async () =>
-      (await this.unsettled()).filter((name) => names.includes(name)),
+  async health(): Promise<Health> {
+    return new Map((await this.#look()).flatMap(({ name, runs }) => (runs ? [[name, runs]] : [])));
+  }
+
+  /**
+   * Waits until the services run as well as before, and keep running.
+   * @param check may end the wait for a service with an error
+   */
+  untilHealthy(before: Health, check?: (open: Look) => void): Promise<void> {
+    const isOpen = ({ name, runs, hasLasted }: Look): boolean =>
+      before.has(name) && (!hasLasted || (runs !== 'wholly' && runs !== before.get(name)));
+    return this.#until(
+      'to run',
+      async () => {
+        const open = (await this.#look()).filter(isOpen);
+        for (const one of open) check?.(one);
+        return open.map(({ name }) => name);
+      },
+      provenMs.usual / 1_000,
     );
   }
 
   /** Starts those of these services whose restart policy leaves them stopped after a drain. */
-  async revive(names: readonly string[]): Promise<void> {
-    for (const id of (await this.unsettled()).filter((name) => names.includes(name))) {
+  async revive(before: Health): Promise<void> {
+    for (const id of (await this.unsettled()).filter((name) => before.get(name) === 'wholly')) {
       const { Spec } = await this.ask<{ readonly Spec: ServiceSpec }>('GET', `/services/${id}`);
       const { RestartPolicy, ForceUpdate } = Spec.TaskTemplate;
       const patch = { TaskTemplate: { ForceUpdate: ForceUpdate + 1 } };
@@ -126,16 +148,26 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     }
   }
 
-  /** Moves the stateless tasks of a paused node, one after another as in an update. */
-  async evacuate(node: Member): Promise<void> {
+  /** Moves the stateless tasks of a paused node, one after another as in an update. A move that fails is ended. */
+  async evacuate(node: Member, before: Health): Promise<void> {
     const leaving = new Set<string>();
     const remaining = async (): Promise<readonly string[]> => {
       const { Services } = await this.call('node.evacuate', { id: node.ID });
       for (const name of Services) leaving.add(name);
       return Services;
     };
-    await this.#until(`to leave ${nameOfMember(node)}`, remaining);
-    await this.untilHealthy([...leaving]);
+    try {
+      await this.#until(`to leave ${nameOfMember(node)}`, remaining);
+      const moved = new Map([...before].filter(([name]) => leaving.has(name)));
+      await this.untilHealthy(moved, ({ name, status: { TaskReason, Error: cause } }) => {
+        if (TaskReason === 'restart-loop')
+          throw new Error(`${name} cannot start on another node (${cause ?? 'restart loop'})`);
+      });
+    } catch (error) {
+      // the first error is the one to report; a manager of 0.1 cannot end a move
+      await this.call('node.evacuate', { id: node.ID, cancel: true }).catch(() => undefined);
+      throw error;
+    }
   }
 
   /** Stops the remaining tasks, each with its own signal and grace period. */
@@ -150,8 +182,11 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     });
   }
 
-  /** Waits until `open` returns no names. */
-  async #until(what: string, open: () => Promise<readonly string[]>): Promise<void> {
+  /**
+   * Waits until `open` returns no names.
+   * @param watchS the time for which a result is watched, which the user's limit does not include
+   */
+  async #until(what: string, open: () => Promise<readonly string[]>, watchS = 0): Promise<void> {
     let last = '';
     const look = async (): Promise<true | undefined> => {
       const names = listed(await open());
@@ -159,10 +194,12 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
       last = names;
       return names === '' || undefined;
     };
-    await this.access.waitFor(`tasks ${what}`, look, this.#limitS).catch((error: Error) => {
-      throw error.message.startsWith('waited')
-        ? new Error(`waited ${this.#limitS} s for ${last} ${what}`)
-        : error;
-    });
+    await this.access
+      .waitFor(`tasks ${what}`, look, this.#limitS + watchS)
+      .catch((error: Error) => {
+        throw error instanceof WaitTimeout
+          ? new Error(`waited ${this.#limitS} s for ${last} ${what}`)
+          : error;
+      });
   }
 }

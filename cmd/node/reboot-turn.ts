@@ -1,5 +1,7 @@
+import { userMessage } from '../../client/user-message.ts';
+import { errorText } from '../../domain/errors.ts';
 import { rebootLabels } from '../../domain/maintenance/labels.ts';
-import type { Maintenance, SwarmAccess } from './maintenance.ts';
+import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
 
 export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
@@ -9,17 +11,17 @@ export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): stri
 export class RebootTurn {
   readonly #swarm: Maintenance<SwarmAccess>;
   readonly #node: Member;
-  readonly #awaited: readonly string[];
+  readonly #before: Health;
 
-  private constructor(swarm: Maintenance<SwarmAccess>, node: Member, awaited: readonly string[]) {
-    [this.#swarm, this.#node, this.#awaited] = [swarm, node, awaited];
+  private constructor(swarm: Maintenance<SwarmAccess>, node: Member, before: Health) {
+    [this.#swarm, this.#node, this.#before] = [swarm, node, before];
   }
 
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
-    const awaited = labelOf(node, 'availability')
-      ? (labelOf(node, 'services')?.split(',') ?? [])
-      : await swarm.healthyOn(node);
-    return new RebootTurn(swarm, node, awaited);
+    if (!labelOf(node, 'availability')) return new RebootTurn(swarm, node, await swarm.health());
+    // the node's own services may be stopped already
+    const names = labelOf(node, 'services')?.split(',') ?? [];
+    return new RebootTurn(swarm, node, new Map(names.map((name) => [name, 'wholly'])));
   }
 
   get #availability(): Member['Spec']['Availability'] {
@@ -30,28 +32,45 @@ export class RebootTurn {
   async vacate(): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
+    const { Services } = await swarm.call('node.dependents', { id: node.ID });
+    const own = Services.map(({ Name }) => Name).filter(
+      (name) => this.#before.get(name) === 'wholly',
+    );
+    const isResumed = labelOf(node, 'availability') !== undefined;
     const labels = {
       [rebootLabels.availability]: this.#availability,
-      [rebootLabels.services]: this.#awaited.join(),
+      [rebootLabels.services]: isResumed ? labelOf(node, 'services') : own.join(),
     };
     await swarm.update(node, { Availability: held }, labels);
-    await swarm.evacuate(node);
+    await swarm.evacuate(node, this.#before).catch(async (error: unknown) => {
+      // what has failed elsewhere may need this node. It is still to be rebooted
+      const late = await this.#giveBack([rebootLabels.availability, rebootLabels.services]).then(
+        () => '',
+        (second: unknown) => `; then ${errorText(second)}`,
+      );
+      throw new Error(`not rebooted, because ${userMessage(error)}${late}`, { cause: error });
+    });
     await swarm.drain(node);
   }
 
-  async refill(): Promise<void> {
+  refill(): Promise<void> {
+    return this.#giveBack(Object.values(rebootLabels));
+  }
+
+  /** @param labels to remove when the services run again */
+  async #giveBack(labels: readonly string[]): Promise<void> {
     const [swarm, node, Availability] = [this.#swarm, this.#node, this.#availability];
     // its tasks can only return to an active node
     if (Availability !== 'drain') {
       await swarm.update(node, { Availability: 'active' });
-      await swarm.revive(this.#awaited);
-      await swarm.untilHealthy(this.#awaited).catch((error: Error) => {
+      await swarm.revive(this.#before);
+      await swarm.untilHealthy(this.#before).catch((error: Error) => {
         throw new Error(
           `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${nameOfMember(node)}"`,
         );
       });
     }
-    const removed = Object.values(rebootLabels).map((label) => [label, undefined] as const);
+    const removed = labels.map((label) => [label, undefined] as const);
     await swarm.update(node, { Availability }, Object.fromEntries(removed));
   }
 }

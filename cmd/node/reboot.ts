@@ -4,12 +4,7 @@ import { rebootLabels } from '../../domain/maintenance/labels.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { Interruption } from '../compose/interruption.ts';
 import { progress, waitFor } from '../migrate/ask.ts';
-import {
-  Maintenance,
-  type MaintenanceOptions,
-  ManagerAccess,
-  servicesText,
-} from './maintenance.ts';
+import { Maintenance, type MaintenanceOptions, ManagerAccess } from './maintenance.ts';
 import {
   type Member,
   nameOfMember,
@@ -84,10 +79,11 @@ export async function rebootNodes(
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {
   if (labelOf(node, 'availability')) return `${nameOfMember(node)}: finish its interrupted reboot`;
   const dependents = await swarm.call('node.dependents', { id: node.ID });
-  const [moving, stopping] = [
-    servicesText(dependents, 'stateless'),
-    servicesText(dependents, 'pinned', 'confined', 'global'),
-  ];
+  const namesOf = (moves: boolean): string =>
+    dependents.Services.filter(({ Kind, HasData }) => (Kind === 'stateless' && !HasData) === moves)
+      .map(({ Name }) => Name)
+      .join(', ');
+  const [moving, stopping] = [namesOf(true), namesOf(false)];
   return `${nameOfMember(node)}: ${[moving && `move ${moving}`, stopping && `stop ${stopping}`, 'reboot'].filter(Boolean).join('; ')}`;
 }
 

@@ -152,7 +152,7 @@ async function empty(
   const client = new VolumeClient(swarm.access.host);
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
-  const awaited = await swarm.healthyOn(node);
+  const awaited = await swarm.health();
   if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
   for (const image of images) {
     client.progress(`copying image ${image}`);
@@ -162,7 +162,7 @@ async function empty(
     if (failed) throw new Error(`image ${image} was not copied: ${pushLine(failed)}`);
   }
   await moveVolumes(client, '', { from: node.ID, ...(options.host && { host: options.host }) });
-  await swarm.evacuate(node);
+  await swarm.evacuate(node, awaited);
   // a deploy may have added something meanwhile
   const left = await swarm.call('node.dependents', { id: node.ID });
   requireDispensable(left, options);

@@ -249,7 +249,8 @@ export function restoredTo(
   previousSpec: ServiceSpec,
 ): Change {
   const fields = rolledBack(view, { ...service, previousSpec }, service.spec, ctx);
-  const change = withFields(service, fields, ctx.now);
+  const restoredVersion = service.specVersion + 1;
+  const change = withFields(service, { ...fields, restoredVersion }, ctx.now);
   const run = { runVersion: jobRunOf(service), executedAt: service.executedAt };
   return isJob(service) ? { ...change, fields: { ...change.fields, ...run } } : change;
 }
@@ -333,6 +334,19 @@ export const serviceMove: Command = command(
     if (isOther !== undefined) throw objectNotFound('task', isOther);
     const fields = { moving, updateStatus: undefined, scaled: service.scaled };
     return { changes: [withFields(service, fields, ctx.now)], result: {} };
+  },
+);
+
+/** Ends a move. The tasks that have not left yet stay, and no paused update remains. */
+export const serviceStay: Command = command(
+  'service.stay',
+  { id: field.id },
+  (view, _ctx, { id }) => {
+    const fields = { moving: undefined, updateStatus: undefined, updateProgress: undefined };
+    return {
+      changes: view.service(id)?.moving ? [{ op: 'patch', kind: 'service', id, fields }] : [],
+      result: {},
+    };
   },
 );
 

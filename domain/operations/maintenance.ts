@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { copiesLevel } from '../format/levels.ts';
-import { type Definitions, id } from './definition.ts';
+import { type Definitions, flag, id, takes } from './definition.ts';
 
 const common = {
   permission: 'admin',
@@ -45,6 +45,8 @@ export const maintenanceOperations = {
           Name: v.string(),
           Tasks: v.number(),
           Kind: v.picklist(['stateless', 'pinned', 'confined', 'global']),
+          /** It has a writable bind mount, so a reboot does not move it. */
+          HasData: v.exactOptional(v.boolean()),
         }),
       ),
       Volumes: v.array(v.string()),
@@ -54,9 +56,10 @@ export const maintenanceOperations = {
   'node.evacuate': {
     ...common,
     summary:
-      'begin to move the stateless tasks of a paused node by their update rules. Repeat it until no `Services` remain',
+      'begin to move the stateless tasks of a paused node by their update rules. Repeat it until no `Services` remain. If a service cannot move, it ends the moves and fails',
     effect: 'destroy',
     http: { route: 'POST /natswarm/nodes/{id}/evacuate' },
+    request: { ...common.request, cancel: takes(flag, 'only end the moves that have begun') },
     response: v.object({ Services: v.array(v.string()) }),
   },
 } satisfies Definitions;

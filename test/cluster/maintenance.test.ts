@@ -134,6 +134,30 @@ test('a reboot that is killed continues without a second boot, and starts what i
   await must('docker service rm once first broken');
 }, 600_000);
 
+test('a service that cannot move stops the reboot, and a bind mount keeps its task on the node', async () => {
+  const server = hosts.host(3);
+  await mustRunLong(server, 'mkdir -p /srv/only');
+  const onS3 = '--constraint=node.hostname==s3 --stop-grace-period=0s --restart-delay=1s';
+  await create(`--name=picky ${onS3} --mount=type=bind,src=/srv/only,dst=/f,ro`, 'sleep 9999');
+  await create(
+    `--name=kept ${onS3} --mount=type=bind,src=/srv/only,dst=/f`,
+    'echo start >>/f/log; sleep 9999',
+  );
+  for (const name of ['picky', 'kept'])
+    await must(`docker service update --detach --constraint-rm=node.hostname==s3 ${name}`);
+  const before = await boots();
+  expect(await run('natswarm node reboot s3')).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/picky cannot start on another node .*\/srv\/only/),
+  });
+  expect(await boots()).toEqual(before);
+  expect(await must('docker service inspect picky')).not.toContain('paused');
+  expect(await must("docker service ls -f name=picky --format '{{.Replicas}}'")).toBe('1/1');
+  await must('docker service rm picky && natswarm node reboot s3');
+  expect(await mustRunLong(server, 'cat /srv/only/log')).toBe('start\nstart');
+  await must('docker service rm kept');
+}, 600_000);
+
 test('retire refuses to abandon a bind mount; it moves PostgreSQL and a local image, although it is killed', async () => {
   const home = await homeOfDb();
   const server = hosts.host(Number(home.slice(1)));

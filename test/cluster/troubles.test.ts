@@ -215,7 +215,7 @@ async function makeAgedManager(): Promise<void> {
 
   const { certificates } = await nodeFigures(aged, new NodeFiles(aged));
   const figures = { ...(certificates && { certificates }) };
-  pageOfAged = troubles(figures, Date.now());
+  pageOfAged = problems(figures, Date.now());
   const local = { state: 'active', nodeId: 'aged', nodeAddr: '', manager: false } as const;
   const shown = { version: '', figures, local: { ...local, error: '', remoteManagers: [] } };
   const metrics = new Metrics(stopwatches);

@@ -1,5 +1,6 @@
-import type { Service, Task } from '../../../domain/model/objects.ts';
+import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
+import { nodeMatches, parseConstraints } from '../../../domain/schedule/constraint.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 
 /** What someone sees who logs in to each server. */
@@ -14,8 +15,8 @@ export const containersOf = (world: World, { id }: Service): readonly Task[] =>
 export function lacksContainers(world: World, service: Service): boolean {
   const { length } = containersOf(world, service);
   if (!service.spec.Mode.Global) return length < replicasOf(service);
-  const nodes = [...world.store.list('node')];
-  return (
-    length === 0 && nodes.some(({ id, spec }) => spec.Availability === 'active' && isUp(world, id))
-  );
+  const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
+  const mayRun = (node: Node): boolean =>
+    node.spec.Availability === 'active' && nodeMatches(constraints, node);
+  return length === 0 && [...world.store.list('node')].some(mayRun);
 }

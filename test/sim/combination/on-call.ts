@@ -61,7 +61,8 @@ export class OnCall {
     const { store, now } = world;
     const down = new Set<string>();
     for (const service of store.list('service')) {
-      if (isJob(service)) continue;
+      const isPeriodic = (service.spec.TaskTemplate.RestartPolicy?.Delay ?? 0) >= minute * 1e6;
+      if (isJob(service) || (isPeriodic && !this.#crashes.has(service.spec.Name))) continue;
       const { Name } = service.spec;
       if (lacksContainers(world, service)) down.add(Name);
       else this.#workedAt.set(Name, now);
@@ -98,6 +99,8 @@ export class OnCall {
     for (const alert of message.alerts) {
       const text = bodyOf({ ...message, alerts: [alert] }, Number.POSITIVE_INFINITY);
       this.received.push(text);
+      if (/volume (release|prune|adopt|restore)/.test(text))
+        this.#violation ??= `"${text}" advises a step that gives data up`;
       if (message.status === 'firing') this.#open.set(alert.id, text);
       else this.#open.delete(alert.id);
       const [, name, what = ''] = new RegExp(`^Resolved: (\\w+) ${saysDown}`).exec(text) ?? [];

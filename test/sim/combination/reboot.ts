@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert';
 import type { Deps } from '../../../api/call.ts';
 import { maintenanceHandlers } from '../../../api/operations/maintenance.ts';
 import { nodeView } from '../../../api/view/node.ts';
+import { WaitTimeout } from '../../../cmd/migrate/ask.ts';
 import { Maintenance, type SwarmAccess } from '../../../cmd/node/maintenance.ts';
 import type { Member } from '../../../cmd/node/members.ts';
 import { RebootTurn } from '../../../cmd/node/reboot-turn.ts';
@@ -38,7 +39,8 @@ function accessTo(scenario: Scenario): SwarmAccess {
     return Array.from(tasks, (task) => ({ ...apiTask(task), Restarts: 0 }));
   };
   return {
-    ask: async (method, path, body) => respond(method, path, body) as never,
+    ask: async (method, path, body) =>
+      respond(method, path, JSON.parse(JSON.stringify(body ?? {}))) as never,
     call: (name, request) =>
       (maintenanceHandlers[name] as (...all: unknown[]) => never)(deps, request, {}),
     now: () => world.now,
@@ -47,7 +49,7 @@ function accessTo(scenario: Scenario): SwarmAccess {
       for (const end = world.now + limitS * 1_000; ; await scenario.run(4_000)) {
         const found = await look();
         if (found !== undefined) return found;
-        if (world.now > end) throw new Error(`waited ${limitS} s for ${what}`);
+        if (world.now > end) throw new WaitTimeout(`waited ${limitS} s for ${what}`);
       }
     },
   };
@@ -62,19 +64,29 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
   const all = [...world.store.list('service')].filter((one) => !isJob(one));
   const isSteady = (service: Service): boolean =>
     !lacksContainers(world, service) &&
-    /^(good|picky)/.test(imageOf({ spec: service.spec.TaskTemplate })) &&
-    containersOf(world, service).every((task) => task.specVersion === service.specVersion) &&
+    imageOf({ spec: service.spec.TaskTemplate }).startsWith('good') &&
+    containersOf(world, service).every(
+      (task) =>
+        task.specVersion === service.specVersion &&
+        task.desired === 'running' &&
+        (task.runningAt ?? 0) < world.now - 30_000,
+    ) &&
     (service.updateStatus?.state ?? 'completed').endsWith('completed');
   const ran = all.filter(isSteady).map((one) => one.id);
   const [home] = shop && ran.includes(shop.database.id) ? containersOf(world, shop.database) : [];
-  const isAppAway = (): boolean =>
-    shop !== undefined && ran.includes(shop.app.id) && containersOf(world, shop.app).length === 0;
+  const beganAt = world.now;
+  const hasAppFailed = (): boolean =>
+    shop !== undefined &&
+    ran.includes(shop.app.id) &&
+    world
+      .tasks(shop.app.id)
+      .some(({ status }) => status.state === 'failed' && status.at >= beganAt);
   let wasHarmful = false;
   const swarm = new Maintenance(accessTo(scenario), { timeout: 120_000 });
   const run = async (): Promise<undefined> => {
     const turn = await RebootTurn.of(swarm, await swarm.ask<Member>('GET', `/nodes/${id}`));
     await turn.vacate();
-    wasHarmful = isAppAway() && scenario.pickyNodes.size > 0;
+    wasHarmful = hasAppFailed();
     world.lose(id);
     await scenario.run(scenario.random.pick([20_000, 100_000]));
     world.back(id);
@@ -91,7 +103,8 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     for (const { nodeId } of containersOf(world, shop.database))
       assert.equal(nodeId, home.nodeId, 'the reboot has separated the database from its data');
   const down = present(ran).filter((one) => lacksContainers(world, one));
-  if (!error) assert.equal(namesOf(down), '', 'the reboot has succeeded, but services are down');
+  if (!error)
+    assert.equal(namesOf(down), '', `the reboot has succeeded, but ${namesOf(down)} is down`);
   // as the manual says to give up
   else world.node(id, { spec: { Availability: 'active', Labels: {} } });
   return error;

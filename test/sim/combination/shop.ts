@@ -105,7 +105,7 @@ export class Shop {
       containersOf(world, this.app).every((task) => imageOf(task) === version.image);
     version.since = isWhole ? (version.since ?? world.now) : undefined;
     const hasRun = world.now - (version.since ?? world.now) >= provenMs;
-    if (hasRun && version.crashes === 0) version.verdict = 'ran well';
+    if (hasRun) version.verdict = version.crashes === 0 ? 'ran well' : 'unknown';
   }
 
   get #image(): string {

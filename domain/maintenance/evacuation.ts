@@ -1,0 +1,64 @@
+import type { Service } from '../model/objects.ts';
+import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { loopIn } from '../orchestrate/exits.ts';
+import { isGated } from '../orchestrate/release.ts';
+import { slotsOf } from '../orchestrate/slot.ts';
+import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { isJob } from '../model/mode.ts';
+import { failureText, lastFailure } from '../problems/failure.ts';
+import type { View } from '../store/view.ts';
+import { hasBoundData } from './bound-data.ts';
+import { type Tenant, tenantsOf } from './dependents.ts';
+import { isRebooting } from './labels.ts';
+
+/** How far the move of a node's tasks is. */
+export interface Evacuation {
+  /** Those whose tasks have yet to leave. */
+  readonly leaving: readonly Tenant[];
+  /** The services with an unfinished move from this node. */
+  readonly moving: readonly Service[];
+  /** Why the node cannot be emptied without an outage. */
+  readonly obstacle: string | undefined;
+}
+
+export function evacuationOf(view: View, nodeId: string, now: number): Evacuation {
+  const tenants = tenantsOf(view, nodeId);
+  const staysWithData = (service: Service): boolean =>
+    isRebooting(view.node(nodeId)) && hasBoundData(view, service);
+  const leaving = tenants.filter(
+    ({ kind, service }) => kind === 'stateless' && !staysWithData(service),
+  );
+  // a slot that fails again and again soon forgets the task that has left
+  const moving = [...view.list('service')].filter(
+    (service) =>
+      (isActive(service) || isPaused(service) || service.updateStatus === undefined) &&
+      service.moving?.some((id) => (view.task(id)?.nodeId ?? nodeId) === nodeId),
+  );
+  const obstacles = [
+    ...moving.map((service) => failedMove(view, service, now)),
+    ...tenants.map((tenant) => pausedUpdate(view, tenant)),
+  ];
+  return { leaving, moving, obstacle: obstacles.find(Boolean) };
+}
+
+function failedMove(view: View, service: Service, now: number): string | undefined {
+  const moved = [...view.tasksOfService(service.id)].filter(
+    ({ specVersion }) => specVersion === service.specVersion,
+  );
+  // with the failure action `continue`, it is never paused
+  const isLooping = [...slotsOf(service, moved).values()].some(
+    (slot) => loopIn(slot, now).length > 0,
+  );
+  if (!isPaused(service) && !isLooping) return undefined;
+  const failed = lastFailure(moved);
+  return `${service.spec.Name} cannot start on another node${failed ? ` (${failureText(failed)})` : ''}`;
+}
+
+/** Its old tasks run, but their replacements would get the spec that has failed. */
+function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefined {
+  if (!isPaused(service) || service.moving || isGated(service) || isJob(service)) return undefined;
+  const [check, { Name }] = [new DirtyCheck(service), service.spec];
+  return tasks.some((task) => check.isDirty(task, view.node(task.nodeId)))
+    ? `the update of ${Name} is paused, so its tasks would return with the version that has failed; first roll it back, or update it again`
+    : undefined;
+}
