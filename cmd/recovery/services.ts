@@ -1,4 +1,5 @@
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { RunWatch } from '../../domain/stacks/run-watch.ts';
 import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { listed } from '../../domain/words.ts';
 import type { VolumeClient } from '../volume/client.ts';
@@ -16,11 +17,13 @@ export interface ServiceState {
 /** How long services are awaited if all are stuck, if one of those is recovering, and if one is still starting, ms. */
 const patienceMs = { stuck: 10_000, recovering: 60_000, starting: 900_000 } as const;
 
-function stateOf(service: ApiService, tasks: readonly ApiTask[]): ServiceState {
+function stateOf(service: ApiService, tasks: readonly ApiTask[], watch: RunWatch): ServiceState {
   const { Name: name, Mode } = service.Spec;
   const { TaskReason, Running, Desired } = serviceStatusOf(service, tasks, { now: Date.now() });
   const hasNoNode = Mode.Global !== undefined && TaskReason === 'running' && Desired === 0;
-  if (areTasksDone(TaskReason) && !hasNoNode) return { name };
+  const hasLasted = watch.haveLasted(tasks, performance.now());
+  if (areTasksDone(TaskReason) && !hasNoNode)
+    return hasLasted ? { name } : { name, problem: 'its tasks do not keep running' };
   const cause =
     tasks.filter(hasFailed).sort((a, b) => (a.CreatedAt < b.CreatedAt ? 1 : -1))[0] ??
     tasks.find(
@@ -43,6 +46,7 @@ function stateOf(service: ApiService, tasks: readonly ApiTask[]): ServiceState {
 export function untilRunning(client: VolumeClient): Promise<readonly ServiceState[]> {
   const beganAt = Date.now();
   let movedAt = beganAt;
+  const watch = new RunWatch();
   const read = () =>
     Promise.all([
       client.get<readonly ApiService[]>('/services?status=true'),
@@ -55,6 +59,7 @@ export function untilRunning(client: VolumeClient): Promise<readonly ServiceStat
         stateOf(
           service,
           tasks.filter(({ ServiceID }) => ServiceID === service.ID),
+          watch,
         ),
       )
       .sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -12,3 +12,9 @@ export const rebootLabels = {
 
 export const isRebooting = (node: Node | undefined): boolean =>
   node?.spec.Labels?.[rebootLabels.availability] !== undefined;
+
+/** The availability that the node has apart from its reboot. */
+export const usualAvailability = ({ spec }: Node): Node['spec']['Availability'] =>
+  (['active', 'pause', 'drain'] as const).find(
+    (one) => one === spec.Labels[rebootLabels.availability],
+  ) ?? spec.Availability;

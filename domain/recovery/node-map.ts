@@ -1,3 +1,4 @@
+import { rebootLabels, usualAvailability } from '../maintenance/labels.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node } from '../model/objects.ts';
 import type { RestoreServer } from '../model/swarm-restore.ts';
@@ -106,7 +107,12 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
   const [first] = nodes;
   if (first === undefined) return {};
   const all = Object.assign({}, ...nodes.toReversed().map(({ spec }) => spec.Labels)) as Labels;
-  const { [satisfiesLabel]: _, 'ssh.destination': __, ...own } = all;
+  const passing: readonly string[] = [
+    satisfiesLabel,
+    'ssh.destination',
+    ...Object.values(rebootLabels),
+  ];
+  const own = Object.fromEntries(Object.entries(all).filter(([name]) => !passing.includes(name)));
   const names = nodes
     .map(hostOf)
     .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())
@@ -144,14 +150,14 @@ export function restoreServers(
   view: View,
   map: ReturnType<typeof mapNodes>,
 ): readonly RestoreServer[] {
-  const isActive = ({ spec }: Node): boolean => spec.Availability === 'active';
+  const isActive = (node: Node): boolean => usualAvailability(node) === 'active';
   const servers = [...map].map(
     ([server, nodes]): RestoreServer => ({
       destination: server.destination,
       isManager: nodes.some(isManager),
       replaces: nodes.map((node) => ({ hostname: hostOf(node), addr: node.status.addr })),
       labels: labelsFor(view, server, nodes),
-      availability: nodes.some(isActive) ? 'active' : (nodes[0]?.spec.Availability ?? 'active'),
+      availability: nodes[0] && !nodes.some(isActive) ? usualAvailability(nodes[0]) : 'active',
     }),
   );
   return servers.sort((a, b) => Number(b.isManager) - Number(a.isManager));

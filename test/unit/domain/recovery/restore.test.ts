@@ -79,6 +79,16 @@ describe('the map of nodes', () => {
     );
   };
 
+  test('a node that was being rebooted gets its usual availability, and no reboot', () => {
+    const world = new RecoveryWorld();
+    const Labels = { zone: 'a', 'reboot.boot': 'b', 'reboot.availability': 'active' };
+    const spec = { Role: 'manager', Availability: 'drain', Labels } as const;
+    world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { spec } }]);
+    const map = mapNodes(world.store, servers('h1', 'h2', 'h3'), []);
+    const { availability, labels } = restoreServers(world.store, map)[0] ?? {};
+    expect([availability, labels]).toEqual(['active', { zone: 'a' }]);
+  });
+
   test('a wish comes before a hostname, and the rest is spread evenly', () => {
     expect(shown(['a', 'b'])).toEqual(['root@a* h1,h3', 'root@b h2']);
     expect(shown(['H3', 'h1', 'x', 'y'])).toEqual([
