@@ -29,10 +29,7 @@ function ownTasks(
   return ended.length > 0 ? ended : own;
 }
 
-const namesNeededBy = ({
-  Labels = {},
-  TaskTemplate,
-}: ServiceSpec): readonly (string | undefined)[] => [
+const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string | undefined)[] => [
   ...startsAfter(Labels),
   jobBefore(Labels),
   ownerNameOf(TaskTemplate),

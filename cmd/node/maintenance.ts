@@ -26,7 +26,7 @@ export const servicesText = ({ Services }: Dependents, ...kinds: readonly string
     .map(({ Name }) => Name)
     .join(', ');
 
-/** How far each service runs. Those that do not run at all are missing. */
+/** How far each service has to run. */
 export type Health = ReadonlyMap<string, Extent>;
 
 interface Look {
@@ -116,8 +116,15 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
     return (await this.#look()).flatMap(({ name, runs }) => (runs === 'wholly' ? [] : name));
   }
 
-  async health(): Promise<Health> {
-    return new Map((await this.#look()).flatMap(({ name, runs }) => (runs ? [[name, runs]] : [])));
+  /** The services of other nodes may depend on this one's, so they are awaited too. But they may also end meanwhile. */
+  async healthAround({ Services }: Dependents): Promise<Health> {
+    const extentFor = (name: string, runs: Extent): Extent =>
+      Services.some(({ Name }) => Name === name) ? runs : 'partly';
+    return new Map(
+      (await this.#look()).flatMap(({ name, runs }) =>
+        runs ? [[name, extentFor(name, runs)]] : [],
+      ),
+    );
   }
 
   /**
@@ -125,8 +132,10 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
    * @param check may end the wait for a service with an error
    */
   untilHealthy(before: Health, check?: (open: Look) => void): Promise<void> {
-    const isOpen = ({ name, runs, hasLasted }: Look): boolean =>
-      before.has(name) && (!hasLasted || (runs !== 'wholly' && runs !== before.get(name)));
+    const isOpen = ({ name, runs, hasLasted, status }: Look): boolean => {
+      const isEnough = before.get(name) === 'partly' && (runs ?? status.TaskReason === 'exited');
+      return before.has(name) && !(hasLasted && (runs === 'wholly' || isEnough));
+    };
     return this.#until(
       'to run',
       async () => {

@@ -18,7 +18,10 @@ export class RebootTurn {
   }
 
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
-    if (!labelOf(node, 'availability')) return new RebootTurn(swarm, node, await swarm.health());
+    if (!labelOf(node, 'availability')) {
+      const dependents = await swarm.call('node.dependents', { id: node.ID });
+      return new RebootTurn(swarm, node, await swarm.healthAround(dependents));
+    }
     // the node's own services may be stopped already
     const names = labelOf(node, 'services')?.split(',') ?? [];
     return new RebootTurn(swarm, node, new Map(names.map((name) => [name, 'wholly'])));
@@ -32,14 +35,10 @@ export class RebootTurn {
   async vacate(): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
-    const { Services } = await swarm.call('node.dependents', { id: node.ID });
-    const own = Services.map(({ Name }) => Name).filter(
-      (name) => this.#before.get(name) === 'wholly',
-    );
-    const isResumed = labelOf(node, 'availability') !== undefined;
+    const own = [...this.#before].flatMap(([name, runs]) => (runs === 'wholly' ? name : []));
     const labels = {
       [rebootLabels.availability]: this.#availability,
-      [rebootLabels.services]: isResumed ? labelOf(node, 'services') : own.join(),
+      [rebootLabels.services]: own.join(),
     };
     await swarm.update(node, { Availability: held }, labels);
     await swarm.evacuate(node, this.#before).catch(async (error: unknown) => {

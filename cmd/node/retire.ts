@@ -152,7 +152,10 @@ async function empty(
   const client = new VolumeClient(swarm.access.host);
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
-  const awaited = await swarm.health();
+  const dependents = await swarm.call('node.dependents', { id: node.ID });
+  const awaited = new Map(await swarm.healthAround(dependents));
+  // a global service may have no other node
+  for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
   if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
   for (const image of images) {
     client.progress(`copying image ${image}`);

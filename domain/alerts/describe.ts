@@ -21,6 +21,10 @@ function withoutOutput(view: View, text: string): string {
     .reduce((rest, error) => rest.replaceAll(error, 'its dump has failed'), text);
 }
 
+/** The URL of an update's check, or of a repository, may have a token. */
+const withoutTokens = (text: string): string =>
+  text.replaceAll(/(https?:\/\/)(?:[^\s/]*@)?([^\s?]*)(?:\?\S*)?/g, '$1$2');
+
 /** The effects that fit into one alert, each with its own name. The others need alerts of their own. */
 export function nameable(effects: readonly Problem[]): readonly Problem[] {
   let length = 0;
@@ -43,7 +47,9 @@ export function alertOf(
     kind,
     severity: effects.some((one) => one.severity === 'critical') ? 'critical' : severity,
     title: printableLine(titleOf(problem).slice(0, lengthMax.title)),
-    text: printableLine(withoutOutput(view, alertText).slice(0, lengthMax.text) + also),
+    text: printableLine(
+      withoutTokens(withoutOutput(view, alertText)).slice(0, lengthMax.text) + also,
+    ),
     next: printableLine(next),
     since,
     subjects,

@@ -77,3 +77,15 @@ test('a database that crashes 10 s after the reboot fails it', async () => {
   const error = await reboot(scenario, nodesOf('shop_db')[0] ?? '');
   expect(error?.message).toMatch(/^waited 120 s for shop_db to run/);
 });
+
+test('a service of another node that finishes meanwhile is neither awaited nor started again', async () => {
+  const { scenario, world, nodesOf } = await start();
+  const task = {
+    RestartPolicy: { Condition: 'none' },
+    Placement: { Constraints: ['node.id==n4'] },
+  } as const;
+  world.create('once', { image: 'finishing:1', task });
+  await scenario.run(1_000);
+  expect([nodesOf('once'), await reboot(scenario, 'n1')]).toEqual([['n4'], undefined]);
+  expect(world.tasks('once')).toHaveLength(1);
+});

@@ -147,11 +147,11 @@ describe('alerts', () => {
     world.task(job, 'failed', { desired: 'shutdown' });
     world.task(job, 'ready');
     expect(after(1)).toEqual([]);
-    world.task(job, 'failed', { desired: 'shutdown' }, 'the bucket is full');
+    world.task(job, 'failed', { desired: 'shutdown' }, 'https://a:b@s3.example/x?sig=c is full');
     expect(after(0.6)).toMatchObject([
       {
         title: 'data-backup has failed twice',
-        text: expect.stringContaining('the bucket is full'),
+        text: expect.stringContaining('https://s3.example/x is full'),
       },
     ]);
   });
