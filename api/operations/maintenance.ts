@@ -3,7 +3,7 @@ import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { hasBoundData } from '../../domain/maintenance/bound-data.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
-import { evacuationOf } from '../../domain/maintenance/evacuation.ts';
+import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
 import { isActive } from '../../domain/orchestrate/update-state.ts';
 import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';
@@ -30,8 +30,11 @@ export const maintenanceHandlers: Handlers = {
     const present = (await swarm.inventories()).get(id);
     if (present === undefined && status.state === 'ready')
       throw daemonFault('Unavailable', `node ${request.id} does not list its volumes`);
+    const tenants = tenantsOf(view, id);
+    const Obstacle = pausedUpdateAmong(view, tenants);
     return {
-      Services: tenantsOf(view, id).map(({ service, tasks, kind }) => ({
+      ...(Obstacle && { Obstacle }),
+      Services: tenants.map(({ service, tasks, kind }) => ({
         Name: service.spec.Name,
         Tasks: tasks.length,
         Kind: kind,

@@ -101,7 +101,7 @@ async function deployRelease(
   for (const step of begun.Steps) say(step);
   showWarnings(said + (begun.Warnings ?? []).map((line) => `${line}\n`).join(''));
   if (detach)
-    warn(
+    say(
       `Release ${begun.Number} has begun. "natswarm release ls ${stack}" shows what it waits for.`,
     );
   else await untilEnded(api, call, begun.ID);

@@ -53,6 +53,10 @@ export async function rebootNodes(
   );
   const obstacle = quorumObstacle(nodes, ordered[0]?.node.ID ?? '');
   if (obstacle !== undefined) throw new Error(`${obstacle}\nNo node was rebooted.`);
+  for (const { node } of ordered.filter((step) => !labelOf(step.node, 'availability'))) {
+    const { Obstacle } = await swarm.call('node.dependents', { id: node.ID });
+    if (Obstacle) throw new Error(`${nameOfMember(node)}: ${Obstacle}\nNo node was rebooted.`);
+  }
   const checked = await reachAll(ordered, {
     manager: swarm.ask,
     trust: options.trust ?? [],

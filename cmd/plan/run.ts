@@ -25,6 +25,13 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
   const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
   process.stderr.write(withoutWrapping(said));
   const rows = await rowsOf(daemon, rehearsal.steps, options.renewsContents);
+  if (
+    options.renewsContents &&
+    rehearsal.steps.some(({ noun, verb }) => noun === 'secret' && verb === 'update')
+  )
+    process.stderr.write(
+      'Note: the contents of secrets cannot be read, so they were not compared.\n',
+    );
   const isRefused = rows.some(({ mark }) => mark === '!');
   const placement =
     options.showsPlacement && !isRefused ? await placementLines(daemon, rehearsal.steps) : [];

@@ -39,12 +39,14 @@ function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Fa
 }
 
 async function wayBack({ call, stack }: StackApi, number: number): Promise<readonly string[]> {
-  const { Releases = [] } = (await historyIn(call, stack).catch(() => undefined)) ?? {};
+  const { Releases = [], Drift = [] } = (await historyIn(call, stack).catch(() => undefined)) ?? {};
   const hasGood = Releases.some(
     (one) => one.Number < number && ['succeeded', 'recorded'].includes(one.Outcome),
   );
   return [
-    `Release ${number} stays in place, and counts as succeeded if its services converge later.`,
+    Drift.length > 0
+      ? `Rolled back or changed since: ${Drift.map(({ Text }) => Text).join(', ')}. The rest of release ${number} stays in place.`
+      : `Release ${number} stays in place, and counts as succeeded if its services converge later.`,
     ...(hasGood
       ? [`To return to the last good release, run "natswarm release rollback ${stack}".`]
       : []),

@@ -217,7 +217,11 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
       `release ${target.number} cannot be restored, so nothing was changed: ${refusals.map(({ message }) => message).join('; ')}`,
     );
   if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
-  for (const { number, loop } of historyOf(view, stack))
+  if (to === undefined && steps.length === 0)
+    draft.warnings.push(
+      `the stack runs release ${target.number} already; to go further back, give a number`,
+    );
+  for (const { number, loop } of historyOf(draft.view, stack))
     if (loop && (number === target.number || (to === undefined && number > target.number)))
       draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
   return { target, draft, steps, content: contentOf(draft.view, stack) };

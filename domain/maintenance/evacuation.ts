@@ -36,7 +36,7 @@ export function evacuationOf(view: View, nodeId: string, now: number): Evacuatio
   );
   const obstacles = [
     ...moving.map((service) => failedMove(view, service, now)),
-    ...tenants.map((tenant) => pausedUpdate(view, tenant)),
+    pausedUpdateAmong(view, tenants),
   ];
   return { leaving, moving, obstacle: obstacles.find(Boolean) };
 }
@@ -53,6 +53,9 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   const failed = lastFailure(moved);
   return `${service.spec.Name} cannot start on another node${failed ? ` (${failureText(failed)})` : ''}`;
 }
+
+export const pausedUpdateAmong = (view: View, tenants: readonly Tenant[]): string | undefined =>
+  tenants.map((tenant) => pausedUpdate(view, tenant)).find(Boolean);
 
 /** Its old tasks run, but their replacements would get the spec that has failed. */
 function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefined {

@@ -49,6 +49,8 @@ export const maintenanceOperations = {
           HasData: v.exactOptional(v.boolean()),
         }),
       ),
+      /** Why its tasks cannot be replaced now. */
+      Obstacle: v.exactOptional(v.string()),
       Volumes: v.array(v.string()),
       Unmovable: v.array(v.object({ Name: v.string(), Reason: v.string() })),
     }),

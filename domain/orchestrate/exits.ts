@@ -1,6 +1,6 @@
 import type { Task, TaskExit } from '../model/objects.ts';
 import { compact } from '../spec/compact.ts';
-import { isFailure } from '../task-state.ts';
+import { isFailure, isWanted } from '../task-state.ts';
 import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
 
 /** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
@@ -59,4 +59,14 @@ export function loopIn(slot: Slot, now: number): readonly TaskExit[] {
     (exit) => exit.at > now - failureWindowMs && (isFailure(exit.state) || hasQuit(exit)),
   );
   return recent.length < failuresMin ? [] : recent;
+}
+
+/** A crash after a longer run says nothing about the next one, ms. */
+export const earlyCrashMs = 60_000;
+
+/** Its last task has crashed early, and its successor has yet to run twice as long. */
+export function mayCrashAgain(slot: Slot, now: number): boolean {
+  const [current, last] = [currentIn(slot), exitsIn(slot).at(-1)];
+  if (!current || !isWanted(current.desired) || last?.state !== 'failed') return false;
+  return last.ranMs < earlyCrashMs && now - (current.runningAt ?? now) < 2 * last.ranMs;
 }

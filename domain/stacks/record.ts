@@ -1,7 +1,10 @@
+import { isJob } from '../model/mode.ts';
 import type { Release, StackContent } from '../model/release.ts';
+import { earlyCrashMs, exitsIn, mayCrashAgain } from '../orchestrate/exits.ts';
+import { type Slot, slotsOf } from '../orchestrate/slot.ts';
 import { compact } from '../spec/compact.ts';
 import { patchOf, type Draft as Unstored } from '../store/changes.ts';
-import { contentOf, driftedIn, hasDrifted } from './content.ts';
+import { contentOf, driftedIn, hasDrifted, servicesOf } from './content.ts';
 import type { Draft } from './draft.ts';
 import { currentOf, historyOf, isGood, ranWell, trimmed, unfinishedOf } from './history.ts';
 import { failureOf } from './plan-release.ts';
@@ -30,6 +33,21 @@ export function recordFirst(draft: Draft, stack: string, content: StackContent):
   if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
 }
 
+/** A release that has only crashed since it succeeded is replaced before its restart loop can show. */
+function markIfCrashing(draft: Draft, release: Release): void {
+  const { view, ctx } = draft;
+  const { id, stack, endedAt = 0 } = release;
+  const hasOnlyCrashed = (slot: Slot): boolean =>
+    mayCrashAgain(slot, ctx.now) && (exitsIn(slot)[0]?.at ?? 0) < endedAt + earlyCrashMs;
+  const crashing = servicesOf(view, stack).find(
+    (service) =>
+      !isJob(service) &&
+      [...slotsOf(service, view.tasksOfService(service.id)).values()].some(hasOnlyCrashed),
+  );
+  if (crashing && ranWell(release))
+    draft.apply(patchOf('release', id, { loop: { service: crashing.spec.Name, at: ctx.now } }));
+}
+
 /** Turns the drift that ran well into releases, before another release replaces it. */
 export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
@@ -37,6 +55,7 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
+  if (!hasDrifted(current.content, present)) markIfCrashing(draft, current);
   const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
   if (isWell && ranWell(current) && !hasDrifted(current.content, present)) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
@@ -62,9 +81,11 @@ export function defaultTargetOf(
   const latest = recorded.findLast(({ content }) => hasDrifted(content, present)) ?? current;
   const broken = brokenServices(view, stack, ctx.now).map(({ name }) => name);
   // a setting that somebody has adjusted, and that works, does not make another version
-  const isReplaced = driftedIn(latest.content, present).some(
-    ({ name, hasOtherImage }) => hasOtherImage || broken.includes(name),
-  );
+  const isReplaced =
+    present.services.length === 0 ||
+    driftedIn(latest.content, present).some(
+      ({ name, hasOtherImage }) => hasOtherImage || broken.includes(name),
+    );
   const earlier = historyOf(view, stack).filter(
     ({ number }) => number < latest.number || (isReplaced && number === latest.number),
   );

@@ -5,7 +5,9 @@ import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { mayCrashAgain } from '../orchestrate/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
+import { slotsOf } from '../orchestrate/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
@@ -42,6 +44,10 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
   const context = { isRollback, isBehind, now, gate: gateOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
+  const slots = isJob(service) ? [] : [...slotsOf(service, tasks).values()];
+  // a restart loop takes several exits to show, and in between its service runs
+  if (progress.state === 'done' && slots.some((slot) => mayCrashAgain(slot, now)))
+    return { name: service.spec.Name, state: 'waiting', text: `${progress.text}, after a crash` };
   return { name: service.spec.Name, ...progress };
 }
 

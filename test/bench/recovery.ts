@@ -1,3 +1,4 @@
+import { provenMs } from '../../domain/stacks/run-watch.ts';
 import { SLEEP } from '../support/engine.ts';
 import { Bucket, enableRecovery, mustRunLong, wipe } from '../support/recovery-site.ts';
 import { type SshHost, type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
@@ -13,7 +14,7 @@ const project = {
   services: { app: { image: SLEEP, volumes: ['data:/data'] } },
   volumes: { data: {} },
 };
-/** Without `--detach`, deploy also watches the running tasks for 5 s, which a restore does not. */
+/** Neither side counts the time for which it only watches the running tasks. */
 const deploy = `natswarm deploy --resolve-image=never --detach &&
 until docker service ls --filter name=store_app | grep -q 1/1; do sleep 0.1; done`;
 
@@ -80,10 +81,8 @@ async function round(
   await checkData();
 
   await reset(target);
-  const recoveryS = await seconds(
-    laptop,
-    'natswarm recovery restore recovery.json root@s2 --force',
-  );
+  const wholeS = await seconds(laptop, 'natswarm recovery restore recovery.json root@s2 --force');
+  const recoveryS = wholeS - provenMs.usual / 1_000;
   const recoveryMB = await peakMB(target);
   await checkData();
   const ratio = recoveryS / (swarmS + resticS + deployS);

@@ -77,6 +77,22 @@ describe('the default rollback', () => {
     expect(shop.running()).toEqual(['web:1']);
   });
 
+  test('skips a release that is replaced after its first crash', () => {
+    shop.deploy([web('web:1')]);
+    spoil('web:2');
+    shop.deploy([web('web:2')]);
+    pass(10);
+    shop.deploy([web('broken:3')]);
+    expect(shop.rollBack().restores).toBe(1);
+  });
+
+  test('brings a removed stack back as it was', () => {
+    for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
+    shop.world.send('service.remove', { id: shop.service('web').id });
+    pass(10);
+    expect(shop.rollBack().restores).toBe(2);
+  });
+
   test('reaches that release if it has recovered, or is the only one', () => {
     shop.deploy([web('web:1')]);
     const heal = spoil('web:1');
@@ -206,4 +222,13 @@ test('a task that was stranded on a dead node does not keep its successor from c
   pass(60);
   shop.world.apply([{ op: 'patch', kind: 'task', id: old.id, fields: { isStranded: true } }]);
   expect(shop.deploy([web('web:2')]).outcome).toBe('succeeded');
+});
+
+test('a deploy that has seen a crash waits until the next task has outlived it', () => {
+  shop.deploy([web('web:1')]);
+  spoil('web:2');
+  const slow = { UpdateConfig: { Monitor: 9e9 } };
+  expect(shop.deploy([web('web:2', slow)], { rollbackOnFailure: true }).outcome).toBe(
+    'rolled-back',
+  );
 });
