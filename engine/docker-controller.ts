@@ -18,7 +18,7 @@ import type { Queue } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { untilDone } from '../lib/scopes.ts';
 import { tracer } from '../lib/tracer.ts';
-import { exitError } from '../actors/agent/task-status.ts';
+import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
 import { removeContainer } from './engine-containers.ts';
 import {
   containerBody,
@@ -276,9 +276,8 @@ export class DockerController implements Controller {
         : undefined;
     if (!facts.isStarted) throw new EngineError('the container did not start', false);
     // a container with a health check must not count as running; otherwise, and with code 0, `wait` reports the end
-    const failure =
-      facts.health === undefined ? undefined : exitError(this.#explained(exitOf(facts)));
-    if (failure !== undefined) throw new EngineError(failure, false);
+    const exit = this.#explained(exitOf(facts));
+    if (facts.health !== undefined && exitError(exit) !== undefined) throw new EarlyExit(exit);
     return containerRunOf(facts);
   }
 

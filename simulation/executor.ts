@@ -12,7 +12,7 @@ import {
   NoContainer,
 } from '../actors/agent/ports/executor.ts';
 import { type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
-import { exitError } from '../actors/agent/task-status.ts';
+import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
 import { toFrames, type LogChunk } from '../domain/logs/frames.ts';
 import type { ContainerStatus, NodeDescription, Task } from '../domain/model/objects.ts';
 import { within } from '../lib/async.ts';
@@ -149,8 +149,8 @@ class SimulatedController implements Controller {
       if (now === undefined) throw this.#absent();
       if (now.state === 'running')
         return now.health === 'none' || now.health === 'healthy' ? runOf(now) : undefined;
-      const failure = now.health === 'none' ? undefined : exitError(this.#exitOf(now));
-      if (failure !== undefined) throw new EngineError(failure, false);
+      const exit = this.#exitOf(now);
+      if (now.health !== 'none' && exitError(exit) !== undefined) throw new EarlyExit(exit);
       return runOf(now);
     });
     await this.#hooks.started(this.#task, scope);

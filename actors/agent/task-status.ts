@@ -6,6 +6,7 @@ import {
   type ContainerExit,
   type ContainerRun,
   EngineError,
+  FinalError,
   type FoundContainer,
 } from './ports/executor.ts';
 
@@ -36,7 +37,8 @@ export interface End {
   readonly exit: ContainerExit | undefined;
   readonly stopped: boolean;
   readonly failure: string | undefined;
-  readonly isFinal?: boolean;
+  /** What has ended a start. */
+  readonly error?: unknown;
 }
 
 const texts = {
@@ -72,7 +74,8 @@ export function liveStatus(
 export function endStatus(last: Progress, end: End): Progress | undefined {
   const container = containerOf(end.exit?.container ?? last.container);
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
-  const reason = end.failure === undefined ? reasonCodes.get(end.exit?.reason) : undefined;
+  const exit = end.error instanceof EarlyExit ? end.error.exit : end.exit;
+  const reason = reasonCodes.get(exit?.reason);
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   const status: Progress =
     failure !== undefined
@@ -82,7 +85,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
           err: failure,
           ...(reason && { reason }),
           ...container,
-          ...(end.isFinal && { isFinal: true }),
+          ...(end.error instanceof FinalError && { isFinal: true }),
         }
       : end.stopped
         ? { state: 'shutdown', message: 'shutdown', ...container }
@@ -92,6 +95,15 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
 
 const containerOf = (container: ContainerStatus | undefined): { container?: ContainerStatus } =>
   container === undefined ? {} : { container };
+
+/** A container has ended before its task counted as running. */
+export class EarlyExit extends EngineError {
+  readonly exit: ContainerExit;
+  constructor(exit: ContainerExit) {
+    super(exitError(exit) ?? '', false);
+    this.exit = exit;
+  }
+}
 
 /** The error of a container that ended by itself; undefined after a success. */
 export function exitError(exit: ContainerExit | undefined): string | undefined {

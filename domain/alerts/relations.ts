@@ -1,3 +1,4 @@
+import { isId } from '../ids.ts';
 import { isRebooting } from '../maintenance/labels.ts';
 import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
@@ -123,7 +124,11 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
     return endingOfService(view, view.service(id));
   if (noun === 'domain-failing')
     return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';
-  if (noun !== 'volume-unavailable') return undefined;
+  if (noun === 'volume-left-behind')
+    return 'Its copy was adopted or pruned, or its node was removed. A removed node keeps it on its disk.';
+  if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id));
+  if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
+  if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
   const home = [...view.list('home')].find((one) => `volume ${volumeWord(one.id)}` === id);
   const isBack = (home ? homesOf(home) : []).some(
     ({ state, nodeId }) => state === 'live' && isNodeUp(view, nodeId),

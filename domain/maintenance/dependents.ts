@@ -1,5 +1,6 @@
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
+import { templateFrom } from '../model/template.ts';
 import { isOnNetwork, reasonFor } from '../recovery/uncovered.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
 import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
@@ -42,7 +43,8 @@ export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
     if (first === undefined) return [];
     if (isGlobal(service) || isJob(service)) return { service, tasks, kind: 'global' };
     if (tasks.some((task) => hasAffinity(view, task))) return { service, tasks, kind: 'pinned' };
-    const filters = filtersOf(first, view);
+    // its successor has the present spec, whose constraints may have changed without an update
+    const filters = filtersOf({ ...first, ...templateFrom(service) }, view);
     const fits = others.some((host) => filters.every((filter) => filter.accepts(host)));
     return { service, tasks, kind: fits ? 'stateless' : 'confined' };
   });

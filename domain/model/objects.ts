@@ -278,6 +278,8 @@ export interface Service extends Stored {
   readonly executedAt?: number;
   /** The `specVersion` with which the last run of a scheduled job began, or 0 before the first run. Other jobs run with each version. */
   readonly runVersion?: number;
+  /** The first failure of the runs that their successors have replaced while they were retried, ms. */
+  readonly failingSince?: number;
   /** When the next scheduled run is due, ms; absent until it is computed. */
   readonly nextRunAt?: number;
   /** The present or next update window, ms; absent until it is computed. */

@@ -4,6 +4,7 @@ import type { Task } from '../model/objects.ts';
 import type { ReplicatedJob } from '../model/spec.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
+import { exitsIn } from './exits.ts';
 import { reconcileGlobal } from './global.ts';
 import { historyLimit } from './history.ts';
 import { repairSlot } from './restart.ts';
@@ -45,7 +46,12 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     return false;
   }
   const next = specVersion + 1;
+  // otherwise a job that never succeeds would never fail for long enough
+  const [failure] = [...builder.slots.values()]
+    .filter((slot) => completionOf(slot) === undefined && !isIdle(slot))
+    .flatMap(exitsIn);
   const fields = {
+    failingSince: failure && (service.failingSince ?? failure.at),
     specVersion: next,
     runVersion: next,
     executedAt: builder.wallNow,

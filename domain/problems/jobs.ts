@@ -13,16 +13,17 @@ const retriedMs = 180_000;
 
 /** The default restart policy retries a job for ever, so it never counts as failed. */
 export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
+  const sinceIn = (slot: Slot): number => job.failingSince ?? exitsIn(slot)[0]?.at ?? now;
   const failing = runOf(view, job).filter((slot) => {
     const exits = exitsIn(slot);
-    const isLong = exits.length >= failuresMin || now - (exits[0]?.at ?? now) >= retriedMs;
-    return isLong && !isIdle(slot) && completionOf(slot) === undefined;
+    const isLong = exits.length >= failuresMin || now - sinceIn(slot) >= retriedMs;
+    return exits.length > 0 && isLong && !isIdle(slot) && completionOf(slot) === undefined;
   });
   const [first] = failing;
   if (first === undefined) return [];
   const { Name: name } = job.spec;
-  const why = `${lastExitText(first)}. It is retried after ${counted(exitCount(first), 'failure')}. Read docker service logs ${name}.`;
-  const since = exitsIn(first)[0]?.at ?? now;
+  const why = `${lastExitText(first)}. This run has failed ${counted(exitCount(first), 'time')}, and is still being retried. Read docker service logs ${name}.`;
+  const since = sinceIn(first);
   const missing = failing.length;
   return [{ kind: 'job-failed', name, what: 'keeps failing', since, why, ids: [job.id], missing }];
 }

@@ -98,11 +98,11 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
     return `${first.status.message || 'No connection yet'}. Run natswarm doctor on that node.`;
   const moved = nodes.reduce((sum, node) => sum + replacedOn(view, node), 0);
   const it = nodes.length === 1 ? 'it' : 'them';
-  const tasks = moved === 0 ? '' : `${counted(moved, 'task')} moved to other nodes. `;
+  const tasks = moved === 0 ? '' : ` ${counted(moved, 'task')} moved to other nodes.`;
   const data = nodes.flatMap(({ id }) => dataOn(view, id));
   return data.length > 0
-    ? `${tasks}Start ${it} again, and do not remove ${it}: no other node has ${listed(data)}.`
-    : `${tasks}Start ${it} again, or remove ${it} with docker node rm --force.`;
+    ? `Start ${it} again, and do not remove ${it}: no other node has ${listed(data)}.${tasks}`
+    : `Start ${it} again, or remove ${it} with docker node rm --force.${tasks}`;
 }
 
 /** Its volumes, and the bind mounts of the tasks that it had. */

@@ -130,5 +130,9 @@ function ofJob(view: View, job: Service, now: number): readonly Found[] {
   const retried = retriedJobProblems(view, job, now);
   // a rollback runs no jobs, but a schedule does
   const isOver = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
-  return isOver ? retried : [...retried, ...jobProblems(view, job, now)];
+  // a run that keeps failing also holds the next ones up
+  const others = (isOver ? [] : jobProblems(view, job, now)).filter(
+    ({ kind }) => kind !== 'run-missed' || retried.length === 0,
+  );
+  return [...retried, ...others];
 }

@@ -1,6 +1,6 @@
 import type { Service } from '../model/objects.ts';
 import { loopIn } from '../orchestrate/exits.ts';
-import { newestOf, type Slot } from '../orchestrate/slot.ts';
+import { isIdle, newestOf, type Slot } from '../orchestrate/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { exitedServices } from '../stacks/progress.ts';
@@ -25,7 +25,7 @@ export function serviceProblems(
   now: number,
 ): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
-  const failing = slots.filter((slot) => loopIn(slot, now).length > 0);
+  const failing = slots.filter((slot) => !isIdle(slot) && loopIn(slot, now).length > 0);
   const rest = slots.filter((slot) => !failing.includes(slot));
   return {
     problems: [
@@ -51,12 +51,12 @@ function stoppedUpdate(
   if (!isPaused(service) && !isTakenBack) return [];
   if (isTakenBack && isUndone(view, service, updateStatus?.startedAt)) return [];
   const tasks = slots.flatMap((slot) => slot.tasks).sort((a, b) => a.status.at - b.status.at);
+  // the restored version may fail too, but has not caused the rollback
+  const own = tasks.filter((task) => (task.specVersion === specVersion) !== isTakenBack);
   // a slot that fails again and again soon forgets the task that stopped the update
-  const failed =
-    lastFailure(tasks.filter(({ byUpdate }) => byUpdate === true)) ??
-    lastFailure(tasks.filter((task) => task.specVersion === specVersion));
+  const failed = lastFailure(own.filter(({ byUpdate }) => byUpdate === true)) ?? lastFailure(own);
   // a failed check or job leaves no failed task of the service
-  const cause = failed ? failureText(failed) : `Cause: ${updateStatus?.message}`;
+  const cause = failed ? failureText(failed) : `Its status is "${updateStatus?.message}"`;
   const updated = slots.filter(
     (slot) =>
       !failing.includes(slot) &&
@@ -93,7 +93,10 @@ function restartLoop(
   const lastAt = (slot: Slot): number => loopIn(slot, now).at(-1)?.at ?? 0;
   const last = failing.reduce((a, b) => (lastAt(b) > lastAt(a) ? b : a));
   const count = failing.reduce((sum, slot) => sum + exitCount(slot), 0);
-  const noun = loopIn(last, now).at(-1)?.state === 'complete' ? 'exits' : 'failures';
+  const { state } = loopIn(last, now).at(-1) ?? {};
+  const noun = state === 'complete' ? 'exits' : 'failures';
+  // a task that was rejected has no container
+  const logs = state === 'rejected' ? '' : ` Read docker service logs ${service.spec.Name}.`;
   const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot));
   return {
     ...about(service),
@@ -101,7 +104,7 @@ function restartLoop(
     kind: 'tasks-failing',
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
     since: Math.min(...failing.map((slot) => loopIn(slot, now)[0]?.at ?? now)),
-    why: `${lastExitText(last)}. ${count} ${noun} since the last update. Read docker service logs ${service.spec.Name}.`,
+    why: `${lastExitText(last)}. ${count} ${noun} since the last update.${logs}`,
     missing: failing.filter((slot) => !isWorking(view, slot)).length,
   };
 }

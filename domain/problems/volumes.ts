@@ -15,6 +15,9 @@ import { failureText } from './failure.ts';
 import { jobProblems } from './jobs.ts';
 import { type Found, patienceMs, volumeSubject } from './problem.ts';
 
+const removedNote =
+  'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
+
 export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
@@ -35,7 +38,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
         ...about,
         kind: 'volume-unavailable',
         what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
-        why: `The ${homeProblem(view, id, lost)}.`,
+        why: `The ${homeProblem(view, id, lost)}. ${view.node(lost.nodeId) ? '' : removedNote}`.trim(),
         alertText: lossText(view, home, lost),
         subjects: [volumeSubject(word)],
         causes: [`node/${lost.nodeId}`],
@@ -46,7 +49,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
         ...about,
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
-        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${word} --node ${host}", or discard it with "natswarm volume prune ${word}".`,
+        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${word} --node ${host}", or discard it with "natswarm volume prune ${word}". Compare both first: either step gives one of them up.`,
         alertText: `${left.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
       });
     }
@@ -55,9 +58,11 @@ export const volumeProblems = (view: View): readonly Found[] =>
 
 function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
   const [host, protection] = [hostOfCopy(view, copy), protectionOf(view, home, copy.nodeId)];
-  return copy.state === 'missing' && view.node(copy.nodeId)
+  if (view.node(copy.nodeId) === undefined)
+    return `It is on the disk of ${host}, which was removed from the swarm (${protection}). On that server, run docker swarm leave --force, which keeps its volumes, and join it again. natswarm doctor then shows how to use the volume again.`;
+  return copy.state === 'missing'
     ? `Node ${host} no longer has it (${protection}). Check whether its disk is mounted.`
-    : `It is on node ${host}, which ${view.node(copy.nodeId) ? 'is down' : 'was removed'} (${protection}). Bring that node back.`;
+    : `It is on node ${host}, which is down (${protection}). Bring that node back.`;
 }
 
 /** A backup that has failed, has missed its time, or finds no node. */

@@ -69,6 +69,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
       (task) =>
         task.specVersion === service.specVersion &&
         task.desired === 'running' &&
+        !task.isStranded &&
         (task.runningAt ?? 0) < world.now - 30_000,
     ) &&
     (service.updateStatus?.state ?? 'completed').endsWith('completed');

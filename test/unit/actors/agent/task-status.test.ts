@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { EngineError, type FoundContainer } from '../../../../actors/agent/ports/executor.ts';
 import {
   afterFind,
+  EarlyExit,
   endStatus,
   isRetryable,
   type LiveState,
@@ -137,4 +138,11 @@ test('errors', () => {
   expect(isRetryable(new EngineError('x', true))).toBe(true);
   expect(isRetryable(new EngineError('x', false))).toBe(false);
   expect(isRetryable(new Error('x'))).toBe(false);
+});
+
+test('a container that turns unhealthy during its start has that reason', () => {
+  const exit = { container: { id: 'c', pid: 0, exitCode: 137 }, reason: 'unhealthy container' };
+  const error = new EarlyExit(exit);
+  const end = { exit: undefined, stopped: false, failure: error.message, error };
+  expect(endStatus({ state: 'starting', message: 'starting' }, end)?.reason).toBe('unhealthy');
 });

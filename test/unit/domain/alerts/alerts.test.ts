@@ -163,8 +163,10 @@ describe('alerts', () => {
     const world = new RecoveryWorld();
     const id = world.serve('web', []);
     for (let i = 0; i < 3; i++) world.task(world.service(id), 'failed', { desired: 'shutdown' });
+    const next = world.task(world.service(id), 'ready', { desired: 'ready' });
     const after = watch(world);
     expect(after(2)).toMatchObject([{ kind: 'tasks-failing' }]);
+    world.apply([{ op: 'delete', kind: 'task', id: next.id }]);
     world.update(id, forced(world.service(id).spec));
     world.task(world.service(id), state, { nodeId: 'n1' });
     const loops = (minutes: number) =>

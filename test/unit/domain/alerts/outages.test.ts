@@ -1,11 +1,13 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { sendDue } from '../../../../actors/manager/alerts/send.ts';
+import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import { subjectOf } from '../../../../domain/alerts/formats.ts';
 import { alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { failureText } from '../../../../domain/problems/failure.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
+import { range } from '../../../support/tier.ts';
 import { forever, replicas, seconds, type World } from '../orchestrate/world.ts';
 import { service } from '../stacks/world.ts';
 import { Pager } from './pager.ts';
@@ -107,6 +109,24 @@ describe('restarts', () => {
     expect(await pager.titlesAfter(2)).toEqual(['Resolved: nightly keeps failing']);
   });
 
+  test('a scheduled job that is replaced by its next run before it has failed three times', async () => {
+    pager.fates.set('app:1', { ...crashes, runsMs: 25_000 });
+    const Labels = { 'natswarm.schedule': '* * * * *', 'natswarm.schedule.overlap': 'replace' };
+    pager.keepTasks(1);
+    world.create('nightly', { Mode: job, Labels });
+    const titles = [];
+    for (const _ of range(0, 60)) {
+      world.apply(schedules.plan(world.store, 'nightly', world.ctx()).changes);
+      titles.push(...(await pager.titlesAfter(1 / 12)));
+    }
+    expect(titles).toEqual(['nightly keeps failing']);
+  });
+
+  test('a service that has used up its attempts is in no loop', async () => {
+    world.create('web', { image: 'crashing:1', task: { RestartPolicy: { MaxAttempts: 4 } } });
+    expect(await pager.after(15)).toEqual([expect.stringContaining('is not restarted')]);
+  });
+
   test.each([
     [2_000, []],
     [3_600_000, ['web exited and will not restart (1/1 tasks)']],
@@ -156,6 +176,22 @@ describe('a dead worker', () => {
     expect(await pager.after(5)).toEqual([]);
     world.send('node.remove', { id: 'n2' });
     expect(await pager.after(1)).toEqual(['Closed: n2 is down\nThe node was removed.']);
+  });
+
+  test('with data that a service has left behind is not resolved by its removal', async () => {
+    world.create('db', { task: { ContainerSpec: { Image: 'db:1', Mounts } } });
+    await pager.after(2);
+    const { nodeId } = world.tasks('db')[0] as Task;
+    world.lose(nodeId);
+    expect(await pager.titlesAfter(3)).toHaveLength(2);
+    world.send('node.remove', { id: nodeId });
+    // as the leader does with the leftovers of a removed node
+    const copies = world.store.get('home', 'data')?.copies.filter((one) => one.nodeId !== nodeId);
+    world.apply([patchOf('home', 'data', { copies: copies ?? [] })]);
+    expect(await pager.titlesAfter(2)).toEqual([
+      `Closed: ${nodeId} is down`,
+      `Closed: volume data has data left behind on ${nodeId}`,
+    ]);
   });
 
   test('with the only copy of a volume is not to be removed', async () => {
