@@ -38,15 +38,22 @@ function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Fa
   return failureReport(api, What, named);
 }
 
-async function wayBack({ call, stack }: StackApi, number: number): Promise<readonly string[]> {
+async function wayBack(
+  { call, stack }: StackApi,
+  number: number,
+  progress: ReleaseView['Progress'],
+): Promise<readonly string[]> {
   const { Releases = [], Drift = [] } = (await historyIn(call, stack).catch(() => undefined)) ?? {};
   const hasGood = Releases.some(
     (one) => one.Number < number && ['succeeded', 'recorded'].includes(one.Outcome),
   );
+  // a paused update does not continue by itself
+  const mayConverge = progress.every(({ State }) => State !== 'failed');
+  const late = mayConverge ? ', and counts as succeeded if its services converge later' : '';
   return [
-    Drift.length > 0
-      ? `Rolled back or changed since: ${Drift.map(({ Text }) => Text).join(', ')}. The rest of release ${number} stays in place.`
-      : `Release ${number} stays in place, and counts as succeeded if its services converge later.`,
+    ...(Drift.length > 0
+      ? [`Rolled back or changed since: ${Drift.map(({ Text }) => Text).join(', ')}.`]
+      : [`Release ${number} stays in place${late}.`]),
     ...(hasGood
       ? [`To return to the last good release, run "natswarm release rollback ${stack}".`]
       : []),
@@ -64,7 +71,7 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
       if (Outcome === 'failed' && !Undone)
-        throw new Error([report, ...(await wayBack(api, number))].join('\n'));
+        throw new Error([report, ...(await wayBack(api, number, Progress))].join('\n'));
       warn(`natswarm: ${report}`);
     }
     for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);

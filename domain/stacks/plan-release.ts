@@ -17,7 +17,7 @@ import { Draft, inAnyOrder } from './draft.ts';
 import { currentOf, historyOf, kept, releasesOf, unfinishedOf } from './history.ts';
 import { Restore } from './restore.ts';
 import { planReview } from './review.ts';
-import { serviceStandings, siteStandings, type Standing } from './standing.ts';
+import { isProgressing, serviceStandings, siteStandings, type Standing } from './standing.ts';
 
 /**
  * ms. A result counts when it has lasted for `stable`, because a task may end soon. A rollback begins after `logs`, in which clients
@@ -136,7 +136,10 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
   const open = where(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
-  const awaited = open.filter(({ name }) => !work?.broken?.includes(name));
+  // a service that did not run before either may never run, so it is awaited only while its rollback goes well
+  const awaited = open.filter(
+    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name),
+  );
   const isStuck = awaited.length > 0 && where(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
   if (!hasRun && !hasFailed && ctx.now < deadline) return changes;

@@ -7,7 +7,7 @@ import type { Release } from '../model/release.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { mayCrashAgain } from '../orchestrate/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
-import { slotsOf } from '../orchestrate/slot.ts';
+import { endedItself, slotsOf } from '../orchestrate/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
@@ -90,6 +90,19 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
     for (const { runningAt = 0, status } of view.tasksOfService(id))
       if (status.state === 'running') startedAt = Math.max(startedAt, runningAt);
   return now - startedAt;
+}
+
+/** Its update is replacing tasks, and none of the new ones has failed or lacks a node. */
+export function isProgressing(view: View, name: string): boolean {
+  const service = view.serviceByName(name);
+  const isStuck = (task: Task): boolean =>
+    task.specVersion === service?.specVersion &&
+    (endedItself(task) || (task.status.state === 'pending' && task.status.err !== undefined));
+  return (
+    service !== undefined &&
+    isActive(service) &&
+    ![...view.tasksOfService(service.id)].some(isStuck)
+  );
 }
 
 function stoppingNodes(view: View, stack: string): readonly Standing[] {

@@ -232,3 +232,11 @@ test('a deploy that has seen a crash waits until the next task has outlived it',
     'rolled-back',
   );
 });
+
+test('a rollback after a failure waits for a service that has crashed once before', () => {
+  const slow = { RollbackConfig: { Monitor: 20e9 } };
+  shop.deploy([web('web:1', slow)]);
+  shop.world.report(shop.world.tasks(shop.service('web').id)[0] as Task, 'failed');
+  pass(30);
+  expect(shop.deploy([web('broken:2')], { rollbackOnFailure: true }).outcome).toBe('rolled-back');
+});
