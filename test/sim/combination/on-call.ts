@@ -66,7 +66,12 @@ export class OnCall {
       const { Name } = service.spec;
       if (lacksContainers(world, service)) down.add(Name);
       else this.#workedAt.set(Name, now);
-      if (containersOf(world, service).length > 0) this.#ranAt.set(Name, now);
+      const containers = containersOf(world, service);
+      if (containers.length > 0) this.#ranAt.set(Name, now);
+      // only the new tasks of an update have crashed, and it was given up
+      const hasLasted = containers.every(({ runningAt = now }) => now - runningAt >= minute);
+      const isQuiet = now - (this.#crashes.get(Name)?.last ?? now) > 15_000;
+      if (hasLasted && isQuiet && !down.has(Name)) this.#crashes.delete(Name);
     }
     for (const { id, spec } of store.list('node'))
       if (isUp(world, id)) for (const times of [this.#workedAt, this.#ranAt]) times.set(id, now);
