@@ -87,12 +87,17 @@ export function lostTaskEvents(
 ): readonly BusEvent[] {
   const lostNodes = new Set<string>();
   for (const { kind, id, before, after } of changes) {
-    if (kind !== 'node' || before === undefined || after === undefined) continue;
-    if (!isGivenUp(after)) lostNodes.delete(id);
+    if (kind !== 'node' || before === undefined) continue;
+    // a node that is removed within its grace period is given up at once
+    if (after !== undefined && !isGivenUp(after)) lostNodes.delete(id);
     else if (!isGivenUp(before)) lostNodes.add(id);
   }
-  return [...lostNodes]
-    .flatMap((id) => [...view.tasksOfNode(id)])
+  const orphans = changes.flatMap(({ kind, before, after }) =>
+    kind === 'task' && after?.status.state === 'orphaned' && before && lostNodes.has(before.nodeId)
+      ? before
+      : [],
+  );
+  return [...[...lostNodes].flatMap((id) => [...view.tasksOfNode(id)]), ...orphans]
     .filter(({ status }) => !isTerminal(status.state))
     .sort((a, b) => compareText(a.id, b.id))
     .map((task) => eventOfTask(task, 'lost', task));

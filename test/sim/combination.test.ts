@@ -100,3 +100,13 @@ test.each(sample(range(1, 2_001), 15))(
     }
   },
 );
+
+test('the tasks of a node that is removed within its grace period are reported as lost', async () => {
+  const scenario = new Scenario(1, { isGlobal: true, autoscales: false, policy: '' });
+  await scenario.run(10_000);
+  scenario.world.lose('n1');
+  scenario.destroy('n2');
+  expect(scenario.world.store.node('n2')?.heldUntil).toBeGreaterThan(scenario.world.now);
+  scenario.repairNodes();
+  await scenario.subscriber.conclude();
+});
