@@ -68,10 +68,11 @@ export class OnCall {
       else this.#workedAt.set(Name, now);
       const containers = containersOf(world, service);
       if (containers.length > 0) this.#ranAt.set(Name, now);
-      // only the new tasks of an update have crashed, and it was given up
+      // only the new tasks of an update have crashed, and it was given up; or the service needs no task now
       const hasLasted = containers.every(({ runningAt = now }) => now - runningAt >= minute);
       const isQuiet = now - (this.#crashes.get(Name)?.last ?? now) > 15_000;
-      if (hasLasted && isQuiet && !down.has(Name)) this.#crashes.delete(Name);
+      if (hasLasted && (isQuiet || containers.length === 0) && !down.has(Name))
+        this.#crashes.delete(Name);
     }
     for (const { id, spec } of store.list('node'))
       if (isUp(world, id)) for (const times of [this.#workedAt, this.#ranAt]) times.set(id, now);

@@ -83,7 +83,10 @@ export class Scenario {
       forever;
     world.onReport = (task, state) => {
       const { serviceId, id, nodeId } = task;
-      if (state === 'failed') for (const one of [this.onCall, this.shop]) one?.crashed(task);
+      if (state === 'failed') {
+        this.onCall.crashed(task);
+        this.shop?.crashed(task, this.pickyNodes.size === 0);
+      }
       if (serviceId !== 'web' || state !== 'failed') return;
       this.subscriber.expect('failed', id);
       if (this.#isInGrace(nodeId)) this.subscriber.spare(id);

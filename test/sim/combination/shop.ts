@@ -88,12 +88,14 @@ export class Shop {
     this.#ask(this.#image);
   }
 
-  crashed(task: Task): void {
+  /** @param isOwnFault false if only its node lacks something */
+  crashed(task: Task, isOwnFault: boolean): void {
     const version = this.#versions.at(-1);
     if (task.serviceId !== this.app.id || version?.image !== imageOf(task)) return;
     version.since = undefined;
     // each of the two replicas has been restarted several times
-    version.verdict = ++version.crashes >= 8 ? 'bad' : 'unknown';
+    const isLooping = ++version.crashes >= 8 && isOwnFault;
+    if (version.verdict !== 'bad') version.verdict = isLooping ? 'bad' : 'unknown';
   }
 
   work(): void {
