@@ -82,8 +82,8 @@ function isAtWork(view: View, job: Service): boolean {
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
   if (isDone(slot)) return false;
   const { status } = currentIn(slot) ?? {};
-  if (!isWorking(view, slot)) return true;
-  if (status?.state === 'running' && now - status.at < 60_000) return true;
+  if (!isWorking(view, slot) || status?.state !== 'running' || now - status.at < 60_000)
+    return true;
   const last = exitsIn(slot).at(-1);
   return (
     wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs
