@@ -15,6 +15,8 @@ const reserved = 10;
 
 interface Sighting {
   readonly firstAt: number;
+  /** When its first problem began. One outage may pass through several problems and alerts. */
+  readonly since: number;
   /** The last time at which it had a problem, or had not shown that it works. */
   readonly lastAt: number;
   readonly kind: string;
@@ -52,7 +54,7 @@ export class AlertTracker {
     const fresh = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)
-      .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#firstSeen(one)) }));
+      .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#earliest(one, 'since')) }));
     for (const alert of this.#due(view, fresh, now)) {
       const room = limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reserved);
       if (open.length < room) open.push(alert);
@@ -62,16 +64,17 @@ export class AlertTracker {
 
   #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
     const sightings = this.#sightings;
-    for (const { subjects, effects, kind } of open)
+    for (const { subjects, effects, kind, since } of open)
       for (const subject of [...subjects, ...effects])
-        if (!sightings.has(subject)) sightings.set(subject, { firstAt: now, lastAt: now, kind });
+        if (!sightings.has(subject))
+          sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
     for (const [subject, one] of sightings)
       if (!this.#isOver(subject, now, waitMs.gone) && isUndecided(view, subject, one.kind, now))
         sightings.set(subject, { ...one, lastAt: now });
-    for (const { subjects, kind } of problems)
+    for (const { subjects, kind, since = now } of problems)
       for (const subject of subjects) {
         const known = this.#isOver(subject, now, waitMs.gone) ? undefined : sightings.get(subject);
-        sightings.set(subject, { firstAt: known?.firstAt ?? now, lastAt: now, kind });
+        sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
       }
     const stored = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
     for (const subject of sightings.keys())
@@ -121,12 +124,12 @@ export class AlertTracker {
     ];
   }
 
-  #firstSeen({ subjects }: Problem): number {
-    return Math.min(...subjects.map((one) => this.#sightings.get(one)?.firstAt ?? 0));
+  #earliest({ subjects }: Problem, time: 'firstAt' | 'since'): number {
+    return Math.min(...subjects.map((one) => this.#sightings.get(one)?.[time] ?? 0));
   }
 
   #isDue(view: View, problem: Dated, now: number): boolean {
-    const isSeen = now - this.#firstSeen(problem) >= waitMs.seen;
+    const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;
     return isSeen && now - problem.since >= (graceOf(view, problem) ?? waitMs.lasted);
   }
 }

@@ -69,7 +69,8 @@ async function recover(scenario: Scenario): Promise<void> {
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));
 }
 
-test.each(sample(range(1, 2_001), 15))(
+// in 1986, an outage passes from one alert to another during an update
+test.each([...new Set([...sample(range(1, 2_001), 6), 1_986])])(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);
