@@ -1,6 +1,6 @@
 import { errorText, type FaultReason, lostLeadershipText, noLeaderText } from './errors.ts';
 
-/** The only place that reads the texts of natswarm's own errors: 0.1 sends them without reasons. */
+/** The reasons of the errors that 0.1 sends with only a text. */
 const earlierTexts: readonly (readonly [FaultReason, string | RegExp])[] = [
   ['no-leader', noLeaderText],
   ['lost-leadership', lostLeadershipText],
