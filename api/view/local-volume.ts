@@ -6,7 +6,13 @@ import { compact } from '../../domain/spec/compact.ts';
 import type { View } from '../../domain/store/view.ts';
 import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
-import { hostOfCopy, hostOfNode, isHome, isNodeUp } from '../../domain/volumes/copies.ts';
+import {
+  hostOfCopy,
+  hostOfNode,
+  isHome,
+  isNodeUp,
+  servicesOfCopy,
+} from '../../domain/volumes/copies.ts';
 import { pathOfDirectory } from '../../domain/volumes/directories.ts';
 import { awaitsSource } from '../../domain/volumes/erasure.ts';
 import { volumeWarnings } from '../../domain/volumes/warnings.ts';
@@ -65,9 +71,7 @@ function usersOf(
   copy: VolumeCopy,
 ): Pick<LocalVolumeCopy, 'Users' | 'FormerUsers'> {
   const Users = [...new Set(presentUsers(view, id, copy).map(({ serviceName }) => serviceName))];
-  const former = copy.users
-    .map((user) => user.slice(0, user.lastIndexOf('.')))
-    .filter((name) => !Users.includes(name));
+  const former = servicesOfCopy(copy).filter((name) => !Users.includes(name));
   return { Users, ...(former.length > 0 && { FormerUsers: [...new Set(former)] }) };
 }
 

@@ -86,3 +86,7 @@ export const putHome = (home: Home): Change => ({
   kind: 'home',
   object: recordOf(home),
 });
+
+/** The service of each slot that has used the copy. */
+export const servicesOfCopy = ({ users }: VolumeCopy): readonly string[] =>
+  users.map((user) => user.slice(0, user.lastIndexOf('.')));

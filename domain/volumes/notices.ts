@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { lastBackupOf } from './backup.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy } from './copies.ts';
+import { copiesIn, type Home, hostOfCopy, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { wayToMove } from './outage.ts';
 
@@ -108,11 +108,7 @@ export const jobWithoutVolume = (job: Service, volume: string): Notice =>
 
 /** The names of the services that are recorded as a volume's users. */
 export const recordedUsers = (home: Home): readonly string[] => [
-  ...new Set(
-    copiesIn(home, 'live').flatMap(({ users }) =>
-      users.map((user) => user.slice(0, user.lastIndexOf('.'))),
-    ),
-  ),
+  ...new Set(copiesIn(home, 'live').flatMap(servicesOfCopy)),
 ];
 
 /** Finds what removed services have left behind. */
