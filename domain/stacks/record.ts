@@ -4,6 +4,7 @@ import { earlyCrashMs, exitsIn, mayCrashAgain } from '../orchestrate/exits.ts';
 import { type Slot, slotsOf } from '../orchestrate/slot.ts';
 import { compact } from '../spec/compact.ts';
 import { patchOf, type Draft as Unstored } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
 import { contentOf, driftedIn, hasDrifted, servicesOf } from './content.ts';
 import type { Draft } from './draft.ts';
 import { currentOf, historyOf, isGood, ranWell, trimmed, unfinishedOf } from './history.ts';
@@ -48,17 +49,28 @@ function markIfCrashing(draft: Draft, release: Release): void {
     draft.apply(patchOf('release', id, { loop: { service: crashing.spec.Name, at: ctx.now } }));
 }
 
+/** The content is what a failed release has left: its own specs, and those of services that have rolled themselves back. */
+function isLeftover(view: View, release: Release, content: StackContent): boolean {
+  if (isGood(release)) return false;
+  const good = historyOf(view, release.stack).findLast(isGood);
+  const changed = good && driftedIn(good.content, content).map(({ name }) => name);
+  return driftedIn(release.content, content).every(({ name }) => changed?.includes(name) === false);
+}
+
 /** Turns the drift that ran well into releases, before another release replaces it. */
-export function recordDrift(draft: Draft, stack: string): readonly Release[] {
+export function recordDrift(draft: Draft, stack: string, isRollback = false): readonly Release[] {
   const { view, ctx } = draft;
   const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
   if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
   if (!hasDrifted(current.content, present)) markIfCrashing(draft, current);
-  const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
+  const isLeft = isLeftover(view, current, present);
+  const isWell = !isLeft && (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
   if (isWell && ranWell(current) && !hasDrifted(current.content, present)) return [];
-  const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  const others = drifts.filter((one) => hasDrifted(one, present));
+  // a leftover that has lasted is a version to return to after a deploy, but a rollback rejects it
+  const well = isWell ? [...others, present] : isLeft && isRollback ? others : drifts;
   return well.slice(-driftsKept).flatMap((content) => {
     // a service that has rolled itself back has a version that the history has already
     const last = historyOf(view, stack).findLast(isGood);

@@ -86,6 +86,37 @@ describe('the default rollback', () => {
     expect(shop.rollBack().restores).toBe(1);
   });
 
+  describe('after a release of which one service has rolled itself back', () => {
+    const UpdateConfig = { Monitor: 1e9, FailureAction: 'rollback' };
+    const both = (image: string, other: string) => [
+      web(image),
+      service('worker', other, {}, { UpdateConfig }),
+    ];
+    beforeEach(() => {
+      shop.deploy(both('web:1', 'worker:1'));
+      shop.deploy(both('web:2', 'broken:2'));
+    });
+
+    test.each([10, 90])('does not return to that mix %i s later, nor a second time', (seconds) => {
+      pass(seconds);
+      expect(shop.running()).toEqual(['web:2', 'worker:1']);
+      for (const _ of range(0, 2)) {
+        shop.rollBack();
+        expect(shop.running()).toEqual(['web:1', 'worker:1']);
+      }
+    });
+
+    test.each([
+      [10, 'web:1'],
+      [90, 'web:2'],
+    ])('and another failed deploy %i s later, reaches %s', (seconds, image) => {
+      pass(seconds);
+      shop.deploy(both('broken:3', 'worker:1'));
+      shop.rollBack();
+      expect(shop.running()).toEqual([image, 'worker:1']);
+    });
+  });
+
   test('brings a removed stack back as it was', () => {
     for (const image of ['web:1', 'web:2']) shop.deploy([web(image)]);
     shop.world.send('service.remove', { id: shop.service('web').id });
