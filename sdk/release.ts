@@ -1,11 +1,12 @@
 import { hasReason } from '../domain/fault-reasons.ts';
 import type { Call, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
+import { attendanceMs } from '../domain/stacks/history.ts';
 import { sleep } from './requester.ts';
 
 export type ReleaseView = ResponseOf<'release.get'>;
 export type StackHistory = ResponseOf<'release.list'>[number];
 export type ReleaseCall =
-  Call<`release.${'list' | 'get' | 'diff' | 'submit' | 'wait' | 'rollback'}`>;
+  Call<`release.${'list' | 'get' | 'diff' | 'submit' | 'wait' | 'attend' | 'rollback'}`>;
 
 const everyMs = 200;
 
@@ -40,13 +41,18 @@ export async function submitInTurn(
   }
 }
 
-/** Yields a release again and again, and last when it has ended. */
+/** Yields the caller's own release again and again, and last when it has ended. Meanwhile, the release keeps its turn. */
 export async function* followRelease(
   call: ReleaseCall,
   id: string,
   signal?: AbortSignal,
 ): AsyncGenerator<ReleaseView, void> {
-  for (; ; await sleep(everyMs, signal)) {
+  for (let dueAt = 0; ; await sleep(everyMs, signal)) {
+    if (performance.now() >= dueAt) {
+      dueAt = performance.now() + attendanceMs.noted;
+      // earlier managers lack the operation, and keep the turn without it
+      await call('release.attend', { id }).catch(() => undefined);
+    }
     const release = await call('release.get', { id });
     yield release;
     if (hasEnded(release)) return;

@@ -1,14 +1,12 @@
 import { numbered, rollbackOf } from '../../domain/commands/release.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { compareText } from '../../domain/ids.ts';
-import type { Release } from '../../domain/model/release.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
 import { contentOf } from '../../domain/stacks/content.ts';
 import { nameIn } from '../../domain/stacks/deploy.ts';
-import { attendanceMs, currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
-import { isReviewed } from '../../domain/stacks/review.ts';
+import { currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Deps } from '../call.ts';
@@ -51,12 +49,6 @@ async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'rele
   return all;
 }
 
-/** This manager's clock may be on either side of the leader's. */
-const needsAttendance = (view: View, { work, attendedAt = 0 }: Release, now: number): boolean =>
-  work?.isDetached === false &&
-  isReviewed(view) &&
-  Math.abs(now - attendedAt) >= attendanceMs.noted;
-
 export const releaseHandlers: Handlers = {
   async 'release.list'({ swarm }, { stack: only }) {
     const view = await swarm.read();
@@ -70,9 +62,6 @@ export const releaseHandlers: Handlers = {
     const release = view.get('release', id);
     if (release === undefined) throw daemonFault('NotFound', `release ${id} not found`);
     const { stack, outcome, runningSince, undone, work } = release;
-    if (needsAttendance(view, release, wallNow()))
-      // the progress is still worth showing; without the note, another deploy may go ahead
-      await swarm.command('release.attend', { id }).catch(() => undefined);
     // a repeat has that of its release
     const { content } =
       historyOf(view, stack).find(({ number }) => number === release.number) ?? release;

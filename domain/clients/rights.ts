@@ -115,7 +115,7 @@ export function requireRight(
 /** The permissions of which each allows the operation. */
 function rightsFor(
   operation: string,
-  { permission, effect }: Definition,
+  { permission, effect, partOf = [] }: Definition,
   service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
 ): readonly (string | undefined)[] {
   const sufficient = {
@@ -132,7 +132,7 @@ function rightsFor(
     `${operation}:${service.Name}`,
     stack && `stack:${stack}`,
   ];
-  return [...sufficient, 'admin', operation, ...(ofService ?? [])];
+  return [...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
 }
 
 /** The wider permissions that include one which is not an operation, beside `admin`. */

@@ -176,10 +176,10 @@ export const releaseWait: Command = command(
   },
 );
 
-/** Notes that a client still follows the release, which therefore keeps its turn. */
+/** Notes that its submitter still waits for the release, which therefore keeps its turn. */
 export const releaseAttend: Command = command(
   'release.attend',
-  { id: field.id },
+  releaseOperations['release.attend'].request,
   (view, { now }, { id }) => {
     const { work, attendedAt = 0 } = view.get('release', id) ?? {};
     const isDue = work !== undefined && now - attendedAt >= attendanceMs.noted / 2;
@@ -200,7 +200,7 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   // the recorded drift may push the oldest release out of the history
   const known = historyOf(view, stack).find(({ number }) => number === to);
-  const recorded = recordDrift(draft, stack);
+  const recorded = recordDrift(draft, stack, true);
   const target =
     to === undefined
       ? current && defaultTargetOf(draft, current, recorded)

@@ -55,7 +55,7 @@ export interface Release extends Stored {
   readonly loop?: { readonly service: string; readonly at: number };
   /** On the current release: the last changes by other commands that ran well, the oldest first. */
   readonly drifts?: readonly StackContent[];
-  /** When a client last asked for its progress. */
+  /** When its submitter last said that it still waits. */
   readonly attendedAt?: number;
   /** Present until it has ended. This is the stack's lock. */
   readonly work?: ReleaseWork;

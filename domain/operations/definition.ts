@@ -14,6 +14,8 @@ export interface Definition {
    * - `socket`: no client at all; it is not on the bus.
    */
   readonly permission: 'read' | 'service' | 'logs' | 'admin' | 'any' | 'socket';
+  /** The permission for one of these operations includes it. */
+  readonly partOf?: readonly string[];
   /** It lets a client run its own programs, or promote a node. */
   readonly isRoot?: true;
   /** `destroy` is a change that can delete or replace data or tasks. */

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { copiesLevel } from '../format/levels.ts';
+import { controllersLevel, copiesLevel } from '../format/levels.ts';
 import { outcomes } from '../model/release.ts';
 import { type Definitions, flag, needs, objectOf, takes, text, whole } from './definition.ts';
 
@@ -131,6 +131,17 @@ export const releaseOperations = {
       Release: v.exactOptional(v.number()),
       Author: optionalText,
     }),
+  },
+  'release.attend': {
+    summary:
+      'say that the submitter still waits for a release. Repeat it every 10 s: after 30 s without it, the release counts as detached',
+    permission: 'admin',
+    partOf: ['release.submit', 'release.rollback'],
+    effect: 'change',
+    feature: [controllersLevel, 'attended releases'],
+    http: { route: 'POST /natswarm/releases/{id}/attend' },
+    request: { id: needs(text, 'ID of the release') },
+    response: v.object({}),
   },
   'release.rollback': {
     ...changing,

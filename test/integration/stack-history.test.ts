@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout } from 'node:timers/promises';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -127,11 +128,21 @@ test('a canceled deploy that cannot succeed blocks its fix for a minute, and the
   const crashing = await withValue('bad', {
     entrypoint: ['sh', '-c', 'echo broken $$VALUE; exit 1'],
   });
-  const failed = await manager.daemon.natswarm(
-    { timeoutMs: 120_000 },
-    ...crashing,
-    '--timeout=15s',
+  let isDeploying = true;
+  const deploying = manager.daemon
+    .natswarm({ timeoutMs: 120_000 }, ...crashing, '--timeout=15s')
+    .finally(() => (isDeploying = false));
+  // somebody who only watches does not keep the killed deploy's turn
+  await until(
+    async () => {
+      await manager.daemon.natswarm({}, 'release', 'ls', 'shop');
+      await setTimeout(3_000);
+      return !isDeploying;
+    },
+    120_000,
+    'the next deploy',
   );
+  const failed = await deploying;
   expect(failed.stderr).toMatch(/ {2}broken bad\n[^]*"natswarm release rollback shop"/);
   expect(await outcomes()).toMatch(/^8 failed,7 replaced,6 recorded/);
   expect(await natswarm('release', 'rollback', 'shop')).toMatchObject({ code: 0 });
