@@ -1,7 +1,7 @@
 import { stackOf } from '../clients/rights.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release } from '../model/release.ts';
-import { historyOf, previousGoodOf } from '../stacks/history.ts';
+import { historyOf, isGood } from '../stacks/history.ts';
 import { gateOf } from '../stacks/standing.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
@@ -31,7 +31,8 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   );
   const names = listed(failure.services.map(({ name }) => name));
   const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
-  const back = previousGoodOf(view, stack);
+  // which release that is depends on the drift at the time of the rollback
+  const hasWayBack = !undone && historyOf(view, stack).some(isGood);
   const [what, advice] =
     outcome === 'rolled-back'
       ? [
@@ -40,7 +41,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
         ]
       : [
           undone ? 'was only partly rolled back' : 'has failed',
-          `Deploy a fix${back && !undone ? `, or return to release ${back.number} with natswarm release rollback ${stack}` : ''}.`,
+          `Deploy a fix${hasWayBack ? `, or return to the last good release with natswarm release rollback ${stack}` : ''}.`,
         ];
   return [
     {

@@ -32,11 +32,6 @@ export function currentOf(view: View, stack: string): Release | undefined {
   return newest?.undone ? history.find(({ number }) => number === newest.returnsTo) : newest;
 }
 
-export const previousGoodOf = (view: View, stack: string): Release | undefined => {
-  const { number = 0 } = currentOf(view, stack) ?? {};
-  return historyOf(view, stack).findLast((one) => one.number < number && ranWell(one));
-};
-
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ work }) => work);
 
@@ -44,7 +39,7 @@ export const unfinishedOf = (view: View, stack: string): Release | undefined =>
 export function holderOf(view: View, stack: string, now: number): Release | undefined {
   const release = unfinishedOf(view, stack);
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
-  // a program that has never asked may be waiting for the release's event
+  // a program that has never attended may be waiting for the release's event
   const isAbandoned = now - (release.attendedAt ?? now) >= attendanceMs.gone;
   return release.work?.isDetached || isAbandoned ? undefined : release;
 }
