@@ -200,7 +200,7 @@ export function rollbackOf(view: View, ctx: Context, stack: string, to: number |
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   // the recorded drift may push the oldest release out of the history
   const known = historyOf(view, stack).find(({ number }) => number === to);
-  const recorded = recordDrift(draft, stack, true);
+  const recorded = recordDrift(draft, stack);
   const target =
     to === undefined
       ? current && defaultTargetOf(draft, current, recorded)

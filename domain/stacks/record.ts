@@ -49,29 +49,40 @@ function markIfCrashing(draft: Draft, release: Release): void {
     draft.apply(patchOf('release', id, { loop: { service: crashing.spec.Name, at: ctx.now } }));
 }
 
-/** The content is what a failed release has left: its own specs, and those of services that have rolled themselves back. */
+/** What a failed release has left is a version of its own once people have lived with it for this long, ms. */
+const leftoverMs = 3_600_000;
+
+/**
+ * Whether a service that has failed the release was not mended in this content: it is as it failed, or has its earlier version
+ * back, beside services that have the new one.
+ */
 function isLeftover(view: View, release: Release, content: StackContent): boolean {
-  if (isGood(release)) return false;
-  const good = historyOf(view, release.stack).findLast(isGood);
-  const changed = good && driftedIn(good.content, content).map(({ name }) => name);
-  return driftedIn(release.content, content).every(({ name }) => changed?.includes(name) === false);
+  const { failure, stack } = release;
+  const good = historyOf(view, stack).findLast(isGood)?.content ?? release.content;
+  const between = (from: StackContent, to: StackContent, name: string) =>
+    driftedIn(from, to).find((one) => one.name === name);
+  return (failure?.services ?? []).some(({ name }) => {
+    const fromGood = between(good, content, name);
+    const hasOldImage =
+      between(good, release.content, name)?.hasOtherImage && !fromGood?.hasOtherImage;
+    return !between(release.content, content, name) || !fromGood || hasOldImage;
+  });
 }
 
 /** Turns the drift that ran well into releases, before another release replaces it. */
-export function recordDrift(draft: Draft, stack: string, isRollback = false): readonly Release[] {
+export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
   const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
   if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
   if (!hasDrifted(current.content, present)) markIfCrashing(draft, current);
-  const isLeft = isLeftover(view, current, present);
-  const isWell = !isLeft && (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
+  const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
   if (isWell && ranWell(current) && !hasDrifted(current.content, present)) return [];
-  const others = drifts.filter((one) => hasDrifted(one, present));
-  // a leftover that has lasted is a version to return to after a deploy, but a rollback rejects it
-  const well = isWell ? [...others, present] : isLeft && isRollback ? others : drifts;
+  const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  const isRecent = ctx.now - (current.endedAt ?? 0) < leftoverMs;
   return well.slice(-driftsKept).flatMap((content) => {
+    if (isRecent && isLeftover(view, current, content)) return [];
     // a service that has rolled itself back has a version that the history has already
     const last = historyOf(view, stack).findLast(isGood);
     if (last && !hasDrifted(last.content, content)) return [];

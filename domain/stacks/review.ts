@@ -9,7 +9,7 @@ import { patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, hasDrifted, servicesOf } from './content.ts';
 import { currentOf, isGood } from './history.ts';
-import { ranForMs, serviceStandings, siteStandings } from './standing.ts';
+import { ranForMs, serviceStandings } from './standing.ts';
 
 /** Keeps a stack's history true after its release has ended, so that a rollback finds the last version that ran well. */
 
@@ -56,7 +56,8 @@ function ofRelease(
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
   // it has only outlasted its timeout, for example behind a canary or an update window
   if (outcome === 'failed')
-    return hasRun(reviewMs.release) && hasConverged(view, release, now)
+    return hasRun(reviewMs.release) &&
+      serviceStandings(view, release, now).every(({ state }) => state === 'done')
       ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }
       : 'open';
   // the same version runs again, so the cause was outside of it
@@ -68,10 +69,6 @@ function ofRelease(
   if (drifts) return hasRun(reviewMs.release) ? { drifts: undefined } : 'open';
   return 'settled';
 }
-
-const hasConverged = (view: View, release: Release, now: number): boolean =>
-  serviceStandings(view, release, now).every(({ state }) => state === 'done') &&
-  siteStandings(view, release.stack, now).every(({ isPending }) => isPending);
 
 /** Drift is noted when it has run well, because a later fault or change would leave no trace of that. */
 function ofDrift(

@@ -79,12 +79,13 @@ export function brokenServices(view: View, stack: string, now: number): readonly
   });
 }
 
-/** How long all tasks of the stack have run, ms; undefined if a service is broken. */
+/** How long all tasks of the stack have run, ms; undefined if a service is broken or cannot be reached. */
 export function ranForMs(view: View, stack: string, now: number): number | undefined {
   const services = servicesOf(view, stack).filter((service) => !isJob(service));
   const broken = brokenServices(view, stack, now).map(({ name }) => name);
   if (services.length === 0 || services.some(({ spec }) => broken.includes(spec.Name)))
     return undefined;
+  if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
   let startedAt = 0;
   for (const { id } of services)
     for (const { runningAt = 0, status } of view.tasksOfService(id))
@@ -131,9 +132,9 @@ export function siteStandings(view: View, stack: string, now: number): readonly 
   );
   if (names.length === 0) return [];
   return domainsOf(view, now).flatMap(({ ID, Routes, Pending, Reason = '' }) =>
-    Routes.flatMap(({ Service: name, Error: error, Waiting }): SiteStanding[] => {
+    Routes.flatMap(({ Service: name, Error: error, MayPass, Waiting }): SiteStanding[] => {
       if (!names.includes(name)) return [];
-      if (error) return [{ name, state: 'failed', text: error }];
+      if (error) return [{ name, state: MayPass ? 'waiting' : 'failed', text: error }];
       if (Waiting) return [{ name, state: 'waiting', text: Waiting }];
       return Pending ? [{ name: ID, state: 'waiting', text: Reason, isPending: true }] : [];
     }),

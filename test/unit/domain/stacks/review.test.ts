@@ -106,9 +106,26 @@ describe('the default rollback', () => {
       }
     });
 
+    test.each(['web', 'worker'])('nor after a setting of %s was adjusted', (name) => {
+      shop.world.request(shop.service(name).id, { task: { RestartPolicy: { MaxAttempts: 9 } } });
+      pass(90);
+      for (const _ of range(0, 2)) {
+        shop.rollBack();
+        expect(shop.running()).toEqual(['web:1', 'worker:1']);
+      }
+    });
+
+    test('reaches the version that somebody has mended by hand', () => {
+      shop.world.request(shop.service('worker').id, { image: 'worker:2' });
+      pass(90);
+      shop.deploy(both('broken:3', 'worker:2'));
+      shop.rollBack();
+      expect(shop.running()).toEqual(['web:2', 'worker:2']);
+    });
+
     test.each([
-      [10, 'web:1'],
-      [90, 'web:2'],
+      [90, 'web:1'],
+      [3_700, 'web:2'],
     ])('and another failed deploy %i s later, reaches %s', (seconds, image) => {
       pass(seconds);
       shop.deploy(both('broken:3', 'worker:1'));
