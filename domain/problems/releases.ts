@@ -31,8 +31,6 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   );
   const names = listed(failure.services.map(({ name }) => name));
   const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
-  // which release that is depends on the drift at the time of the rollback
-  const hasWayBack = !undone && historyOf(view, stack).some(isGood);
   const [what, advice] =
     outcome === 'rolled-back'
       ? [
@@ -41,7 +39,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
         ]
       : [
           undone ? 'was only partly rolled back' : 'has failed',
-          `Deploy a fix${hasWayBack ? `, or return to the last good release with natswarm release rollback ${stack}` : ''}.`,
+          undone ? 'Deploy a fix.' : fixAdvice(view, stack),
         ];
   return [
     {
@@ -56,6 +54,24 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
       causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
     },
   ];
+}
+
+/** It names no release, because the target depends on the drift at the time of the rollback. */
+const fixAdvice = (view: View, stack: string): string =>
+  historyOf(view, stack).some(isGood)
+    ? `Deploy a fix, or return to the last good release with natswarm release rollback ${stack}.`
+    : 'Deploy a fix.';
+
+/** For a service whose update has failed its release: a rollback of that service alone would leave a mix of two versions. */
+export function stackAdviceFor(view: View, { spec }: Service): string | undefined {
+  const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
+  if (!release?.failure?.services.some(({ name }) => name === spec.Name) || release.undone)
+    return undefined;
+  const others =
+    release.content.services.length > 1
+      ? `The other services of ${release.stack} keep release ${release.number}. `
+      : '';
+  return others + fixAdvice(view, release.stack);
 }
 
 /** Whether a rollback of the service's stack has dealt with what began at this time. Nothing else would resolve that problem. */

@@ -9,7 +9,7 @@ import type { View } from '../store/view.ts';
 import { exitCount, failureText, lastExitText, lastFailure } from './failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { downSubject, type Found } from './problem.ts';
-import { isUndone } from './releases.ts';
+import { isUndone, stackAdviceFor } from './releases.ts';
 import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
 
@@ -69,9 +69,10 @@ function stoppedUpdate(
     since: updateStatus?.completedAt ?? meta.updatedAt,
     missing,
   } as const;
+  const ofStack = stackAdviceFor(view, service);
   if (isTakenBack) {
     const state = missing + failing.length > 0 ? 'does not run either' : 'is running';
-    const why = `${cause}. The previous version ${state}. Fix the new version and update again.`;
+    const why = `${cause}. The previous version ${state}. ${ofStack ?? 'Fix the new version and update again.'}`;
     return [{ ...found, what: 'was rolled back', why }];
   }
   const what = `${isRollback(service) ? 'rollback' : 'update'} stopped at ${updated.length} of ${slots.length}`;
@@ -79,7 +80,7 @@ function stoppedUpdate(
   const advice =
     moving || isRollback(service)
       ? `Fix the cause, and run docker service update --force ${spec.Name}.`
-      : `Update again, or use docker service rollback ${spec.Name}.`;
+      : (ofStack ?? `Update again, or use docker service rollback ${spec.Name}.`);
   return [{ ...found, what, why: `${cause}. ${advice}` }];
 }
 
