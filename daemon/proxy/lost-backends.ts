@@ -2,7 +2,7 @@
 import { probePort } from '../../domain/network/swarm-ports.ts';
 import { type Dial, dialerIn, type HostPort } from '../task-network.ts';
 import { placeOf, reasonOf } from './site-probe.ts';
-import { runIn } from './task-sockets.ts';
+import { runIn } from './run-in.ts';
 
 /** A host must be silent for both, ms. */
 const patienceMs = { kernel: 4_000, application: 8_000 } as const;

@@ -1,9 +1,7 @@
 /** Observes a proxy from inside its network namespace. It sends no request through the proxy to an application. */
 import { X509Certificate } from 'node:crypto';
-import { once } from 'node:events';
-import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { errorText } from '../../domain/errors.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Site, SiteRoute } from '../../domain/model/proxy.ts';
@@ -12,16 +10,13 @@ import { versionRoute } from '../../domain/proxy/traefik.ts';
 import { Queue } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { type Dial, DialerError, type HostPort } from '../task-network.ts';
+import { handshake, headRequest, http2Preface, malformed, responseTo } from './exchange.ts';
 
 const limitMs = { step: 3_000, load: 10_000, loadPause: 200 } as const;
 const concurrency = 16;
 /** Of a route. One that answers is enough. */
 const backendsMax = 3;
 const https: HostPort = { host: '127.0.0.1', port: 443 };
-
-/** Servers refuse a request without a Host header before the application sees it. */
-const malformed = 'OPTIONS * HTTP/1.1\r\n\r\n';
-const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 
 export const tasksIn = (route: SiteRoute): readonly string[] =>
   route.tasks ?? route.guardedBackends ?? route.backends;
@@ -37,14 +32,7 @@ export function reasonOf(error: unknown): string {
   return /\bE[A-Z]{4,}\b/.exec(errorText(error))?.[0] ?? errorText(error).slice(0, 80);
 }
 
-/** The first bytes of the response: '' if the peer closes the connection, undefined if it stays silent. */
-function responseTo(socket: Duplex, request: string): Promise<string | undefined> {
-  return new Promise<string | undefined>((resolve) => {
-    timeoutSignal(limitMs.step).addEventListener('abort', () => resolve(undefined));
-    socket.on('data', (data: Buffer) => resolve(data.toString('latin1')));
-    socket.on('close', () => resolve('')).write(request, 'latin1');
-  }).finally(() => socket.destroy());
-}
+const oneStep = (): AbortSignal => timeoutSignal(limitMs.step);
 
 /** One round of checks. */
 export class SiteProbe {
@@ -76,7 +64,7 @@ export class SiteProbe {
     for (const end = performance.now() + limitMs.load; ; await sleep(limitMs.loadPause)) {
       const problem = await this.#secured(https, versionRoute.host).then(
         async (socket) =>
-          Number(header.exec((await responseTo(socket, request)) ?? '')?.[1]) >= version
+          Number(header.exec((await responseTo(socket, request, oneStep())) ?? '')?.[1]) >= version
             ? undefined
             : 'has not loaded its routes',
         (error: unknown) => `does not answer on port 443 (${reasonOf(error)})`,
@@ -87,7 +75,7 @@ export class SiteProbe {
   }
 
   async #faultOf({ host, tls, routes }: Site): Promise<Pick<CheckedSite, 'error' | 'path'>> {
-    const error = await this.#wrongCertificate(host, tls?.chainPem ?? '');
+    const error = tls && (await this.#wrongCertificate(host, tls.chainPem));
     if (error !== undefined) return { error };
     for (const route of routes) {
       const unreached = await this.#unreached(host, route);
@@ -137,32 +125,22 @@ export class SiteProbe {
   async #speaks(scheme: string, to: HostPort, host: string): Promise<boolean> {
     const socket = await this.#dial(to, limitMs.step);
     if (scheme === 'https')
-      return handshake(socket, host).then(
+      return handshake(socket, host, oneStep()).then(
         (secured) => Boolean(secured.end()),
         (error: Error) => error.name === 'AbortError',
       );
     if (scheme === 'h2c')
-      return ((await responseTo(socket, http2Preface)) ?? '\0').startsWith('\0');
+      return ((await responseTo(socket, http2Preface, oneStep())) ?? '\0').startsWith('\0');
     const isHttp = (response = 'HTTP/'): boolean => response.startsWith('HTTP/');
-    const request = `HEAD / HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: natswarm\r\n\r\n`;
     return (
-      isHttp(await responseTo(socket, malformed)) ||
-      isHttp(await responseTo(await this.#dial(to, limitMs.step), request))
+      isHttp(await responseTo(socket, malformed, oneStep())) ||
+      isHttp(
+        await responseTo(await this.#dial(to, limitMs.step), headRequest(host, '/'), oneStep()),
+      )
     );
   }
 
   async #secured(to: HostPort, servername: string): Promise<TLSSocket> {
-    return handshake(await this.#dial(to, limitMs.step), servername);
+    return handshake(await this.#dial(to, limitMs.step), servername, oneStep());
   }
-}
-
-/** The caller compares the certificate itself. */
-async function handshake(plain: Duplex, servername: string): Promise<TLSSocket> {
-  const socket = connectTls({ socket: plain, servername, rejectUnauthorized: false });
-  await once(
-    socket.on('error', () => undefined),
-    'secureConnect',
-    { signal: timeoutSignal(limitMs.step) },
-  );
-  return socket;
 }
