@@ -13,6 +13,7 @@ import { proxyDisabled } from '../proxy/status.ts';
 import { traefikLabelWarnings } from '../proxy/traefik-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
+import { checkDrainLabel } from '../spec/drain-label.ts';
 import { invalid } from '../spec/faults.ts';
 import { checkHttpLabels, httpLabels, httpLabelsIn, httpRoutesOf } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
@@ -20,6 +21,7 @@ import type { View } from '../store/view.ts';
 /** Attaches a service with routes to a proxy network, and detaches one without. */
 export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): ServiceSpec {
   const isRouted = checkHttpLabels(spec.Labels) !== undefined;
+  checkDrainLabel(spec.Labels);
   const { Networks: given = [] } = spec.TaskTemplate;
   const own = given.filter(({ Target }) => !isProxyNetwork(view, Target));
   if ((!isRouted && own.length === given.length) || id === view.get('proxy', proxyId)?.serviceId)

@@ -9,6 +9,7 @@ import { canaryLabels } from './canary-labels.ts';
 import { clientLabel } from './client-label.ts';
 import { clusterLabels, swarmNameLabel } from './cluster-labels.ts';
 import { groupsLabel, noNewPrivilegesLabel, restartLabel, sidecarLabel } from './compose-labels.ts';
+import { drainLabel } from './drain-label.ts';
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
@@ -40,6 +41,7 @@ export const knownLabels = {
     directoriesLabel,
     ...Object.values(volumeLabels),
     ...Object.values(httpLabels),
+    drainLabel,
   ],
   container: [
     ...accessLabels,

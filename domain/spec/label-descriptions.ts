@@ -260,6 +260,11 @@ export const labelDescriptions = {
     value: 'ports, separated by commas',
     description: 'The TCP ports of the Compose field `expose`. `natswarm deploy` sets it.',
   },
+  'natswarm.http.drain': {
+    value: 'duration, up to `1h`',
+    description:
+      'How long a task may finish the proxy’s requests before it gets its stop signal. The default is `30s`.',
+  },
   'natswarm.http.auth': {
     value: 'secret name, or `none`',
     description: 'Requires basic authentication with the users in this htpasswd file.',
