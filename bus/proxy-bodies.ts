@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import type { FrontSettings, Site } from '../domain/model/proxy.ts';
+import { type ResponseProbe, responseStates } from '../domain/model/sockets.ts';
 import { refusalBody } from './wire-fault.ts';
 import { count, countWithin, cutLine, listOf, listWithin, reader, shortText } from './wire.ts';
 
@@ -40,7 +41,8 @@ const checksReport = v.object({
 export type ChecksReport = Readonly<v.InferOutput<typeof checksReport>>;
 export const checksReportFrom = reader(checksReport);
 
-const ports = listWithin(countWithin(1, 65_535), limits.taskSocketsMax);
+const port = countWithin(1, 65_535);
+const ports = listWithin(port, limits.taskSocketsMax);
 
 /** The sockets of a routed task. It shares the subject of `ServeAsk`; leaders of earlier versions refuse it. */
 const socketsReport = v.object({
@@ -50,6 +52,16 @@ const socketsReport = v.object({
     unreachable: listWithin(cutLine(60), limits.taskSocketsMax),
     exposed: ports,
     isSettled: v.exactOptional(v.boolean()),
+    responses: v.exactOptional(
+      listWithin(
+        v.object({
+          port,
+          state: v.picklist(responseStates),
+          isServerUp: v.exactOptional(v.boolean()),
+        }),
+        limits.taskSocketsMax,
+      ),
+    ),
   }),
 });
 export const socketsReportFrom = reader(socketsReport);
@@ -57,7 +69,27 @@ export const socketsReportFrom = reader(socketsReport);
 /** A `SocketsVerdict`. */
 export const socketsReplyFrom = reader(
   v.union([
-    v.object({ ok: v.literal(true), isReady: v.boolean(), mustWait: v.boolean() }),
+    v.object({
+      ok: v.literal(true),
+      isReady: v.boolean(),
+      mustWait: v.boolean(),
+      probes: v.exactOptional(listOf<ResponseProbe>()),
+    }),
+    refusalBody,
+  ]),
+);
+
+/** Asks for the `DrainTerms` of a stopping task. It shares the subject of `ServeAsk`; leaders of earlier versions refuse it. */
+export const drainAskFrom = reader(v.object({ taskId: shortText(100), drains: v.literal(true) }));
+
+export const drainReplyFrom = reader(
+  v.union([
+    v.object({
+      ok: v.literal(true),
+      isDropped: v.boolean(),
+      proxies: listOf<string>(),
+      limitMs: count,
+    }),
     refusalBody,
   ]),
 );

@@ -52,6 +52,8 @@ export interface Domain extends Stored {
     readonly retryAt: number;
     readonly error?: string;
     readonly isRateLimited?: boolean;
+    /** Of the HTTP-01 challenge in progress. */
+    readonly token?: string;
   };
   /** The last check of each running proxy, by the ID of its task. */
   readonly checks?: Readonly<Record<string, SiteCheck>>;
@@ -95,6 +97,8 @@ export interface SiteRoute extends RouteOptions {
   readonly maySleep: boolean;
   /** No task is ready yet. */
   readonly isHeld?: true;
+  /** A task behind the virtual IP is finishing its requests, for at most this long, s. */
+  readonly drainS?: number;
 }
 
 /** What a proxy needs to serve one hostname. */
@@ -102,6 +106,8 @@ export interface Site {
   readonly host: string;
   readonly tls?: Pick<SiteCertificate, 'chainPem' | 'keyPem'>;
   readonly routes: readonly SiteRoute[];
+  /** Of the swarm's own challenge in progress. */
+  readonly token?: string;
   /** Changes with the site. Leaders of earlier versions do not send it, and take no checks. */
   readonly digest?: number;
 }
@@ -111,6 +117,8 @@ export interface FrontSettings {
   /** CIDRs of the load balancers whose X-Forwarded headers count. */
   readonly trusted: readonly string[];
   readonly healthPath?: string;
+  /** The sites name their tokens. With a leader of an earlier version, every token may be the swarm's. */
+  readonly namesTokens?: true;
 }
 
 /** Agents respond to HTTP-01 challenges on this port of the proxy network's gateway, which only local containers reach. */

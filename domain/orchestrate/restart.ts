@@ -5,6 +5,7 @@ import type { Task } from '../model/objects.ts';
 import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
+import { drainLimitOf } from '../spec/drain-label.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { strandingOf } from '../volumes/outage.ts';
 import { heldTemplate } from './canaries.ts';
@@ -214,11 +215,15 @@ export function promote(builder: ServicePlanBuilder, slot: Slot): void {
       builder.wake(task.startAfter ?? 0);
       builder.note({ kind: 'restart-delay' });
     } else if (mustWait(builder, slot, task)) {
-      builder.wake(task.meta.createdAt + limits.taskStopWaitMs);
+      builder.wake(endOfWait(builder, task));
       builder.note({ kind: 'old-task-stopping' });
     } else builder.patch(slot, task, { desired: wantedAs(builder.service) });
   }
 }
+
+/** A routed task gets its stop signal only after its drain. */
+const endOfWait = ({ service }: ServicePlanBuilder, { meta }: Task): number =>
+  meta.createdAt + drainLimitOf(service.spec.Labels) + limits.taskStopWaitMs;
 
 /**
  * Whether an earlier task of the slot may still run on a reachable node, and the wait for it is not over. Its last report
@@ -226,7 +231,7 @@ export function promote(builder: ServicePlanBuilder, slot: Slot): void {
  */
 function mustWait(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean {
   if (task.replaces === undefined) return false;
-  if (builder.now >= task.meta.createdAt + limits.taskStopWaitMs) return false;
+  if (builder.now >= endOfWait(builder, task)) return false;
   return slot.tasks.some(
     (other) =>
       other !== task &&

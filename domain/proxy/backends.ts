@@ -4,10 +4,12 @@ import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
 import { isHere } from '../network/table.ts';
+import { drainLimitOf } from '../spec/drain-label.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { expectedPorts, isListening, portOf } from './ports.ts';
+import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 import { isProxyNetwork } from './service.ts';
 
@@ -36,7 +38,13 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
   for (const task of view.tasksOfService(route.service.id)) {
     if (isTerminal(task.status.state)) continue;
-    if (isHere(task) && task.isServing && isUp(task) && isListening(route, task))
+    if (
+      isHere(task) &&
+      task.isServing &&
+      isUp(task) &&
+      isListening(route, task) &&
+      !isUnproven(route, task)
+    )
       (isWanted(task.desired) ? ready : leaving).push(task);
     else if (isWanted(task.desired)) unready.push(task);
   }
@@ -63,28 +71,32 @@ export const isAwaited = (view: View, service: Service): boolean =>
 export function backendsOf(
   view: View,
   route: ServiceRoute,
-): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld'> {
+): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS'> {
   const { spec, endpoint } = route.service;
   const at = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
     addresses
       .filter(({ networkId }) => isProxyNetwork(view, networkId))
       .map(({ address }) => `${address}:${port}`);
-  const { ready, leaving, coming } = tasksOf(view, route);
+  const { ready, leaving, unready, coming } = tasksOf(view, route);
+  const draining = leaving.length > 0 && { drainS: Math.ceil(drainLimitOf(spec.Labels) / 1_000) };
   if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
     const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
     const targets = isByTasks
       ? coming.flatMap(({ addresses = [] }) => addresses)
       : endpoint?.virtualIps;
     const backends = expectedPorts(route, coming).flatMap((port) => at(port, targets));
-    if (backends.length > 0) return { backends, tasks: [], maySleep: true, isHeld: true };
+    if (backends.length > 0)
+      return { backends, tasks: [], maySleep: true, isHeld: true, ...draining };
   }
-  // a task that is about to stop is better than none
-  const serving = ready.length > 0 ? ready : leaving;
+  // a task that is about to stop is better than none, unless none is wanted
+  const serving = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : leaving;
   const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
-  if (!isCounted(spec)) return { backends: tasks, maySleep: false };
+  // the virtual IP also leads to a new task that does not respond
+  if (!isCounted(spec) || unready.some((task) => isUnproven(route, task)))
+    return { backends: tasks, maySleep: false };
   const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
   const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
-  return { backends, tasks, maySleep: idleMsOf(spec) !== undefined };
+  return { backends, tasks, maySleep: idleMsOf(spec) !== undefined, ...draining };
 }
 
 /** ms. */

@@ -1,5 +1,6 @@
 /** The checks of sites: when a proxy's node runs them, and how the leader records them. */
 import { backoffMs } from '../../lib/async.ts';
+import { controllersLevel, copiesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
@@ -8,6 +9,8 @@ import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { takesClients } from '../assign/node-state.ts';
+import { routesOf } from './routes.ts';
+import { sitesOf } from './sites.ts';
 
 export interface CheckedSite extends SiteCheck {
   readonly host: string;
@@ -32,7 +35,7 @@ export class CheckSchedule {
   /** Returns the sites to check now, changed ones first. Without any, `wakeAt` is the time of the next round. */
   next(all: readonly Site[], now: number): { sites: readonly Site[]; wakeAt: number } {
     const queue = all
-      .filter(({ tls, digest }) => tls !== undefined && digest !== undefined)
+      .filter(({ digest }) => digest !== undefined)
       .map((site) => {
         const { host, digest } = site;
         const last = this.#turns.get(host);
@@ -69,6 +72,23 @@ export const servingProxies = (view: View): readonly Task[] =>
   [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')].filter(
     (task) => isHere(task) && mayServe(task) && takesClients(view.node(task.nodeId)),
   );
+
+/** Whether the proxies that get visitors serve the present version of these sites. A check shows that, because it waits for Traefik. */
+export function areLoaded(view: View, hosts: readonly string[]): boolean {
+  const proxies = servingProxies(view);
+  return sitesOf(view, routesOf(view), hosts).every((site) => {
+    // without a record, no check is kept
+    const domain = view.get('domain', site.host);
+    const lags = ({ id, nodeId }: Task): boolean =>
+      isCheckedAt(levelOf(view.node(nodeId)?.description), site) &&
+      domain?.checks?.[id]?.digest !== site.digest;
+    return domain === undefined || !proxies.some(lags);
+  });
+}
+
+/** Earlier nodes check only the sites that have a certificate, or none. */
+const isCheckedAt = (level: number, { tls }: Site): boolean =>
+  level >= (tls ? copiesLevel : controllersLevel);
 
 /** Records the checks that differ from the last ones, and forgets those of proxies that have ended. */
 export function sitesChecked(

@@ -31,35 +31,56 @@ function siteRouteOf(view: View, route: Route, ofSite: readonly Route[]): SiteRo
     : open;
 }
 
-/** For each name, the sources of the served certificates that have it. */
-function sourcesByName(view: View, hosts: Iterable<string>): ReadonlyMap<string, Set<string>> {
-  const all = new Map<string, Set<string>>();
-  for (const host of hosts) {
-    const { names = [], source = '' } = view.get('domain', host)?.certificate ?? {};
-    for (const name of names) entryIn(all, name, () => new Set()).add(source);
-  }
+/** For each name, the hosts whose certificates have it. */
+export function hostsByName(
+  view: View,
+  hosts: Iterable<string>,
+): ReadonlyMap<string, readonly string[]> {
+  const all = new Map<string, string[]>();
+  for (const host of hosts)
+    for (const name of view.get('domain', host)?.certificate?.names ?? [])
+      entryIn(all, name, () => []).push(host);
   return all;
 }
 
-export function sitesOf(view: View, all = routesOf(view)): readonly Site[] {
-  const sources = sourcesByName(view, all.keys());
-  return Array.from(all, ([host, claims]) => {
-    const { certificate } = view.get('domain', host) ?? {};
-    const routes = claims
-      .filter(({ takenBy }) => takenBy === undefined)
-      .map((route) => siteRouteOf(view, route, claims));
-    // the proxy may serve any certificate that names the host, so a new one needs a new check
-    const candidates = [host, host.replace(/^[^.]+/, '*')]
-      .flatMap((name) => [...(sources.get(name) ?? [])])
-      .sort();
-    const checked = [certificate?.source, certificate?.notAfter, candidates, routes];
-    return {
-      host,
-      ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),
-      routes,
-      digest: textDigest(JSON.stringify(checked)),
-    };
-  });
+/** @param only hostnames; by default all */
+export function sitesOf(
+  view: View,
+  all = routesOf(view),
+  only?: readonly string[],
+): readonly Site[] {
+  const sources = new Map(
+    Array.from(hostsByName(view, all.keys()), ([name, hosts]) => [
+      name,
+      new Set(hosts.map((host) => view.get('domain', host)?.certificate?.source)),
+    ]),
+  );
+  return [...all]
+    .filter(([host]) => only?.includes(host) ?? true)
+    .map(([host, claims]) => {
+      const { certificate, attempts: { token } = {} } = view.get('domain', host) ?? {};
+      const routes = claims
+        .filter(({ takenBy }) => takenBy === undefined)
+        .map((route) => siteRouteOf(view, route, claims));
+      // the proxy may serve any certificate that names the host, so a new one needs a new check
+      const candidates = [host, host.replace(/^[^.]+/, '*')]
+        .flatMap((name) => Array.from(sources.get(name) ?? [], String))
+        .sort();
+      const checked = [
+        certificate?.source,
+        certificate?.notAfter,
+        candidates,
+        routes,
+        ...(token ? [token] : []),
+      ];
+      return {
+        host,
+        ...(certificate && { tls: { chainPem: certificate.chainPem, keyPem: certificate.keyPem } }),
+        routes,
+        ...(token && { token }),
+        digest: textDigest(JSON.stringify(checked)),
+      };
+    });
 }
 
 /** Whether a change can affect `sitesOf`, or the settings of all sites. */

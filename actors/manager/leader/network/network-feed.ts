@@ -6,7 +6,7 @@ import {
   tablesAskFrom,
 } from '../../../../bus/network-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
-import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
+import { drainAskFrom, socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
 import { type AttachAsk, attachmentFor } from '../../../../domain/assign/attachment.ts';
@@ -17,7 +17,8 @@ import { heldNames } from '../../../../domain/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/network/serving.ts';
 import { isHere, isInUse, networksOfNode } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
-import { socketsChanged } from '../../../../domain/proxy/ports.ts';
+import { drainTermsOf } from '../../../../domain/proxy/drain.ts';
+import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
@@ -134,8 +135,10 @@ class NetworkFeed {
 
   /** Acknowledged when all nodes concerned have applied the change: until then the agent neither reports nor stops the task. */
   async #onServe({ subject, body }: BusMessage): Promise<object | void> {
+    const [nodeId, { committer, replica }] = [subjects.agentOf(subject), this.#ports];
+    const draining = drainAskFrom(body);
+    if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
     const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
-    const [nodeId, { committer }] = [subjects.agentOf(subject), this.#ports];
     if ('sockets' in ask)
       return (
         await committer.propose((view) => socketsChanged(view, nodeId, ask.taskId, ask.sockets))

@@ -1,0 +1,74 @@
+/** The proxies' connections in the network namespace of a routed task. */
+import type { Connection } from '../../domain/proxy/streams.ts';
+import { runIn } from './run-in.ts';
+
+const switching = `0x${Buffer.from('HTTP/1.1 101').toString('hex')}`;
+const peerKey = 'ip daddr . tcp dport . tcp sport';
+
+/**
+ * Notes the connections on which the task has switched protocols. A new connection may have the ports of an earlier one. The
+ * payload follows a TCP header with or without timestamps; `@ih` would need Linux 5.16.
+ */
+const upgradeRules = `
+table ip upgrades {
+  set peers { type ipv4_addr . inet_service . inet_service; flags dynamic; size 65535; }
+  chain responses { type filter hook output priority filter; policy accept; }
+}
+flush chain ip upgrades responses
+table ip upgrades {
+  chain responses {
+    tcp flags & (syn | fin | rst) != 0 delete @peers { ${peerKey} }
+    tcp doff 8 @th,256,96 ${switching} add @peers { ${peerKey} }
+    tcp doff 5 @th,160,96 ${switching} add @peers { ${peerKey} }
+  }
+}`;
+
+export async function noteUpgrades(namespace: string): Promise<void> {
+  await runIn(namespace, ['nft', '-f', '-'], upgradeRules);
+}
+
+/** A closed connection counts while the proxy has not received all of its data. */
+const openStates = ['established', 'syn-recv', 'fin-wait-1'].flatMap((one) => ['state', one]);
+const socketLine = /^\S+ +\d+ +(\d+) +\S+:(\d+) +(?:\[::ffff:)?([\d.]+)\]?:(\d+)\b(.*)$/gm;
+
+/** @param listing of `ss --info --oneline`, which omits values of 0 */
+export function connectionsIn(listing: string, upgrades: string): readonly Connection[] {
+  const upgraded = new Set(upgrades.match(/[\d.]+ \. \d+ \. \d+/g));
+  return Array.from(listing.matchAll(socketLine), ([, queued, port, address, from, info = '']) => {
+    const figure = (name: string): number => Number(RegExp(` ${name}:(\\d+)`).exec(info)?.[1] ?? 0);
+    return {
+      peer: `${address}:${from}`,
+      port: Number(port),
+      isUpgraded: upgraded.has(`${address} . ${from} . ${port}`),
+      sentBytes: figure('bytes_sent'),
+      queuedBytes: Number(queued),
+      sentAgoMs: figure('lastsnd'),
+      receivedAgoMs: figure('lastrcv'),
+    };
+  });
+}
+
+export async function connectionsFrom(
+  namespace: string,
+  proxies: readonly string[],
+): Promise<readonly Connection[]> {
+  if (proxies.length === 0) return [];
+  const filter = `( ${proxies.map((address) => `dst ${address}`).join(' or ')} )`;
+  const listing = await runIn(namespace, ['ss', '-HntiO', ...openStates, filter]);
+  if (listing === '') return [];
+  const set = ['nft', '--numeric', 'list', 'set', 'ip', 'upgrades', 'peers'];
+  // without the set, a WebSocket is closed as late as an event stream
+  return connectionsIn(listing, await runIn(namespace, set).catch(() => ''));
+}
+
+/** The kernel limits the length of a filter. */
+const closedAtOnce = 200;
+
+export async function closeIn(namespace: string, all: readonly Connection[]): Promise<void> {
+  for (let at = 0; at < all.length; at += closedAtOnce) {
+    const filter = all
+      .slice(at, at + closedAtOnce)
+      .map(({ peer, port }) => `( dst ${peer} and sport = :${port} )`);
+    await runIn(namespace, ['ss', '-Hnt', '--kill', filter.join(' or ')]);
+  }
+}

@@ -1,0 +1,48 @@
+/** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
+import { Fault } from '../errors.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { proxyId } from '../model/proxy.ts';
+import { isHere } from '../network/table.ts';
+import { drainLimitOf } from '../spec/drain-label.ts';
+import { httpRoutesOf } from '../spec/http-labels.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { areLoaded } from './checks.ts';
+import { routesOfService } from './routes.ts';
+
+export interface DrainTerms {
+  /** Every proxy that can be reached has the present routes, so only earlier requests are left. */
+  readonly isDropped: boolean;
+  /** The addresses from which those requests come. */
+  readonly proxies: readonly string[];
+  readonly limitMs: number;
+}
+
+/** The service's present label counts, so that a new limit applies to the next update. Its last route may just have been removed. */
+const limitOf = (service: Service | undefined, task: Task): number =>
+  drainLimitOf(
+    service && httpRoutesOf(service.spec.Labels) ? service.spec.Labels : task.serviceLabels,
+  );
+
+/** Throws a `Fault` for a task that is not on this node. */
+export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainTerms {
+  const task = view.task(taskId);
+  if (!isHere(task) || task.nodeId !== nodeId)
+    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const service = view.service(task.serviceId);
+  const hosts = service ? routesOfService(service).flatMap((route) => route.hosts) : [];
+  const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')]
+    .filter(isHere)
+    .flatMap(({ addresses = [] }) => addresses.map(({ address }) => address));
+  const isDropped = task.isServing !== true || areLoaded(view, hosts);
+  return { isDropped, proxies, limitMs: limitOf(service, task) };
+}
+
+/** Whether one of its tasks may be waiting for requests. That is bounded, also if the task never stops. */
+export const isDraining = (view: View, service: Service, now: number): boolean =>
+  [...view.tasksOfService(service.id)].some(
+    (task) =>
+      task.status.state === 'running' &&
+      !isWanted(task.desired) &&
+      now - task.meta.updatedAt < limitOf(service, task),
+  );

@@ -1,0 +1,50 @@
+/** Tells the endless connections of a stopping task from its requests. Waiting for a stream would only delay the task's successor. */
+
+/** A proxy's connection, as the task's kernel sees it. */
+export interface Connection {
+  /** `ADDRESS:PORT`. */
+  readonly peer: string;
+  readonly port: number;
+  /** The task has responded with "101 Switching Protocols". */
+  readonly isUpgraded: boolean;
+  readonly sentBytes: number;
+  /** Bytes that the proxy has not taken yet. */
+  readonly queuedBytes: number;
+  /** Since the last data in each direction, ms. */
+  readonly sentAgoMs: number;
+  readonly receivedAgoMs: number;
+}
+
+/** Events arrive more slowly than this, and downloads faster. It is measured over at least `spanMs`. */
+const trickle = { bytesPerMs: 16, spanMs: 1_000 } as const;
+
+const keyOf = ({ peer, port }: Connection): string => `${peer} ${port}`;
+
+/** Follows the connections of one task through its drain. */
+export class StreamSorter {
+  readonly #limitMs: number;
+  #first = new Map<string, { readonly at: number; readonly sentBytes: number }>();
+
+  constructor(limitMs: number) {
+    this.#limitMs = limitMs;
+  }
+
+  /** @param isOver the drain has reached its limit */
+  streamsIn(all: readonly Connection[], now: number, isOver: boolean): readonly Connection[] {
+    const firstOf = (one: Connection) =>
+      this.#first.get(keyOf(one)) ?? { at: now, sentBytes: one.sentBytes };
+    this.#first = new Map(all.map((one) => [keyOf(one), firstOf(one)]));
+    return all.filter((one) => {
+      if (one.isUpgraded) return true;
+      const { at, sentBytes } = firstOf(one);
+      const [spanMs, sent] = [now - at, one.sentBytes - sentBytes];
+      const isSlow = one.queuedBytes === 0 && sent <= spanMs * trickle.bytesPerMs;
+      if (spanMs < trickle.spanMs || !isSlow) return false;
+      // A response that trickles may be an answer that ends soon, so it has the whole limit, counted from its request.
+      // With equal times, the last data may also be a new request on a reused connection.
+      const { sentAgoMs, receivedAgoMs } = one;
+      if (isOver) return one.sentBytes > 0 && sentAgoMs <= receivedAgoMs;
+      return sentAgoMs < receivedAgoMs && receivedAgoMs >= this.#limitMs;
+    });
+  }
+}
