@@ -32,6 +32,7 @@ interface Entry {
   /** The furthest known status. */
   status: TaskStatus;
   readonly controller: Controller;
+  readonly drain: TaskEngine['drain'];
   /** The calls of the actor's present incarnation. */
   calls?: TaskEngine['calls'];
   /** Whether it is no longer assigned: its container is removed when it has stopped. */
@@ -169,8 +170,9 @@ export class Worker {
     const { executor, hooks, scope } = this.#ports;
     const span = tracer.begin('run', traceparent, { task: task.id, name: taskName(task) });
     const controller = executor.controller(task, hooks, span?.traceparent);
+    const drain = (own: AbortSignal): Promise<void> => hooks.drain(task, own);
     const state = { status: task.status, leaving: false, crashed: false, span };
-    const entry: Entry = { task, isWhole, controller, ...state };
+    const entry: Entry = { task, isWhole, controller, drain, ...state };
     this.#entries.set(task.id, entry);
     if (isWhole) this.#templates.use(task);
     if (full && isWhole) hooks.assigned(task, scope);

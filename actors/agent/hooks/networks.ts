@@ -17,8 +17,8 @@ const startLimitMs = 5_000;
 const retryMs = 500;
 /** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
 const stopLimitMs = 4_000;
-/** Time for HTTPS proxies to drop a task, and for its last requests, ms. */
-export const drainMs = 3_000;
+/** Time for HTTPS proxies to drop a task, ms. Those of earlier versions do not confirm it. */
+export const dropMs = 3_000;
 
 const hasAddresses = ({ addresses = [] }: Task): boolean => addresses.length > 0;
 
@@ -68,7 +68,7 @@ export class NetworksHook implements TaskHook {
     if (this.#serving.get(id) !== true) return;
     this.#serving.set(id, false);
     await this.#request(id, false, stopLimitMs);
-    if (proxyRole !== undefined) await pause(this.#ports.clock, drainMs, scope);
+    if (proxyRole !== undefined) await pause(this.#ports.clock, dropMs, scope);
   }
 
   async removed(taskId: string): Promise<void> {

@@ -2,17 +2,18 @@ import type { Task } from '../../../domain/model/objects.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import { pause } from '../../../lib/clock.ts';
 import { background } from '../../../lib/report.ts';
+import { drain } from '../drain.ts';
 import type { UplinkPorts } from '../ports/agent.ts';
 import { EngineError } from '../ports/executor.ts';
 import type { TaskHook } from '../ports/hooks.ts';
 import type { ProxyHost } from '../ports/proxy.ts';
 import { SocketWatch } from '../socket-watch.ts';
-import { drainMs } from './networks.ts';
+import { dropMs } from './networks.ts';
 
 /** How long a sidecar's stop is taken to last, unless its replacement starts earlier, ms. */
 const sidecarStopMs = 15_000;
 
-/** Tells the leader where routed tasks listen. During a rollout, a task starts until it listens on the ports of its routes. */
+/** Tells the leader where routed tasks listen. During a rollout, a task starts until it responds on the ports of its routes. Drains them. */
 export class SocketsHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #host: () => Promise<ProxyHost>;
@@ -40,8 +41,21 @@ export class SocketsHook implements TaskHook {
   async stopping({ id, owner }: Task, scope: AbortSignal): Promise<void> {
     this.#watches.get(id)?.stop();
     const ofOwner = this.#watches.get(owner?.id ?? '');
+    const wasOpen = ofOwner?.isClosed === false;
     ofOwner?.closeFor(sidecarStopMs);
-    if (ofOwner !== undefined) await pause(this.#ports.clock, drainMs, scope);
+    if (wasOpen) await pause(this.#ports.clock, dropMs, scope);
+  }
+
+  async draining(task: Task, scope: AbortSignal): Promise<void> {
+    const ofOwner = this.#watches.get(task.owner?.id ?? '');
+    const routed = ofOwner?.task ?? task;
+    if (routed.proxyRole !== 'backend') return;
+    ofOwner?.closeFor(Infinity);
+    try {
+      await drain(this.#ports, routed, (await this.#host()).routed(routed), !ofOwner, scope);
+    } finally {
+      ofOwner?.closeFor(sidecarStopMs);
+    }
   }
 
   async removed(taskId: string): Promise<void> {
@@ -56,10 +70,7 @@ export class SocketsHook implements TaskHook {
   #watchOf(task: Task): SocketWatch {
     const known = this.#watches.get(task.id);
     if (known !== undefined) return known;
-    let look: ReturnType<ProxyHost['socketsOf']> | undefined;
-    const watch = new SocketWatch(this.#ports, task, async () =>
-      (look ??= (await this.#host()).socketsOf(task))(),
-    );
+    const watch = new SocketWatch(this.#ports, task, async () => (await this.#host()).routed(task));
     this.#watches.set(task.id, watch);
     background(watch.run(), this.#ports.log, 'task_hook_failed');
     return watch;

@@ -106,8 +106,18 @@ export class TaskHooks implements ControllerHooks {
   }
 
   /** Never rejects. */
-  async stopping(task: Task, scope: AbortSignal): Promise<void> {
-    const steps = this.#hooks.map(async (hook) => hook.stopping?.(task, scope));
+  stopping(task: Task, scope: AbortSignal): Promise<void> {
+    return this.#settle('stopping', task, scope);
+  }
+
+  /** Sends clients elsewhere, and lets their requests end. Never rejects. */
+  async drain(task: Task, scope: AbortSignal): Promise<void> {
+    await this.stopping(task, scope);
+    await this.#settle('draining', task, scope);
+  }
+
+  async #settle(name: 'stopping' | 'draining', task: Task, scope: AbortSignal): Promise<void> {
+    const steps = this.#hooks.map(async (hook) => hook[name]?.(task, scope));
     for (const step of await Promise.allSettled(steps))
       if (step.status === 'rejected')
         this.#report(

@@ -92,6 +92,8 @@ export interface TaskHook {
   started?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs before the container is stopped. A rejection is logged, and the container is stopped all the same. */
   stopping?(task: Task, scope: AbortSignal): Promise<void>;
+  /** Runs after `stopping` if a routed task or a sidecar stops by plan; `stopping` then runs again. A rejection is logged. */
+  draining?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs when the container is removed, also for tasks of an earlier agent. It is repeated after a rejection. */
   removed?(taskId: string): Promise<void>;
 }

@@ -1,7 +1,8 @@
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FrontSettings, Site } from '../../../domain/model/proxy.ts';
-import type { TaskSockets } from '../../../domain/model/sockets.ts';
+import type { ResponseProbe, TaskSockets } from '../../../domain/model/sockets.ts';
 import type { CheckedSite } from '../../../domain/proxy/checks.ts';
+import type { Connection } from '../../../domain/proxy/streams.ts';
 import type { FileOwner } from './hooks.ts';
 
 export interface ProxyConfig {
@@ -29,7 +30,19 @@ export interface ProxyHost {
   ): Promise<readonly CheckedSite[]>;
   /** Ends a proxy's connections to tasks whose hosts no longer answer. Resolves with their addresses. */
   cutLost(taskId: string, scope: AbortSignal): Promise<readonly string[]>;
-  /** Returns a function that lists the sockets of a routed task; it resolves with undefined once the container has ended. */
-  socketsOf(task: Task): () => Promise<TaskSockets | undefined>;
+  routed(task: Task): RoutedTask;
   close(): void;
+}
+
+/** `silence` includes a response that is not HTTP. */
+export type ProbeResult = 'response' | 'silence' | 'unreachable';
+
+/** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
+export interface RoutedTask {
+  sockets(): Promise<TaskSockets | undefined>;
+  /** Sends a request, or one that its server should refuse. Never rejects. */
+  ask(probe: ResponseProbe, isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult>;
+  /** Those that come from these addresses. */
+  connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined>;
+  close(connections: readonly Connection[]): Promise<void>;
 }

@@ -5,6 +5,7 @@ export interface TaskOptions {
   readonly state?: TaskState;
   readonly desired?: DesiredState;
   readonly graceNs?: number;
+  readonly isRouted?: boolean;
 }
 
 export const buildTask = (id: string, options: TaskOptions = {}): Task => ({
@@ -23,6 +24,7 @@ export const buildTask = (id: string, options: TaskOptions = {}): Task => ({
   specVersion: 1,
   serviceName: 'web',
   serviceLabels: {},
+  ...(options.isRouted && { proxyRole: 'backend' }),
   status: { state: options.state ?? 'assigned', at: 0, message: '' },
   desired: options.desired ?? 'running',
 });

@@ -14,7 +14,7 @@ import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { buildTask, line, type TaskOptions } from './builders.ts';
 import { FakeEngine } from './fake-engine.ts';
 
-function harness(options: TaskOptions & { failure?: string } = {}) {
+function harness(options: TaskOptions & { failure?: string; drain?: TaskEngine['drain'] } = {}) {
   const clock = new VirtualClock();
   const engine = new FakeEngine();
   const statuses: TaskStatus[] = [];
@@ -24,6 +24,7 @@ function harness(options: TaskOptions & { failure?: string } = {}) {
     const log = (event: string): void => void events.push(event);
     const own: TaskEngine = {
       controller: engine.controller(task),
+      drain: options.drain ?? (async () => undefined),
       calls: new EngineCalls(new AbortController().signal, log),
     };
     const logic = taskLogic({
@@ -283,6 +284,20 @@ describe('stopping', () => {
     expect(h.states().at(-1)).toBe('shutdown');
     expect(h.engine.calls.at(-1)).toBe('remove t');
     expect(h.events).toEqual(['task_killed']);
+  });
+
+  test('a routed one gets its signal after its drain, and then its whole grace period', async () => {
+    let endDrain = (): void => undefined;
+    const drain = () => new Promise<void>((resolve) => (endDrain = resolve));
+    const h = harness({ graceNs: 2e9, isRouted: true, drain });
+    h.engine.stuck.add('shutdown');
+    await h.start(running);
+    await h.send('desire.shutdown');
+    await h.go(30_000);
+    expect(h.engine.calls).not.toContain('shutdown t');
+    endDrain();
+    await h.go(6_950);
+    expect([h.engine.calls.at(-1), h.states().at(-1)]).toEqual(['shutdown t', 'running']);
   });
 
   test('one that nothing can stop is never told to have stopped', async () => {

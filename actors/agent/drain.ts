@@ -1,0 +1,57 @@
+import { drainReplyFrom } from '../../bus/proxy-bodies.ts';
+import { subjects } from '../../bus/subjects.ts';
+import type { Task } from '../../domain/model/objects.ts';
+import type { DrainTerms } from '../../domain/proxy/drain.ts';
+import { StreamSorter } from '../../domain/proxy/streams.ts';
+import { drainLimitOf } from '../../domain/spec/drain-label.ts';
+import { pollMs } from '../../lib/async.ts';
+import { pause } from '../../lib/clock.ts';
+import type { UplinkPorts } from './ports/agent.ts';
+import type { RoutedTask } from './ports/proxy.ts';
+
+const pace = { firstMs: 250, maxMs: 1_000 } as const;
+const answerMs = 2_000;
+
+/** Undefined while there is no leader. A leader of an earlier version refuses the question. */
+async function termsOf(
+  { bus, nodeId }: UplinkPorts,
+  taskId: string,
+): Promise<DrainTerms | 'refused' | undefined> {
+  const reply = await bus
+    .request(subjects.agent(nodeId, 'serve'), { taskId, drains: true }, answerMs)
+    .then(drainReplyFrom, () => undefined);
+  return reply?.ok === false ? 'refused' : reply;
+}
+
+/**
+ * Resolves when the proxies have dropped a task and their requests have ended, or at the drain limit.
+ * @param closesStreams false if the task stays, because only its sidecar stops
+ */
+export async function drain(
+  ports: UplinkPorts,
+  task: Task,
+  routed: Pick<RoutedTask, 'connections' | 'close'>,
+  closesStreams: boolean,
+  scope: AbortSignal,
+): Promise<void> {
+  const { clock, log } = ports;
+  const began = clock.now();
+  let terms: DrainTerms | undefined;
+  let sorter: StreamSorter | undefined;
+  for (; !scope.aborted; await pause(clock, pollMs(pace, clock.now() - began), scope)) {
+    const answer = terms?.isDropped ? terms : await termsOf(ports, task.id);
+    if (answer === 'refused') return;
+    terms = answer ?? terms;
+    const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
+    const isOver = clock.now() - began >= limitMs;
+    const open = await routed.connections(terms?.proxies ?? []);
+    if (open === undefined) return;
+    if (!terms?.isDropped && !isOver) continue;
+    sorter ??= new StreamSorter(limitMs);
+    const streams = sorter.streamsIn(open, clock.now(), isOver);
+    if (closesStreams) await routed.close(streams);
+    const requests = open.length - streams.length;
+    if (requests === 0) return;
+    if (isOver) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
+  }
+}
