@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { groupBy } from '../domain/maps.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
+import { drainLimitOf } from '../domain/spec/drain-label.ts';
 import { progressOf } from '../domain/stacks/progress.ts';
 import type { StackApi } from './stack-api.ts';
 import { userMessage } from '../client/user-message.ts';
@@ -25,11 +26,13 @@ export async function converged(
   goal: Goal,
 ): Promise<void> {
   const narrator = new Narrator(say);
-  const start = Date.now();
   let result = '';
-  let since = start;
+  let [since, last, end] = [Date.now(), Date.now(), Date.now() + limitMs];
   for (;;) {
-    const all = await progress(api, goal);
+    const { all, isDraining } = await progress(api, goal);
+    // as in a release, the time limit stands still while old tasks finish their requests
+    if (isDraining) end += Date.now() - last;
+    last = Date.now();
     narrator.show(all);
     const open = all.filter(([, { state }]) => state !== 'done');
     const failed = open.filter(([, { state }]) => state === 'failed');
@@ -40,7 +43,7 @@ export async function converged(
     const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
     if (isStable && now === 'done') return;
     if (isStable) throw new Error(await failureReport(api, 'failed', failed));
-    if (Date.now() - start >= limitMs && now !== 'done')
+    if (last >= end && now !== 'done')
       throw new Error(await failureReport(api, `did not converge within ${narrator.waited}`, open));
     await wait(everyMs);
   }
@@ -50,7 +53,7 @@ export async function converged(
 async function progress(
   api: StackApi,
   { isRollback = false, ignored = [] }: Goal,
-): Promise<readonly Named[]> {
+): Promise<{ readonly all: readonly Named[]; readonly isDraining: boolean }> {
   try {
     const [services, tasks] = await Promise.all([
       api.list<ApiService>('services'),
@@ -67,11 +70,24 @@ async function progress(
     );
     const context = { isRollback, now: Date.now() };
     const own = groupBy(tasks, ({ ServiceID }) => ServiceID);
-    return services
+    const all = services
       .filter(({ ID }) => !ignored.some((one) => one.ID === ID))
       .map((one): Named => [one.Spec.Name, progressOf(one, own.get(one.ID) ?? [], context)])
       .concat(stopping);
+    const isDraining = services.some(({ ID, Spec }) =>
+      own
+        .get(ID)
+        ?.some(
+          (task) =>
+            isStopping(task) &&
+            context.now - Date.parse(task.UpdatedAt ?? '') < drainLimitOf(Spec.Labels ?? {}),
+        ),
+    );
+    return { all, isDraining };
   } catch (error) {
-    return [['the swarm', { state: 'waiting', text: userMessage(error) }]];
+    return {
+      all: [['the swarm', { state: 'waiting', text: userMessage(error) }]],
+      isDraining: false,
+    };
   }
 }

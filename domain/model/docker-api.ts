@@ -98,6 +98,7 @@ export interface ApiService extends Versioned {
 }
 
 export interface ApiTask {
+  readonly UpdatedAt?: string;
   readonly ID?: string;
   readonly ServiceID: string;
   readonly Slot?: number;

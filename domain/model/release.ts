@@ -61,6 +61,8 @@ export interface Release extends Stored {
   readonly work?: ReleaseWork;
   /** When its present phase times out. All times are in ms. */
   readonly deadline?: number;
+  /** Since when old tasks finish their requests. That time is added to the deadline. */
+  readonly drainingSince?: number;
   /** Since when all services run, and since when one has failed. */
   readonly runningSince?: number;
   readonly failingSince?: number;

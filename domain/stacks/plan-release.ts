@@ -9,6 +9,7 @@ import type {
   StackContent,
 } from '../model/release.ts';
 import type { Plan } from '../orchestrate/plan.ts';
+import { isDraining } from '../proxy/drain.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
@@ -33,6 +34,7 @@ export const ended = ({ id, isRepeat }: Release, outcome: Outcome, now: number):
     endedAt: now,
     work: undefined,
     deadline: undefined,
+    drainingSince: undefined,
     runningSince: undefined,
     failingSince: undefined,
     attendedAt: undefined,
@@ -43,7 +45,21 @@ export const ended = ({ id, isRepeat }: Release, outcome: Outcome, now: number):
 export function planStack(view: View, stack: string, ctx: Context): Plan {
   const release = unfinishedOf(view, stack);
   if (release === undefined) return planExpiry(view, stack, ctx.now);
-  return { changes: stepOf(view, release, ctx), wakeAt: ctx.now + timeMs.look };
+  const { deadline, changes } = clockOf(view, release, ctx.now);
+  const step = stepOf(view, { ...release, deadline }, ctx);
+  return { changes: [...changes, ...step], wakeAt: ctx.now + timeMs.look };
+}
+
+/** The time limit stands still while old tasks finish their requests: visitors decide how long that takes, not the release. */
+function clockOf(view: View, release: Release, now: number) {
+  const { id, stack, drainingSince, outcome, undone } = release;
+  const deadline = (release.deadline ?? 0) + now - (drainingSince ?? now);
+  const drains =
+    (outcome === 'running' || undone !== undefined) &&
+    servicesOf(view, stack).some((service) => isDraining(view, service, now));
+  if (drains === (drainingSince !== undefined)) return { deadline, changes: [] };
+  const fields = { deadline, drainingSince: drains ? now : undefined };
+  return { deadline, changes: [patchOf('release', id, fields)] };
 }
 
 function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
@@ -120,7 +136,10 @@ function fail(
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
   if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
   const phase = { deadline: now + timeMs.logs, runningSince: undefined, failingSince: undefined };
-  return [noted, patchOf('release', id, { outcome: 'rolling-back', ...phase })];
+  return [
+    noted,
+    patchOf('release', id, { outcome: 'rolling-back', drainingSince: undefined, ...phase }),
+  ];
 }
 
 function undo(view: View, release: Release, before: StackContent, ctx: Context): readonly Change[] {
