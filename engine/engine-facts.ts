@@ -40,15 +40,24 @@ export const oldestApiVersion = async (
 ): Promise<unknown> =>
   ((await engine.json('/version', signal)) as { readonly MinAPIVersion?: unknown }).MinAPIVersion;
 
-/** The container of one of this machine's tasks, and the gateway's address, which alone reaches the cluster's networks. */
+/** The address of a container, and that of the gateway, which alone reaches the cluster's networks. */
+export interface TaskPlace {
+  readonly host: string;
+  readonly localAddress?: string;
+}
+
+/** @param address one of those of the task; by default any */
 export async function taskPlace(
   socketPath: string,
   taskId: string,
-): Promise<{ readonly host: string; readonly localAddress?: string }> {
+  address?: string,
+): Promise<TaskPlace> {
   const signal = timeoutSignal(addressLimitMs);
   const container = await containerOf(socketPath, taskId, signal);
   const networks = Object.values(container?.NetworkSettings.Networks ?? {});
-  const place = networks.find(({ IPAddress }) => IPAddress !== '');
+  const place = networks.find(
+    ({ IPAddress }) => IPAddress !== '' && IPAddress === (address ?? IPAddress),
+  );
   if (place === undefined) throw new Error(`the container of task ${taskId} has no address`);
   const { IPAM } = await get<ApiNetwork>(socketPath, `/networks/${place.NetworkID}`, signal);
   const gateway = IPAM?.Config?.[0]?.Gateway ?? '';

@@ -1,15 +1,18 @@
 import { socketsReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { TaskSockets } from '../../domain/model/sockets.ts';
+import type { PortResponse, ResponseProbe, TaskSockets } from '../../domain/model/sockets.ts';
 import { hasSettled } from '../../domain/proxy/listeners.ts';
-import type { SocketsVerdict } from '../../domain/proxy/ports.ts';
+import type { SocketsVerdict } from '../../domain/proxy/socket-reports.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { ChangeSignal, pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
+import { background } from '../../lib/report.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import { abortedError } from './ports/executor.ts';
+import type { RoutedTask } from './ports/proxy.ts';
+import { ResponseWatch } from './response-watch.ts';
 import { shortErrorText } from './task-status.ts';
 
 /** Pauses between two looks. They grow while nothing changes. */
@@ -18,13 +21,18 @@ const paces = {
   ready: { firstMs: 2_000, maxMs: 300_000 },
 } as const;
 const answerMs = 5_000;
+/** A report without news is repeated after this time, because the labels may have changed, ms. */
+const repeatMs = 5_000;
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
 
 /** Follows the sockets of one routed task, and reports their changes to the leader. */
 export class SocketWatch {
+  readonly task: Task;
   readonly #ports: UplinkPorts;
-  readonly #taskId: string;
-  readonly #look: () => Promise<TaskSockets | undefined>;
+  readonly #open: () => Promise<RoutedTask>;
+  #routed: RoutedTask | undefined;
+  #responses: readonly ResponseWatch[] | undefined;
+  #reportedAt = -Infinity;
   readonly #end = new AbortController();
   readonly #looked = new ChangeSignal();
   readonly #poked = new ChangeSignal();
@@ -36,11 +44,10 @@ export class SocketWatch {
   #hasExited = false;
   #closedUntil = -Infinity;
 
-  /** @param look resolves with undefined once the container has ended */
-  constructor(ports: UplinkPorts, task: Task, look: () => Promise<TaskSockets | undefined>) {
+  constructor(ports: UplinkPorts, task: Task, open: () => Promise<RoutedTask>) {
     this.#ports = ports;
-    this.#taskId = task.id;
-    this.#look = look;
+    this.task = task;
+    this.#open = open;
     this.#last = task.sockets;
     this.#changedAt = ports.clock.now();
   }
@@ -50,16 +57,21 @@ export class SocketWatch {
     const { signal } = this.#end;
     while (!signal.aborted) {
       await this.#round().catch((error: unknown) => {
-        log('sockets_not_read', { task: this.#taskId, error: shortErrorText(error) }, 'warn');
+        log('sockets_not_read', { task: this.task.id, error: shortErrorText(error) }, 'warn');
         // unknown sockets must not block a rollout
         this.#verdict = accepted;
       });
       this.#looked.notify();
-      const pace = this.#verdict?.isReady ? paces.ready : paces.starting;
-      const ms = pollMs(pace, clock.now() - this.#changedAt);
-      await untilDone(signal, (own) =>
-        Promise.race([this.#poked.next(own), pause(clock, ms, own)]),
+      const isSilent = this.#responded().some(
+        ({ state, isServerUp }) => (state === 'awaited' || state === 'overdue') && !isServerUp,
       );
+      const pace = this.#verdict?.isReady && !isSilent ? paces.ready : paces.starting;
+      const ms = pollMs(pace, clock.now() - this.#changedAt);
+      // a response may have arrived during the round
+      if (this.#verdict === accepted || sameData(this.#responded(), this.#last?.responses))
+        await untilDone(signal, (own) =>
+          Promise.race([this.#poked.next(own), pause(clock, ms, own)]),
+        );
     }
   }
 
@@ -78,6 +90,10 @@ export class SocketWatch {
     this.#poked.notify();
   }
 
+  get isClosed(): boolean {
+    return this.#ports.clock.now() < this.#closedUntil;
+  }
+
   /** Reports no listeners for this time; 0 ends that. */
   closeFor(ms: number): void {
     this.#closedUntil = this.#ports.clock.now() + ms;
@@ -87,31 +103,63 @@ export class SocketWatch {
 
   stop(): void {
     this.#end.abort();
+    for (const watch of this.#responses ?? []) watch.stop();
   }
 
   async #round(): Promise<void> {
-    const seen = await this.#look();
+    this.#routed ??= await this.#open();
+    const seen = await this.#routed.sockets();
     this.#hasExited = seen === undefined;
     if (seen === undefined || this.#end.signal.aborted) return this.stop();
-    const now = this.#ports.clock.now();
-    const isClosed = now < this.#closedUntil;
+    const [now, { isClosed }] = [this.#ports.clock.now(), this];
     const found = isClosed ? { ...seen, open: [], unreachable: [] } : seen;
-    const isSame = sameData({ ...this.#last, isSettled: undefined }, found);
+    const isSame = sameData({ ...this.#last, isSettled: undefined, responses: undefined }, found);
     if (!isSame || isClosed) this.#changedAt = now;
     const isSettled =
       (isSame && this.#last?.isSettled) || hasSettled(found, now - this.#changedAt, this.#wasReady);
-    const sockets = isSettled ? { ...found, isSettled } : found;
-    // a waiting task asks again without news, because its labels may have been corrected
-    if (this.#verdict?.mustWait === false && sameData(sockets, this.#last)) return;
-    this.#last = sockets;
+    const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responded() };
+    const isDue = this.#verdict?.mustWait !== false || now - this.#reportedAt >= repeatMs;
+    if (!isDue && sameData(sockets, this.#last)) return;
+    [this.#last, this.#reportedAt] = [sockets, now];
     this.#verdict = await this.#report(sockets);
     this.#wasReady ||= this.#verdict?.isReady === true;
+    if (this.#verdict?.probes && !this.#end.signal.aborted)
+      this.#follow(this.#routed, this.#verdict.probes);
+  }
+
+  /** Until the leader has named the probes, those that an earlier agent has reported. */
+  #responded(): readonly PortResponse[] {
+    return this.#responses?.map(({ response }) => response) ?? this.task.sockets?.responses ?? [];
+  }
+
+  #follow(routed: RoutedTask, probes: readonly ResponseProbe[]): void {
+    const { clock, log } = this.#ports;
+    const ports = {
+      clock,
+      log,
+      ask: routed.ask.bind(routed),
+      onChange: () => this.#poked.notify(),
+    };
+    const [before, stored] = [this.#responses ?? [], this.#responses ? [] : this.#responded()];
+    const watches = probes.map((probe) => {
+      const known = before.find((one) => sameData(one.probe, probe));
+      if (known) return known;
+      const watch = new ResponseWatch(
+        ports,
+        probe,
+        stored.find(({ port }) => port === probe.port),
+      );
+      background(watch.run(), log, 'task_hook_failed');
+      return watch;
+    });
+    for (const watch of before) if (!watches.includes(watch)) watch.stop();
+    this.#responses = watches;
   }
 
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {
     const { bus, nodeId } = this.#ports;
     const reply = await bus
-      .request(subjects.agent(nodeId, 'serve'), { taskId: this.#taskId, sockets }, answerMs)
+      .request(subjects.agent(nodeId, 'serve'), { taskId: this.task.id, sockets }, answerMs)
       .then(socketsReplyFrom, () => undefined);
     if (reply?.ok !== false) return reply;
     return ['InvalidArgument', 'NotFound'].includes(reply.error.code) ? accepted : undefined;

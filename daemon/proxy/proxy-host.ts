@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:http';
 import { join } from 'node:path';
 import writeFileAtomic from 'write-file-atomic';
 import type { FileOwner } from '../../actors/agent/ports/hooks.ts';
-import type { ProxyConfig, ProxyHost } from '../../actors/agent/ports/proxy.ts';
+import type { ProxyConfig, ProxyHost, RoutedTask } from '../../actors/agent/ports/proxy.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import { challengePort, proxyFiles, type Site } from '../../domain/model/proxy.ts';
 import type { CheckedSite } from '../../domain/proxy/checks.ts';
@@ -15,7 +15,7 @@ import { untilDone } from '../../lib/scopes.ts';
 import { dialerIn } from '../task-network.ts';
 import { cutSilent, peersIn } from './lost-backends.ts';
 import { SiteProbe, tasksIn } from './site-probe.ts';
-import { SocketReader } from './task-sockets.ts';
+import { RoutedSandbox } from './routed-sandbox.ts';
 
 const connectionsMax = 256;
 const idleMs = 5_000;
@@ -92,9 +92,8 @@ export class TraefikHost implements ProxyHost {
     return untilDone(scope, (own) => cutSilent(namespace, tasks, own));
   }
 
-  socketsOf(task: Task): ReturnType<ProxyHost['socketsOf']> {
-    const reader = new SocketReader(this.#engineSocket, task);
-    return () => reader.read();
+  routed(task: Task): RoutedTask {
+    return new RoutedSandbox(this.#engineSocket, task);
   }
 
   async #namespaceOf(taskId: string): Promise<string | undefined> {
@@ -116,7 +115,7 @@ async function replaceIn(dir: string, text: string): Promise<void> {
   });
 }
 
-/** The response is valid only for orders of the swarm's own account, so every token gets one. */
+/** Traefik decides which tokens arrive here. The response is valid only for orders of the swarm's own account. */
 function challengeServer(thumbprint: string): Server {
   const server = createServer({ requestTimeout: idleMs }, ({ url = '' }, res) => {
     const token = new RegExp(challengePath).exec(url)?.[1];

@@ -260,6 +260,8 @@ export interface UpdateCheckState {
 
 export interface Service extends Stored {
   readonly foundPort?: FoundPort;
+  /** The names of the routes on which one of its tasks has responded. */
+  readonly respondingRoutes?: readonly string[];
   /** Routes that it claimed while another service of its stack had them, as hostname and path, and when, ms. The earlier claim wins. */
   readonly lateClaims?: readonly { readonly route: string; readonly at: number }[];
   readonly spec: ServiceSpec;

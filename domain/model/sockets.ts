@@ -8,6 +8,26 @@ export interface TaskSockets {
   readonly exposed: readonly number[];
   /** They have not changed for so long that the application has probably finished starting. */
   readonly isSettled?: boolean;
+  /** Of the ports that the leader has named. Nodes of earlier versions do not report it. */
+  readonly responses?: readonly PortResponse[];
+}
+
+/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node cannot connect. */
+export const responseStates = ['awaited', 'given', 'overdue', 'unknown'] as const;
+
+export interface PortResponse {
+  readonly port: number;
+  readonly state: (typeof responseStates)[number];
+  /** The application is silent, but its server has refused a malformed request. */
+  readonly isServerUp?: boolean;
+}
+
+/** A request to which a task should respond, with any status. */
+export interface ResponseProbe {
+  readonly port: number;
+  readonly scheme: 'http' | 'https' | 'h2c';
+  readonly host: string;
+  readonly path: string;
 }
 
 /** The port on which a service without a port label last answered. It outlives the tasks, for requests that wait for the next one. */

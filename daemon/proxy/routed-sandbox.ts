@@ -1,19 +1,20 @@
+import type { ProbeResult, RoutedTask } from '../../actors/agent/ports/proxy.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { TaskSockets } from '../../domain/model/sockets.ts';
+import type { ResponseProbe, TaskSockets } from '../../domain/model/sockets.ts';
 import { limits } from '../../domain/limits.ts';
 import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
+import type { Connection } from '../../domain/proxy/streams.ts';
 import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { type Sandbox, taskSandbox } from '../../engine/engine-facts.ts';
+import { type Sandbox, taskPlace, type TaskPlace, taskSandbox } from '../../engine/engine-facts.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { listenersIn } from '../../netplane/host-ports.ts';
-import { run } from '../../netplane/run.ts';
 import { connectToTask } from '../task-network.ts';
+import { runIn } from './run-in.ts';
+import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
+import { askAt } from './task-probe.ts';
 
 /** The kernel lists no listener for a port that the container redirects, or that a sandboxed runtime serves. Such ports are tried. */
 const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
-
-export const runIn = (namespace: string, command: readonly string[], input?: string) =>
-  run(['nsenter', `--net=${namespace}`, '--', ...command], input);
 
 const rulesText = (forwards: readonly string[]): string => `
 table ip listeners
@@ -25,11 +26,12 @@ table ip listeners {
   }
 }`;
 
-/** Reads the sockets of one routed task, and forwards connections to those that listen on a single address. */
-export class SocketReader {
+/** The network namespace of one routed task. It forwards connections to listeners on a single address. */
+export class RoutedSandbox implements RoutedTask {
   readonly #engineSocket: string;
   readonly #task: Task;
   #sandbox: Sandbox | undefined;
+  #place: TaskPlace | undefined;
   #rules = rulesText([]);
   #looks = 0;
   #unlisted: readonly TcpListener[] = [];
@@ -39,14 +41,32 @@ export class SocketReader {
     this.#task = task;
   }
 
+  sockets(): Promise<TaskSockets | undefined> {
+    return this.#inside((sandbox) => this.#readIn(sandbox));
+  }
+
+  async ask(probe: ResponseProbe, isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult> {
+    const find = () => taskPlace(this.#engineSocket, this.#task.id, proxyAddressOf(this.#task));
+    this.#place ??= await find().catch(() => undefined);
+    return this.#place ? askAt(this.#place, probe, isMalformed, scope) : 'unreachable';
+  }
+
+  connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined> {
+    return this.#inside(({ namespace }) => connectionsFrom(namespace, proxies));
+  }
+
+  async close(connections: readonly Connection[]): Promise<void> {
+    await this.#inside(({ namespace }) => closeIn(namespace, connections));
+  }
+
   /** Resolves with undefined if the container has ended. */
-  async read(): Promise<TaskSockets | undefined> {
+  async #inside<T>(work: (sandbox: Sandbox) => Promise<T>): Promise<T | undefined> {
     const find = () => taskSandbox(this.#engineSocket, this.#task.id);
     try {
       const sandbox = this.#sandbox ?? (await find());
       // a process ID may be reused
       if (!sandbox?.namespace.startsWith('/proc/')) this.#sandbox = sandbox;
-      return sandbox && (await this.#readIn(sandbox));
+      return sandbox && (await work(sandbox));
     } catch (error) {
       if ((await find()) === undefined) return undefined;
       throw error;
@@ -55,6 +75,8 @@ export class SocketReader {
 
   async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
     const { serviceLabels: labels } = this.#task;
+    // on a kernel without these rules, a WebSocket is closed as late as an event stream
+    if (this.#looks === 0) await noteUpgrades(namespace).catch(() => undefined);
     // with two protocols, each line names its own
     const listed = listenersIn(await runIn(namespace, ['ss', '-Hlntu'])).flatMap(
       ({ key, address }) => (key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : []),

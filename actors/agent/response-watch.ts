@@ -1,0 +1,83 @@
+import type { PortResponse, ResponseProbe } from '../../domain/model/sockets.ts';
+import { sameData } from '../../domain/same-data.ts';
+import { backoffMs } from '../../lib/async.ts';
+import { pause } from '../../lib/clock.ts';
+import { background } from '../../lib/report.ts';
+import { inScope } from '../../lib/scopes.ts';
+import type { UplinkPorts } from './ports/agent.ts';
+import type { RoutedTask } from './ports/proxy.ts';
+
+/** A port that responds is asked `every` ms. One that is silent for `overdue` ms is more than busy. */
+const timeMs = { every: 60_000, overdue: 120_000 } as const;
+/** Earlier requests stay open meanwhile: a slow application responds to the first one, and one that was not ready to a later one. */
+const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
+
+interface ResponsePorts extends Pick<UplinkPorts, 'clock' | 'log'>, Pick<RoutedTask, 'ask'> {
+  readonly onChange: () => void;
+}
+
+/** Finds out whether one port of a routed task responds to requests, until it is stopped. */
+export class ResponseWatch {
+  readonly probe: ResponseProbe;
+  readonly #ports: ResponsePorts;
+  readonly #end = new AbortController();
+  #response: PortResponse;
+
+  /** @param known what an earlier agent has reported */
+  constructor(
+    ports: ResponsePorts,
+    probe: ResponseProbe,
+    known: PortResponse = { port: probe.port, state: 'awaited' },
+  ) {
+    this.#ports = ports;
+    this.probe = probe;
+    this.#response = known;
+  }
+
+  get response(): PortResponse {
+    return this.#response;
+  }
+
+  async run(): Promise<void> {
+    const { signal } = this.#end;
+    for (; !signal.aborted; await pause(this.#ports.clock, timeMs.every, signal)) {
+      const round = new AbortController();
+      await inScope([signal, round.signal], (scope) => this.#untilResponse(round, scope));
+    }
+  }
+
+  stop(): void {
+    this.#end.abort();
+  }
+
+  async #untilResponse(round: AbortController, scope: AbortSignal): Promise<void> {
+    const { clock, log, ask } = this.#ports;
+    const [{ port }, since] = [this.probe, clock.now()];
+    const attempt = async (isMalformed: boolean): Promise<void> => {
+      const result = await ask(this.probe, isMalformed, scope);
+      if (scope.aborted) return;
+      if (result === 'response' && isMalformed) this.#set({ ...this.#response, isServerUp: true });
+      else if (result === 'response') {
+        this.#set({ port, state: 'given' });
+        round.abort();
+      } else if (result === 'unreachable' && this.#response.state === 'awaited')
+        // the container's own firewall may let only the proxy in
+        this.#set({ port, state: 'unknown' });
+    };
+    for (let count = 1; !scope.aborted; count++) {
+      const { state, isServerUp } = this.#response;
+      if (state !== 'unknown' && clock.now() - since >= timeMs.overdue)
+        this.#set({ ...this.#response, state: 'overdue' });
+      background(attempt(false), log, 'task_hook_failed');
+      if (count > 1 && state !== 'given' && !isServerUp)
+        background(attempt(true), log, 'task_hook_failed');
+      await pause(clock, backoffMs(repeats, count), scope);
+    }
+  }
+
+  #set(response: PortResponse): void {
+    if (sameData(response, this.#response)) return;
+    this.#response = response;
+    this.#ports.onChange();
+  }
+}

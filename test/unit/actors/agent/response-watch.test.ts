@@ -1,0 +1,66 @@
+import { expect, test } from '@jest/globals';
+import type { ProbeResult } from '../../../../actors/agent/ports/proxy.ts';
+import { ResponseWatch } from '../../../../actors/agent/response-watch.ts';
+import { pause } from '../../../../lib/clock.ts';
+import { inScope } from '../../../../lib/scopes.ts';
+import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
+import { settle } from '../../../support/settle.ts';
+
+/** The second of each change within ten minutes, and the most requests that were open at once. */
+async function watch(
+  behave: (s: number, isMalformed: boolean) => readonly [ProbeResult, afterS: number],
+) {
+  const [clock, changes] = [new VirtualClock(), [] as string[]];
+  const start = clock.now();
+  const second = (): number => (clock.now() - start) / 1_000;
+  let [open, most] = [0, 0];
+  const one: ResponseWatch = new ResponseWatch(
+    {
+      clock,
+      log: () => undefined,
+      async ask(_, isMalformed, scope) {
+        const [result, afterS] = behave(second(), isMalformed);
+        most = Math.max(most, ++open);
+        if (afterS > 0) await inScope([scope], (own) => pause(clock, afterS * 1_000, own));
+        open--;
+        return result;
+      },
+      onChange: () =>
+        changes.push(`${second()} ${one.response.state}${one.response.isServerUp ? ' up' : ''}`),
+    },
+    { port: 80, scheme: 'http', host: 'a.example', path: '/' },
+  );
+  const running = one.run();
+  for (await settle(); second() < 600; await settle()) clock.advance(1_000);
+  one.stop();
+  await running;
+  return { changes, most };
+}
+
+const silence = ['silence', 60] as const;
+
+test.each<[string, Parameters<typeof watch>[0], readonly string[]]>([
+  ['responds', () => ['response', 0], ['0 given']],
+  [
+    'takes 25 s for each request',
+    (_, isMalformed) => (isMalformed ? silence : ['response', 25]),
+    ['25 given'],
+  ],
+  ['is busy for 80 s', (s) => (s > 50 && s < 130 ? silence : ['response', 0]), ['0 given']],
+  [
+    'hangs for five minutes',
+    (s) => (s > 50 && s < 350 ? silence : ['response', 0]),
+    ['0 given', '180 overdue', '360 given'],
+  ],
+  ['only accepts', () => silence, ['120 overdue']],
+  [
+    'serves only WebSockets',
+    (_, isMalformed) => (isMalformed ? ['response', 0] : silence),
+    ['2 awaited up', '120 overdue up'],
+  ],
+  ['lets only the proxy in', () => ['unreachable', 3], ['3 unknown']],
+])('an application that %s', async (_, behave, expected) => {
+  const { changes, most } = await watch(behave);
+  expect(changes).toEqual(expected);
+  expect(most).toBeLessThanOrEqual(12);
+});
