@@ -34,14 +34,16 @@ export async function settledDomains(
     if (domains === undefined) continue;
     const now = Date.now();
     const routes = domains.flatMap(({ Routes }) => Routes);
-    const waiting = now - start < tasksLimitMs ? routes.find(({ Waiting }) => Waiting) : undefined;
+    const isAwaited = ({ Waiting, MayPass }: (typeof routes)[number]): boolean =>
+      now - start < tasksLimitMs && Boolean(Waiting ?? MayPass);
+    const waiting = routes.find(isAwaited);
     const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
-    if (!routes.some(({ Error: error }) => error)) errorFreeAt = now;
+    if (!routes.some((route) => route.Error && !isAwaited(route))) errorFreeAt = now;
     if (now - errorFreeAt >= waitMs.error) return domains;
     if (errorFreeAt < now) continue;
     if (waiting === undefined && pending.length === 0) return domains;
     const line = waiting
-      ? `Waiting: ${waiting.Waiting}`
+      ? `Waiting: ${waiting.Waiting ?? waiting.Error}`
       : `Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`;
     show(line);
   }

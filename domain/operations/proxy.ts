@@ -27,6 +27,8 @@ const route = v.object({
   /** Why its requests reach no task, or do not yet. */
   Error: v.exactOptional(v.string()),
   Waiting: v.exactOptional(v.string()),
+  /** The error ends by itself if the application is only slow to start, so a deploy waits for that. */
+  MayPass: v.exactOptional(v.boolean()),
 });
 
 /** Times are in RFC 3339 format. */

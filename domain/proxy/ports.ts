@@ -1,18 +1,11 @@
 /** Which port of a task a route uses, and whether the task listens there. */
-import { Fault } from '../errors.ts';
 import type { ApiTask } from '../model/docker-api.ts';
-import type { Service, Task, TaskStatus } from '../model/objects.ts';
-import type { FoundPort, TaskSockets } from '../model/sockets.ts';
+import type { Service, Task } from '../model/objects.ts';
+import type { FoundPort } from '../model/sockets.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { isHere } from '../network/table.ts';
 import { specDifference } from '../orchestrate/dirty.ts';
-import { isActive, isPaused } from '../orchestrate/update-state.ts';
-import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { exposedIn, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
-import { type Change, patchOf } from '../store/changes.ts';
-import type { View } from '../store/view.ts';
-import { sidecarsOf } from '../volumes/claims.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
@@ -61,6 +54,13 @@ function labelledPort(route: ServiceRoute, task: Task): number | undefined {
 export const portOf = (route: ServiceRoute, task: Task): number =>
   labelledPort(route, task) ?? detected(route.service, task).port;
 
+/** The port that a route without a label has found open in this task. */
+export function foundPortOf(service: Service, task: Task): FoundPort | undefined {
+  const found = detected(service, task);
+  const isUsed = routesOfService(service).some((route) => labelledPort(route, task) === undefined);
+  return isUsed && task.sockets?.open.includes(found.port) ? found : undefined;
+}
+
 /** The ports on which the next task may listen, the likeliest first. */
 export function expectedPorts(
   { port, service }: ServiceRoute,
@@ -77,6 +77,10 @@ export function expectedPorts(
 export const isListening = (route: ServiceRoute, task: Task): boolean =>
   task.sockets?.open.includes(portOf(route, task)) ?? task.status.state === 'running';
 
+/** The task has opened the route's port, but where the proxy cannot reach it. */
+export const isOnLoopback = (route: ServiceRoute, task: Task): boolean =>
+  task.sockets?.unreachable.some((one) => one.endsWith(`:${portOf(route, task)}`)) === true;
+
 /** Where a task listens instead of the route's port, and what to change. */
 export function listeningText(route: ServiceRoute, task: Task): string {
   const { open = [], unreachable = [] } = task.sockets ?? {};
@@ -91,57 +95,15 @@ export function listeningText(route: ServiceRoute, task: Task): string {
   ];
   const found = places.slice(0, 5).join(', ') || 'no TCP port';
   const remedy = remedies.slice(open.length > 0 ? -1 : 0).join(', and ');
-  return `${task.serviceName} listens on ${found}, but the route needs 0.0.0.0:${port}${remedy && `; ${remedy}`}`;
+  const condition = isOnLoopback(route, task) ? '' : 'unless it is still starting, ';
+  return `${task.serviceName} listens on ${found}, but the route needs 0.0.0.0:${port}${remedy && `; ${condition}${remedy}`}`;
 }
 
-const stillStarting = 'waiting for its port: ';
+export const stillStarting = 'waiting for its port: ';
 
-/** Whether a starting task has settled on other ports than its routes need. A leader of 0.1 says so only in the error. */
+/** Whether a starting task has settled on an address that its route cannot reach. A leader of 0.1 says so only in the error. */
 export const isDeadRoute = ({ State, Reason, Err = '' }: ApiTask['Status']): boolean =>
   State === 'starting' &&
   (Reason
     ? Reason === 'dead-route'
     : Err.includes(', but the route needs ') && !Err.startsWith(stillStarting));
-
-export interface SocketsVerdict {
-  /** The task listens on the ports of all its routes. */
-  readonly isReady: boolean;
-  /** It is not ready, and a rollout would continue if it were reported as running. */
-  readonly mustWait: boolean;
-}
-
-/** Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there. */
-export function socketsChanged(
-  view: View,
-  nodeId: string,
-  taskId: string,
-  sockets: TaskSockets,
-): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
-  const before = view.task(taskId);
-  const service = before && view.service(before.serviceId);
-  if (!isHere(before) || before.nodeId !== nodeId || service === undefined)
-    throw new Fault('NotFound', `task ${taskId} is not on this node`);
-  const task = { ...before, sockets };
-  const routes = routesOfService(service);
-  const dead = routes.find((route) => !isListening(route, task));
-  const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
-  // a sidecar may be what listens, and it starts only when its owner runs
-  const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
-  const mustWait = dead !== undefined && isInRollout && !hasSidecars;
-  const err = mustWait && (sockets.isSettled ? '' : stillStarting) + listeningText(dead, task);
-  const reason = sockets.isSettled ? 'dead-route' : 'port-awaited';
-  const status: TaskStatus =
-    err && task.status.state === 'starting' ? { ...task.status, err, reason } : task.status;
-  const changes: Change[] = [];
-  if (!sameData([sockets, status], [before.sockets, before.status]))
-    changes.push(patchOf('task', taskId, { sockets, status }));
-  const foundPort = detected(service, task);
-  const isDetected = routes.some((route) => labelledPort(route, task) === undefined);
-  if (
-    isDetected &&
-    sockets.open.includes(foundPort.port) &&
-    !sameData(foundPort, service.foundPort)
-  )
-    changes.push(patchOf('service', service.id, { foundPort }));
-  return { changes, result: { isReady: dead === undefined, mustWait } };
-}

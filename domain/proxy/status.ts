@@ -13,14 +13,18 @@ import { isWanted } from '../task-state.ts';
 import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
 import { servingProxies } from './checks.ts';
-import { expectedPorts, isListening, listeningText, portOf } from './ports.ts';
+import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
+import { isUnproven, silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
 import { proxyServiceOf } from './service.ts';
-import { isGuarded, sitesOf } from './sites.ts';
+import { hostsByName, isGuarded, sitesOf } from './sites.ts';
 import { usersOf } from './users.ts';
 
 export const proxyDisabled =
   'the proxy is not enabled; run "natswarm proxy enable --email ADDRESS"';
+
+export const noNodeText = (constraints: readonly string[]): string =>
+  `no node can run the proxy, which needs a ready and active node${constraints.length > 0 ? ` with ${constraints.join(' and ')}` : ''}; see "docker node ls", or choose others with "natswarm proxy enable --constraint"`;
 
 /** A certificate counts as expiring in the last sixth of its lifetime, and at most this long before its end, ms. */
 const noticeMs = 14 * 86_400_000;
@@ -36,6 +40,8 @@ interface State {
   readonly status: ApiDomain['Status'] & string;
   readonly reason?: string;
   readonly retryAt?: number;
+  /** An application that is only slow to start ends this error by itself. */
+  readonly mayPass?: boolean;
 }
 const ok: State = { status: 'ok' };
 const failing = (reason: string): State => ({ status: 'error', reason });
@@ -58,6 +64,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
   });
   const front = frontState(view, proxies, now);
   const all = routesOf(view);
+  const namers = hostsByName(view, all.keys());
   const sites = sitesOf(view, all).toSorted((a, b) => compareText(a.host, b.host));
   return sites.map(({ host, digest }) => {
     const routes = all.get(host) ?? [];
@@ -66,7 +73,11 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       const check = checks?.[proxy.taskId];
       return { ...proxy, check: check?.digest === digest ? check : undefined };
     });
-    const shared = [front, certificateState(view, host, routes, now)];
+    const shared = [
+      front,
+      certificateState(view, host, routes, now),
+      overlapState(view, host, namers),
+    ];
     const shown = routes.map((route) => {
       const own = routeState(view, host, route, now);
       const observed = seen.map((proxy) => observedState(proxy, route, routes));
@@ -89,6 +100,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
           RedirectTo: route.options.redirectTo,
           Status: whole.status,
           Error: fault.status === 'error' ? fault.reason : undefined,
+          MayPass: fault.mayPass || undefined,
           Waiting: fault.status === 'pending' ? fault.reason : undefined,
         }),
       ),
@@ -124,9 +136,30 @@ function frontState(view: View, proxies: readonly Proxy[], now: number): State {
     !task.restarts &&
     isYoung(task, now);
   const isNew = now - service.meta.createdAt < schedulingMs;
-  return isNew || [...view.tasksOfService(service.id)].some(isStarting)
-    ? pending('the proxy is starting')
-    : failing(`no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`);
+  const tasks = [...view.tasksOfService(service.id)];
+  if (isNew || tasks.some(isStarting)) return pending('the proxy is starting');
+  return failing(
+    tasks.some(({ desired }) => isWanted(desired))
+      ? `no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`
+      : `no proxy is running: ${noNodeText(service.spec.TaskTemplate.Placement?.Constraints ?? [])}`,
+  );
+}
+
+/** Traefik before 3.7.6 chooses at random among certificates with the same name, after each change. One check proves nothing then. */
+function overlapState(
+  view: View,
+  host: string,
+  namers: ReadonlyMap<string, readonly string[]>,
+): State {
+  const certificateOf = (one: string) => view.get('domain', one)?.certificate;
+  const own = certificateOf(host);
+  const other =
+    own && namers.get(host)?.find((one) => certificateOf(one)?.chainPem !== own.chainPem);
+  return other
+    ? failing(
+        `the proxy may serve the certificate of ${other}, which also names it; use the same secret for these domains, or certificates that do not overlap`,
+      )
+    : ok;
 }
 
 function observedState(
@@ -162,17 +195,29 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   const users = auth === undefined ? [] : usersOf(view, service.spec, auth);
   if (typeof users === 'string') return failing(`${host}${path} refuses all requests: ${users}`);
   const { ready, unready, coming } = tasksOf(view, route);
-  if (ready.length > 0) return ok;
+  if (ready.length > 0) return responseState(route, ready);
   if (isAsleep(service.spec)) return { status: 'sleeping' };
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));
-  const reason = deaf && listeningText(route, deaf);
+  const mute = unready.find((task) => isUnproven(route, task));
+  const reason = deaf ? listeningText(route, deaf) : mute && silenceText(route, mute);
   const isNew = unready.length === 0 && now - service.meta.updatedAt < schedulingMs;
   if (isNew || coming.some((task) => isYoung(task, now)))
     return pending(reason ?? `${Name} is starting`);
-  return failing(
-    reason ?? `${Name} has no running task; see "docker service ps --no-trunc ${Name}"`,
-  );
+  if (reason === undefined)
+    return failing(`${Name} has no running task; see "docker service ps --no-trunc ${Name}"`);
+  return { ...failing(reason), mayPass: !(deaf && isOnLoopback(route, deaf)) };
+}
+
+/** One silent task is enough for an error, because it gets its share of the requests. */
+function responseState(route: Route, ready: readonly Task[]): State {
+  const silences = ready.map((task) => silenceOf(route, task));
+  const overdue = ready[silences.indexOf('overdue')];
+  const logs = `see "docker service logs ${route.service.spec.Name}"`;
+  if (overdue) return { ...failing(`${silenceText(route, overdue)}; ${logs}`), mayPass: true };
+  if (silences.includes(undefined)) return ok;
+  const reason = silenceText(route, ready[0] as Task);
+  return silences.includes('awaited') ? pending(reason) : { status: 'unchecked', reason };
 }
 
 function certificateState(view: View, host: string, routes: readonly Route[], now: number): State {

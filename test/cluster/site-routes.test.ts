@@ -62,18 +62,25 @@ test('dead routes fail their deploys, a rollout keeps the old task, and an uploa
     upload.end();
   })();
   const response = once(upload, 'response') as Promise<[IncomingMessage]>;
-  const [first, next, other] = await Promise.all([
-    swarm.deploy('dead', {
-      services: { web: siteApp(hostOf('dead'), { BIND: '127.0.0.1' }, { expose: [] }) },
-    }),
-    swarm.deploy('live', live({ PORT: '4000', NAME: 'next' })),
+  const [first, next, local, other] = await Promise.all([
+    swarm.deploy(
+      'dead',
+      {
+        services: { web: siteApp(hostOf('dead'), { BIND: '127.0.0.1' }, { expose: [] }) },
+      },
+      '--timeout=100s',
+    ),
+    swarm.deploy('live', live({ PORT: '4000', NAME: 'next' }), '--timeout=100s'),
+    // no timeout has to end this one
+    swarm.deploy('local', { services: { web: siteApp(hostOf('local'), { BIND: '127.0.0.1' }) } }),
     swarm.deploy(
       'db',
       { services: { db: siteApp(hostOf('db'), { SERVER: 'tcp' }) } },
       '--rollback-on-failure',
     ),
   ]);
-  expect([first.code, next.code, other.code]).toEqual([1, 1, 1]);
+  expect([first.code, next.code, local.code, other.code]).toEqual([1, 1, 1, 1]);
+  expect(local.output).toContain('the route needs 0.0.0.0:3000; make it listen on 0.0.0.0');
   expect(first.output).not.toContain('https://');
   const reason = 'dead_web listens on 127.0.0.1:3000, but the route needs 0.0.0.0:80';
   for (const output of [
@@ -93,7 +100,7 @@ test('dead routes fail their deploys, a rollout keeps the old task, and an uploa
     30_000,
     'the new task',
   );
-  await manager.mustDocker('stack', 'rm', 'dead');
+  await manager.mustDocker('stack', 'rm', 'dead', 'local');
 }, 300_000);
 
 test('after each change of a route, the status says what a request gets', async () => {
@@ -198,25 +205,31 @@ test('a sidecar serves a route through its own update and its owner’s', async 
   await manager.mustDocker('stack', 'rm', 'side');
 }, 180_000);
 
-test('a domain that gets an overlapping certificate shows an error', async () => {
-  const services: Record<string, object> = {};
-  // a wildcard, because Traefik before 3.7.6 chooses at random between certificates with the same name
-  for (const [site, names, days] of [
-    ['a', 'DNS:*.example.org', 365],
-    ['b', 'DNS:a.example.org,DNS:b.example.org', 20],
-  ] as const) {
-    const { cert, key } = await selfSigned(swarm.hosts.dir, site, names, days);
-    writeFileSync(`${swarm.hosts.dir}/${site}.pem`, cert + key);
-    await manager.mustDocker('secret', 'create', site, `${swarm.hosts.dir}/${site}.pem`);
-    services[site] = siteApp({ ...hostOf(site), certificate: site });
-  }
-  const output = await swarm.mustDeploy('certs', { services });
-  expect(output).toContain('https://b.example.org/');
-  expect(output).toMatch(/Warning: a.example.org: the proxy on \S+ serves another certificate/);
-  await update('--label-add=natswarm.http.certificate=b', 'certs_a');
-  await swarm.untilStatus('a', 'ok');
-  await manager.mustDocker('stack', 'rm', 'certs');
-}, 120_000);
+test.each(['a', '*'])(
+  'a domain with a certificate for %s.example.org and an overlapping one shows an error',
+  async (own) => {
+    const services: Record<string, object> = {};
+    for (const [site, names, days] of [
+      ['a', `DNS:${own}.example.org`, 365],
+      ['b', 'DNS:a.example.org,DNS:b.example.org', 20],
+    ] as const) {
+      const { cert, key } = await selfSigned(swarm.hosts.dir, site, names, days);
+      writeFileSync(`${swarm.hosts.dir}/${site}.pem`, cert + key);
+      await manager.mustDocker('secret', 'create', site, `${swarm.hosts.dir}/${site}.pem`);
+      services[site] = siteApp({ ...hostOf(site), certificate: site });
+    }
+    const output = await swarm.mustDeploy('certs', { services });
+    expect(output).toContain('https://b.example.org/');
+    expect(output).toMatch(
+      /Warning: a.example.org: the proxy may serve the certificate of b.example.org/,
+    );
+    await update('--label-add=natswarm.http.certificate=b', 'certs_a');
+    await swarm.untilStatus('a', 'ok');
+    await manager.mustDocker('stack', 'rm', 'certs');
+    await manager.mustDocker('secret', 'rm', 'a', 'b');
+  },
+  120_000,
+);
 
 test('checks neither keep a service awake nor wake it, and a request waits for a start that outlasts the idle time', async () => {
   const labels = {

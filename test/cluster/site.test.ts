@@ -34,7 +34,12 @@ test('the printed URL works, and an update that stops first loses and repeats no
   expect(Object.keys(results).sort()).toEqual(['200 new', '200 old']);
   const log = await swarm.manager.mustDocker('service', 'logs', '--raw', 'shop_web');
   const sent = (results['200 new'] ?? 0) + (results['200 old'] ?? 0);
-  // the checks of the site have not reached the application
-  expect(log.split('\n').sort()).toEqual(['GET /', ...Array<string>(sent).fill('POST /')]);
+  // each task is asked for a response, and the checks of the site add nothing to that
+  const lines = log.split('\n');
+  expect(lines.filter((line) => line === 'HEAD /').length).toBeGreaterThanOrEqual(2);
+  expect(lines.filter((line) => line !== 'HEAD /').sort()).toEqual([
+    'GET /',
+    ...Array<string>(sent).fill('POST /'),
+  ]);
   expect(swarm.hosts.loggedErrors()).toEqual([]);
 }, 180_000);

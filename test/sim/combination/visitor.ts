@@ -3,6 +3,7 @@ import type { Task } from '../../../domain/model/objects.ts';
 import type { Site } from '../../../domain/model/proxy.ts';
 import { textDigest } from '../../../domain/network/table-digest.ts';
 import { sitesChecked } from '../../../domain/proxy/checks.ts';
+import { drainTermsOf } from '../../../domain/proxy/drain.ts';
 import { affectsSites, sitesOf } from '../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../domain/proxy/status.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
@@ -14,6 +15,9 @@ export const siteHosts = ['web.example', 'other.example'] as const;
 
 /** An image decides where its tasks listen. */
 const portOf = ({ spec }: Task): number => (textDigest(spec.ContainerSpec.Image) % 3 ? 80 : 3_000);
+
+/** And whether they only accept connections. */
+const isMute = ({ spec }: Task): boolean => textDigest(spec.ContainerSpec.Image) % 7 === 0;
 
 /** The proxy and its visitors. What a request gets follows from the proxy's configuration and the containers, never from a status. */
 export class Visitor {
@@ -36,7 +40,10 @@ export class Visitor {
     const proxyId = world.store.get('proxy', 'proxy')?.serviceId ?? '';
     for (const service of ['web', proxyId]) serve(world, service);
     for (const task of this.#live('web'))
-      if (world.store.node(task.nodeId)) listen(world, task, { open: [portOf(task)] });
+      if (world.store.node(task.nodeId)) {
+        const [port, state] = [portOf(task), isMute(task) ? 'overdue' : 'given'] as const;
+        listen(world, task, { open: [port], responses: [{ port, state }] });
+      }
     const sites = this.#sites ?? sitesOf(world.store);
     assert.deepEqual(sites, sitesOf(world.store), 'the proxy has missed a change');
     const proxies = this.#live(proxyId).filter(({ desired }) => isWanted(desired));
@@ -44,13 +51,17 @@ export class Visitor {
       const results = sites.map(({ host, digest = 0 }) => ({ host, digest }));
       world.apply(sitesChecked(world.store, nodeId, id, results));
     }
+    // the proxies have caught up, so no stopping task has a reason to wait for them
+    for (const { id, nodeId } of this.#live('web').filter(({ desired }) => !isWanted(desired)))
+      assert(drainTermsOf(world.store, nodeId, id).isDropped, `${id} waits for a proxy`);
     for (const { ID, Status } of domainsOf(world.store, world.now)) {
       const [route] = sites.find(({ host }) => host === ID)?.routes ?? [];
       const { backends = [], guardedBackends = backends, isHeld } = route ?? {};
       const answering = guardedBackends.map((backend) => this.#answering(backend));
       const isServed =
         proxies.length > 0 && answering.flat().some(({ desired }) => isWanted(desired));
-      assert.equal(Status === 'ok', isServed && !isHeld, `${ID} is ${Status}`);
+      const hangs = answering.flat().some((task) => isWanted(task.desired) && isMute(task));
+      assert.equal(Status === 'ok', isServed && !isHeld && !hangs, `${ID} is ${Status}`);
       assert(isHeld ?? answering.every(({ length }) => length > 0), `${ID} has a dead backend`);
       const isDue = this.#live('web').some(
         (task) => isWanted(task.desired) && this.#isLabelled(task),

@@ -79,7 +79,11 @@ test('requests are held while a task starts, but not once it has settled elsewhe
   const world = running();
   const sockets = { unreachable: ['127.0.0.1:3000'] };
   const text = 'web listens on 127.0.0.1:3000, but the route needs 0.0.0.0:80';
-  expect(listen(world, newest(world), sockets)).toEqual({ isReady: false, mustWait: false });
+  expect(listen(world, newest(world), sockets)).toEqual({
+    isReady: false,
+    mustWait: false,
+    probes: [],
+  });
   expect(routeOf(world)).toMatchObject({ isHeld: true, tasks: [] });
   expect(domainsOf(world.store, world.now)[0]?.Routes[0]?.Waiting).toContain(text);
   listen(world, newest(world), { ...sockets, isSettled: true });
@@ -92,19 +96,27 @@ test('a rollout waits for the ports of all routes, until a label is corrected', 
   const status = { ...newest(world).status, state: 'starting' } as const;
   const object = { ...newest(world), id: 'update', slot: 2, status, byUpdate: true };
   world.apply([{ op: 'put', kind: 'task', object }]);
-  const errorAfter = (isSettled: boolean): string => {
-    expect(listen(world, newest(world), { open: [80, 82], isSettled }).mustWait).toBe(true);
+  const errorAfter = (isSettled: boolean, unreachable: readonly string[]): string => {
+    const verdict = listen(world, newest(world), { open: [80, 82], unreachable, isSettled });
+    expect(verdict.mustWait).toBe(true);
     return newest(world).status.err ?? '';
   };
-  for (const isSettled of [false, true]) {
-    const Err = errorAfter(isSettled);
-    expect(isDeadRoute(apiTask(newest(world)).Status)).toBe(isSettled);
+  // only the right port on a wrong address is final: the application may open another one later
+  for (const [isSettled, unreachable, isDead] of [
+    [false, ['127.0.0.1:81'], false],
+    [true, ['127.0.0.1:81'], true],
+    [true, ['127.0.0.1:9000'], false],
+  ] as const) {
+    const Err = errorAfter(isSettled, unreachable);
+    expect(isDeadRoute(apiTask(newest(world)).Status)).toBe(isDead);
     // as a leader of 0.1 has stored it
-    expect(isDeadRoute({ State: 'starting', Err })).toBe(isSettled);
+    expect(isDeadRoute({ State: 'starting', Err })).toBe(isDead);
   }
-  expect(errorAfter(true)).toMatch(/needs 0.0.0.0:81; set the label natswarm.http.api.port$/);
+  expect(errorAfter(true, [])).toMatch(
+    /needs 0.0.0.0:81; .* set the label natswarm.http.api.port$/,
+  );
   world.request('web', { Labels: http({ host, 'api.path': '/api', 'api.port': '82' }) });
-  expect(listen(world, newest(world), { open: [80, 82] })).toEqual({
+  expect(listen(world, newest(world), { open: [80, 82] })).toMatchObject({
     isReady: true,
     mustWait: false,
   });

@@ -60,7 +60,7 @@ test('a wrong certificate is an error of the site, but no dead route', () => {
 });
 
 test.each([
-  [host, 'pending'],
+  [host, 'error'],
   ['*.example', 'pending'],
   ['c.example', 'ok'],
 ])('after another domain gets a certificate for %s, the site is %s', (name, status) => {

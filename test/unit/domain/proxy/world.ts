@@ -1,7 +1,7 @@
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { NodeDescription, Task } from '../../../../domain/model/objects.ts';
 import type { TaskSockets } from '../../../../domain/model/sockets.ts';
-import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/ports.ts';
+import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { clusterOf, specOf, type SpecPatch, type World } from '../orchestrate/world.ts';
 

@@ -1,0 +1,58 @@
+/** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
+import type { Service, Task } from '../model/objects.ts';
+import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
+import { isListening, portOf } from './ports.ts';
+import { routesOfService, type ServiceRoute } from './routes.ts';
+
+const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =>
+  task.sockets?.responses?.find(({ port }) => port === portOf(route, task));
+
+const hasResponded = ({ service, name }: ServiceRoute): boolean =>
+  service.respondingRoutes?.includes(name) === true;
+
+const servedBy = (service: Service): readonly ServiceRoute[] =>
+  routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
+
+/** As the application sees it. */
+const pathOf = ({ path, options }: ServiceRoute): string => (!options.stripsPrefix && path) || '/';
+
+/** The request for each port of the task that a route uses. */
+export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {
+  const probes = servedBy(service)
+    .filter((route) => isListening(route, task))
+    .map((route): ResponseProbe => {
+      const { scheme = 'http' } = route.options;
+      return { port: portOf(route, task), scheme, host: route.hosts[0] ?? '', path: pathOf(route) };
+    });
+  return probes.filter((one) => one === probes.find(({ port }) => port === one.port));
+}
+
+/**
+ * `ignored`: its server is up, and no version has ever responded to the probe. That may be its design, as with a server for
+ * WebSockets only.
+ */
+export function silenceOf(
+  route: ServiceRoute,
+  task: Task,
+): 'awaited' | 'overdue' | 'ignored' | undefined {
+  const { state, isServerUp } = responseOf(route, task) ?? {};
+  if (state !== 'awaited' && state !== 'overdue') return undefined;
+  return isServerUp && !hasResponded(route) ? 'ignored' : state;
+}
+
+/** A starting task gets no requests until it responds, if its predecessors did. Nodes of earlier versions do not report that. */
+export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
+  task.status.state !== 'running' &&
+  task.sockets?.responses !== undefined &&
+  hasResponded(route) &&
+  isListening(route, task) &&
+  (responseOf(route, task) === undefined || silenceOf(route, task) !== undefined);
+
+export const silenceText = (route: ServiceRoute, task: Task): string =>
+  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)}`;
+
+/** The names of the routes on which a task of the service has responded, including this one. */
+export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>
+  servedBy(service)
+    .filter((route) => hasResponded(route) || responseOf(route, task)?.state === 'given')
+    .map(({ name }) => name);

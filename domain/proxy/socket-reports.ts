@@ -1,0 +1,72 @@
+/** What the leader makes of a node's report about the sockets of a routed task. */
+import { Fault } from '../errors.ts';
+import type { Service, Task, TaskStatus } from '../model/objects.ts';
+import type { ResponseProbe, TaskSockets } from '../model/sockets.ts';
+import { isHere } from '../network/table.ts';
+import { isActive, isPaused } from '../orchestrate/update-state.ts';
+import { sameData } from '../same-data.ts';
+import { type Change, patchOf } from '../store/changes.ts';
+import type { View } from '../store/view.ts';
+import { sidecarsOf } from '../volumes/claims.ts';
+import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
+import { isUnproven, probesOf, respondingRoutesOf, silenceText } from './responses.ts';
+import { routesOfService, type ServiceRoute } from './routes.ts';
+
+export interface SocketsVerdict {
+  /** The task listens on the ports of all its routes. */
+  readonly isReady: boolean;
+  /** It is not ready, and a rollout would continue if it were reported as running. */
+  readonly mustWait: boolean;
+  /** The requests to which it should respond. Leaders of earlier versions name none. */
+  readonly probes?: readonly ResponseProbe[];
+}
+
+/** Why a starting task does not count as running. Only the wrong address is final: any other application may just be slow. */
+function waitOf(route: ServiceRoute, task: Task): Pick<TaskStatus, 'err' | 'reason'> {
+  if (isListening(route, task))
+    return { err: `waiting for a response: ${silenceText(route, task)}`, reason: 'port-awaited' };
+  return task.sockets?.isSettled && isOnLoopback(route, task)
+    ? { err: listeningText(route, task), reason: 'dead-route' }
+    : { err: stillStarting + listeningText(route, task), reason: 'port-awaited' };
+}
+
+/** What the service remembers for its later tasks. */
+function lessonsOf(service: Service, task: Task): readonly Change[] {
+  const [foundPort, responding] = [foundPortOf(service, task), respondingRoutesOf(service, task)];
+  const fields = {
+    ...(foundPort && !sameData(foundPort, service.foundPort) && { foundPort }),
+    ...(!sameData(responding, service.respondingRoutes ?? []) && { respondingRoutes: responding }),
+  };
+  return Object.keys(fields).length > 0 ? [patchOf('service', service.id, fields)] : [];
+}
+
+/** Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there. */
+export function socketsChanged(
+  view: View,
+  nodeId: string,
+  taskId: string,
+  sockets: TaskSockets,
+): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
+  const before = view.task(taskId);
+  const service = before && view.service(before.serviceId);
+  if (!isHere(before) || before.nodeId !== nodeId || service === undefined)
+    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const task = { ...before, sockets };
+  const routes = routesOfService(service).filter(({ options }) => !options.redirectTo);
+  const dead = routes.find((route) => !isListening(route, task));
+  const awaited = dead ?? routes.find((route) => isUnproven(route, task));
+  const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
+  // a sidecar may be what listens, and it starts only when its owner runs
+  const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
+  const mustWait = awaited !== undefined && isInRollout && !hasSidecars;
+  const isShown = mustWait && task.status.state === 'starting';
+  const status = isShown ? { ...task.status, ...waitOf(awaited, task) } : task.status;
+  const isSame = sameData([sockets, status], [before.sockets, before.status]);
+  return {
+    changes: [
+      ...(isSame ? [] : [patchOf('task', taskId, { sockets, status })]),
+      ...lessonsOf(service, task),
+    ],
+    result: { isReady: dead === undefined, mustWait, probes: probesOf(service, task) },
+  };
+}

@@ -1,0 +1,79 @@
+import { expect, test } from '@jest/globals';
+import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import type { PortResponse } from '../../../../domain/model/sockets.ts';
+import { sitesOf } from '../../../../domain/proxy/sites.ts';
+import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { replicas, type World } from '../orchestrate/world.ts';
+import { listen, publish, serve, withProxy } from './world.ts';
+
+type Response = Omit<PortResponse, 'port'>;
+const newest = (world: World): Task => world.tasks('web').at(-1) as Task;
+const respond = (world: World, response?: Response) =>
+  listen(world, newest(world), {
+    open: [80],
+    responses: response ? [{ port: 80, ...response }] : [],
+  });
+
+function running(...responses: readonly Response[]): World {
+  const world = withProxy();
+  publish(world, 'web', { host: 'a.example', path: '/app' }, replicas(1));
+  world.run(1_000);
+  serve(world, 'web');
+  for (const response of responses) respond(world, response);
+  return world;
+}
+
+function addNewVersion(world: World): void {
+  const { sockets: _, ...old } = newest(world);
+  const status = { ...old.status, state: 'starting' } as const;
+  world.apply([
+    { op: 'put', kind: 'task', object: { ...old, id: 'update', slot: 2, status, byUpdate: true } },
+  ]);
+}
+
+test.each<[Response | undefined, boolean]>([
+  [undefined, true],
+  [{ state: 'awaited' }, true],
+  [{ state: 'overdue', isServerUp: true }, true],
+  [{ state: 'given' }, false],
+  [{ state: 'unknown' }, false],
+])('after a version that responds, a new task with %j waits: %s', (response, mustWait) => {
+  const world = running({ state: 'given' });
+  addNewVersion(world);
+  const probes = [{ port: 80, scheme: 'http', host: 'a.example', path: '/app' }];
+  expect(respond(world, response)).toEqual({ isReady: true, mustWait, probes });
+  expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(mustWait ? 1 : 2);
+});
+
+test('nothing waits for a node of an earlier version, nor after a version that has never responded', () => {
+  const [old, mute] = [running({ state: 'given' }), running({ state: 'overdue' })];
+  for (const world of [old, mute]) addNewVersion(world);
+  expect(listen(old, newest(old), { open: [80] }).mustWait).toBe(false);
+  expect(respond(mute, { state: 'awaited' }).mustWait).toBe(false);
+});
+
+test.each<[readonly Response[], object]>([
+  [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app') }],
+  [[{ state: 'overdue' }], { Error: expect.stringContaining('HEAD /app'), MayPass: true }],
+  [
+    [{ state: 'given' }, { state: 'overdue', isServerUp: true }],
+    { Error: expect.any(String), MayPass: true },
+  ],
+  [[{ state: 'overdue', isServerUp: true }], {}],
+  [[{ state: 'overdue' }, { state: 'given' }], {}],
+])('a running task with %j gives its route %j, and keeps its requests', (responses, fields) => {
+  const world = running(...responses);
+  const { Waiting, Error: error, MayPass } = domainsOf(world.store, world.now)[0]?.Routes[0] ?? {};
+  expect({ Waiting, Error: error, MayPass }).toEqual(fields);
+  expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(1);
+});
+
+test.each([
+  [[{ port: 0, state: 'given' }]],
+  [[{ port: 80, state: 'x' }]],
+  [Array(33).fill({ port: 80, state: 'given' })],
+])('a report with invalid responses is refused (%#)', (responses) => {
+  const sockets = { open: [], unreachable: [], exposed: [], responses };
+  expect(socketsReportFrom({ taskId: 't', sockets })).toBeUndefined();
+});
