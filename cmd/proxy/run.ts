@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { duration } from '../../dashboard/model/words.ts';
-import { filtered } from '../../domain/model/docker-api.ts';
+import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
 import type { ApiDomain } from '../../domain/model/proxy.ts';
-import { errorsOf } from '../../domain/proxy/status.ts';
+import { errorsOf, noNodeText } from '../../domain/proxy/status.ts';
 import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';
 import { converged } from '../../compose/convergence.ts';
@@ -76,6 +76,9 @@ export async function enable(options: ProxyOptions): Promise<string> {
     }
   })(await findHost(options.host), 'the proxy');
   await converged(api, startLimitMs, (line) => process.stdout.write(`${line}\n`), {});
+  const [service] = await api.list<ApiService>('services');
+  if (service?.ServiceStatus?.DesiredTasks === 0)
+    throw new Error(noNodeText(service.Spec.TaskTemplate.Placement?.Constraints ?? []));
   process.stderr.write(await accountWarning(options));
   return 'The proxy is running on ports 80 and 443. To publish a service, give it the label natswarm.http.host=DOMAIN.';
 }
