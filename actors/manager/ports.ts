@@ -11,7 +11,7 @@ import type { AcmeAccount, AcmeSettings, Registration } from '../../domain/model
 import type { Labels } from '../../domain/model/spec.ts';
 import type { ClusterVolume } from '../../domain/model/volume.ts';
 import type { StepResult, VolumeStep } from '../../domain/orchestrate/volume-steps.ts';
-import type { OrderResult } from '../../domain/proxy/certificates.ts';
+import type { OrderResult, OrderSteps } from '../../domain/proxy/certificates.ts';
 import type { SavedImage } from '../../domain/model/recovery.ts';
 import type { RecoveryAccess } from '../../domain/recovery/repository.ts';
 import type { Registry } from '../../supervisors/registry.ts';
@@ -120,12 +120,7 @@ export interface SiteCertificates {
   newAccount(): AcmeAccount;
   /** Never rejects. */
   register(acme: AcmeSettings & AcmeAccount): Promise<Registration>;
-  /** @param canStore asked before the CA issues the certificate, which counts against its rate limits */
-  order(
-    host: string,
-    acme: AcmeSettings & AcmeAccount,
-    canStore: () => boolean,
-  ): Promise<OrderResult>;
+  order(host: string, acme: AcmeSettings & AcmeAccount, steps: OrderSteps): Promise<OrderResult>;
   /** Validates a user's own chain and key. */
   read(host: string, pem: string, now: number): OrderResult;
 }

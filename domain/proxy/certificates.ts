@@ -4,7 +4,7 @@ import type { Dependency } from '../model/dependency.ts';
 import { type Domain, proxyId, type SiteCertificate } from '../model/proxy.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
-import type { Change } from '../store/changes.ts';
+import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { routeSecretOf, type Route, routesOf } from './routes.ts';
 
@@ -16,11 +16,21 @@ export interface Order {
   readonly secret?: Dependency;
 }
 
+/** The leader's part in an order. */
+export interface OrderSteps {
+  /** Resolves when the proxies respond to the challenge with this token. */
+  publish(token: string): Promise<void>;
+  /** Asked before the CA issues the certificate, which counts against its rate limits. */
+  canStore(): boolean;
+}
+
 export type OrderResult =
   | { readonly certificate: SiteCertificate }
   /** `waitMs` is set if the CA has refused because of a rate limit. */
   | { readonly error: string; readonly waitMs?: number };
 
+/** A token becomes part of a rule of Traefik. */
+const tokenForm = /^[\w-]{1,256}$/;
 const hour = 3_600_000;
 const waitMsMax = 7 * 24 * hour;
 
@@ -114,6 +124,13 @@ const forgotten = (unused: readonly Domain[], now: number): readonly Change[] =>
     .filter(({ until }, i) => until < now || i >= limits.unusedDomainsMax)
     .map(({ id }) => ({ op: 'delete', kind: 'domain', id }));
 
+/** Tells the proxies which token is the swarm's own. Others belong to applications that order certificates themselves. */
+export function challengeBegun(view: View, order: Order, token: string): readonly Change[] {
+  const attempts = attemptsOf(view, order);
+  if (!tokenForm.test(token)) throw new Error('the CA has sent an invalid token');
+  return attempts ? [patchOf('domain', order.host, { attempts: { ...attempts, token } })] : [];
+}
+
 /** A failure keeps the present certificate. */
 export function orderEnded(
   view: View,
@@ -121,8 +138,9 @@ export function orderEnded(
   result: OrderResult,
   now: number,
 ): readonly Change[] {
-  const attempts = attemptsOf(view, order);
-  if (attempts === undefined) return [];
+  const running = attemptsOf(view, order);
+  if (running === undefined) return [];
+  const { token: _, ...attempts } = running;
   const patch = { op: 'patch', kind: 'domain', id: order.host } as const;
   if ('error' in result) {
     const waitMs = Math.max(

@@ -2,6 +2,7 @@
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../network/table-digest.ts';
 
+const challengeDir = '/.well-known/acme-challenge/';
 export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$';
 
 /** Responds to requests from inside the proxy's container with the version of the configuration that it has loaded. */
@@ -18,7 +19,7 @@ const kept = {
   maxIdleConnsPerHost: 200,
   forwardingTimeouts: { dialTimeout: '500ms', idleConnTimeout: '1s' },
 };
-/** A virtual IP may still lead to the task that stops, so held requests reuse no connection. */
+/** A virtual IP may still lead to the task that stops, so its requests reuse no connection meanwhile. */
 const held = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
 /** No CA issues certificates for the addresses of tasks. */
 const unverified = { insecureSkipVerify: true };
@@ -29,11 +30,18 @@ const serversTransports = {
   'held-https': { ...held, ...unverified },
 };
 
+/**
+ * The pauses add up to a minute, plus the time for which the previous task may drain. The option `timeout` is no alternative: it
+ * can end a request with an empty 200.
+ */
+const waiting = (drainS: number): object => ({
+  retry: { attempts: Math.ceil((60 + drainS) * 1.4), initialInterval: '500ms' },
+});
+
 const sharedMiddlewares = {
   redirect: { redirectScheme: { scheme: 'https', permanent: true } },
   retry: { retry: { attempts: 10, initialInterval: '20ms' } },
-  // The pauses add up to a minute. The option `timeout` is no alternative: it can end a request with an empty 200.
-  wait: { retry: { attempts: 84, initialInterval: '500ms' } },
+  wait: waiting(0),
   bound: { inFlightReq: { amount: heldRequestsMax } },
   forbid: { ipAllowList: { sourceRange: ['255.255.255.255'] } },
   compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
@@ -72,11 +80,12 @@ const dotSegments = (host: string): object => ({
 });
 
 function serviceOf(host: string, route: SiteRoute): object {
-  const { scheme = 'http', backends, guardedBackends = backends, isHeld, isSticky } = route;
+  const { scheme = 'http', backends, guardedBackends = backends, isHeld, drainS, isSticky } = route;
   const name = `natswarm_${textDigest(host + route.path).toString(36)}`;
   return {
     loadBalancer: {
-      serversTransport: (isHeld ? 'held' : 'kept') + (scheme === 'https' ? '-https' : ''),
+      serversTransport:
+        (isHeld || drainS !== undefined ? 'held' : 'kept') + (scheme === 'https' ? '-https' : ''),
       servers: guardedBackends.map((backend) => ({ url: `${scheme}://${backend}` })),
       ...(isSticky && {
         sticky: { cookie: { name, secure: true, httpOnly: true, sameSite: 'lax' } },
@@ -97,7 +106,7 @@ function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: S
 }
 
 function addRoute(http: Http, name: string, host: string, route: SiteRoute, front: FrontSettings) {
-  const { allow, compresses, isHeld, maySleep } = route;
+  const { allow, compresses, isHeld, maySleep, drainS } = route;
   const define = ([kind, middleware]: readonly [string, object]): string => {
     http.middlewares[`${name}-${kind}`] = middleware;
     return `${name}-${kind}`;
@@ -106,7 +115,7 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
     ...Object.entries(ownMiddlewares(route)).map(define),
     ...(compresses ? ['compress'] : []),
     ...(isHeld ? ['bound'] : []),
-    maySleep ? 'wait' : 'retry',
+    isHeld && drainS ? define(['wait', waiting(drainS)]) : maySleep ? 'wait' : 'retry',
   ];
   const allowing = (kind: string, more?: object): readonly string[] =>
     allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
@@ -115,6 +124,14 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   const direct = { entryPoints: ['https'], rule, priority, service: name };
   http.services[name] = serviceOf(host, route);
   http.routers[name] = { ...direct, middlewares: allowing('allow'), tls: {} };
+  // An application may order certificates itself. Other requests for that path are redirected, and CAs follow that.
+  if (route.path === '' && !route.redirectTo && !isRestricted(route))
+    http.routers[`${name}-acme`] = {
+      ...direct,
+      entryPoints: ['http'],
+      rule: `${rule} && PathPrefix(\`${challengeDir}\`)`,
+      middlewares: chain,
+    };
   if (front.trusted.length === 0) return;
   // behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted
   const middlewares = allowing('allow-forwarded', { ipStrategy: { excludedIPs: front.trusted } });
@@ -133,6 +150,14 @@ const onBoth = (name: string, router: object): Named => ({
   [`${name}-tls`]: { ...router, entryPoints: ['https'], tls: {} },
 });
 
+/** The swarm's own challenges, on both ports: a CDN may redirect the CA to HTTPS. */
+function challengeRouters(sites: readonly Site[], { namesTokens }: FrontSettings): Named {
+  const rule = namesTokens
+    ? sites.flatMap(({ token }) => (token ? `Path(\`${challengeDir}${token}\`)` : [])).join(' || ')
+    : `PathRegexp(\`${challengePath}\`)`;
+  return rule === '' ? {} : onBoth('acme', { rule, priority: priorities.own, service: 'acme' });
+}
+
 const ownRouters = ({ healthPath }: FrontSettings): Named => ({
   ping: { entryPoints: ['traefik'], rule: 'Path(`/ping`)', service: 'ping@internal' },
   version: {
@@ -143,12 +168,6 @@ const ownRouters = ({ healthPath }: FrontSettings): Named => ({
     service: 'noop@internal',
     tls: {},
   },
-  // a CDN may redirect the CA to HTTPS
-  ...onBoth('acme', {
-    rule: `PathRegexp(\`${challengePath}\`)`,
-    priority: priorities.own,
-    service: 'acme',
-  }),
   ...(healthPath &&
     onBoth('health', {
       rule: `Path(\`${healthPath}\`)`,
@@ -176,7 +195,7 @@ export function traefikConfig(
 ): string {
   const customResponseHeaders = { [versionRoute.header]: String(version) };
   const http: Http = {
-    routers: ownRouters(front),
+    routers: { ...ownRouters(front), ...challengeRouters(sites, front) },
     services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }) },
     middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
   };

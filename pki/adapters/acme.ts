@@ -9,7 +9,7 @@ import {
   explainProblem,
   explainRegistration,
 } from '../../domain/proxy/acme-errors.ts';
-import type { OrderResult } from '../../domain/proxy/certificates.ts';
+import type { OrderResult, OrderSteps } from '../../domain/proxy/certificates.ts';
 import { generateKeys, privateKeyToPem } from '../keys.ts';
 import { readSiteCertificate } from '../site-certificate.ts';
 
@@ -92,18 +92,18 @@ export const register = (settings: AcmeSettings & AcmeAccount): Promise<Registra
     (error: unknown) => explainRegistration(problemOf(error)),
   );
 
-/** Orders a certificate by HTTP-01. Proxies compute the response from the token, so nothing is deployed for it. Never rejects. */
+/** Orders a certificate by HTTP-01. Never rejects. */
 export async function order(
   host: string,
   settings: AcmeSettings & AcmeAccount,
-  canStore: () => boolean,
+  steps: OrderSteps,
 ): Promise<OrderResult> {
   try {
     const client = await registered(settings);
     const placed = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] });
-    await authorize(client, placed);
+    await authorize(client, placed, steps);
     const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKeyPem());
-    if (!canStore()) return { error: 'the leader changed during the order' };
+    if (!steps.canStore()) return { error: 'the leader changed during the order' };
     const chain = await client.getCertificate(await client.finalizeOrder(placed, request));
     return readSiteCertificate(host, `${chain}\n${String(key)}`, Date.now());
   } catch (error) {
@@ -111,13 +111,20 @@ export async function order(
   }
 }
 
-async function authorize(client: acme.Client, placed: acme.Order): Promise<void> {
+async function authorize(
+  client: acme.Client,
+  placed: acme.Order,
+  steps: OrderSteps,
+): Promise<void> {
   const lookUp = async () => {
     const [authorization] = await client.getAuthorizations(placed);
     return authorization?.challenges.find(({ type }) => type === 'http-01');
   };
   const challenge = await lookUp();
-  if (challenge?.status === 'pending') await client.completeChallenge(challenge);
+  if (challenge?.status === 'pending') {
+    await steps.publish(challenge.token);
+    await client.completeChallenge(challenge);
+  }
   await client.waitForValidStatus(placed).catch(async (error: unknown) => {
     const problem = (await lookUp())?.error;
     throw problem ? new Refusal(problem) : error;

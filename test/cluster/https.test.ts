@@ -135,7 +135,7 @@ test('every node serves a site with a valid certificate, HTTP/2 and the clientâ€
       said(
         await hosts.outside([...curl, 'http://shop.example.org/.well-known/acme-challenge/abc']),
       ),
-    ).toMatch(/^abc\.[\w-]{43} 1.1$/);
+    ).toBe(`shop /.well-known/acme-challenge/abc ${hosts.gateway} 1.1`);
     expect(
       said(
         await hosts.outside([...curl, 'http://shop.example.org/.well-known/acme-challenge/<b>']),

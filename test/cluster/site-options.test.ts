@@ -2,12 +2,12 @@
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type IncomingMessage, request } from 'node:http';
+import { createServer, type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
-import { loadTraefik, visit } from '../support/https.ts';
+import { appService, loadTraefik, visit } from '../support/https.ts';
 import { selfSigned } from '../support/pebble.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
@@ -168,12 +168,22 @@ test('a deploy creates the secrets that only labels name', async () => {
   await manager.mustDocker('service', 'rm', 'staff_web');
 });
 
-test('a CA that is redirected to HTTPS gets the response to its challenge', async () => {
+test('a CA whose requests arrive over HTTPS gets its response, and other tokens reach the application', async () => {
+  const cdn = createServer(({ url }, response) => {
+    const target = { ...swarm.at('cdn', url), method: 'GET', rejectUnauthorized: false };
+    void visit(target).then((result) => response.end(result.replace(/^200 /, '')));
+  });
+  await once(cdn.listen(80, swarm.visitorAddress), 'listening');
+  try {
+    await swarm.pebble.resolve('cdn.example.org', swarm.visitorAddress);
+    await manager.mustDocker(...appService('cdn', '--label=natswarm.http.host=cdn.example.org'));
+    await swarm.untilStatus('cdn', 'ok');
+  } finally {
+    cdn.close().closeAllConnections();
+  }
   const path = '/.well-known/acme-challenge/abc';
-  for (const site of ['shop', 'www', 'new'])
-    expect(await visit({ ...swarm.at(site, path), rejectUnauthorized: false })).toMatch(
-      /^200 abc\.[\w-]{43}$/,
-    );
+  expect(await visit(swarm.at('cdn', path))).toMatch(`200 cdn ${path}`);
+  await manager.mustDocker('service', 'rm', 'cdn');
 });
 
 test('behind a trusted load balancer there is no redirect loop, and allowlists see its clients', async () => {

@@ -4,11 +4,18 @@ import {
   proxyId,
   type ProxySettings,
 } from '../../../../domain/model/proxy.ts';
-import { type Order, orderEnded, planCertificates } from '../../../../domain/proxy/certificates.ts';
+import {
+  challengeBegun,
+  type Order,
+  orderEnded,
+  planCertificates,
+} from '../../../../domain/proxy/certificates.ts';
+import { areLoaded } from '../../../../domain/proxy/checks.ts';
 import { affectsSites } from '../../../../domain/proxy/sites.ts';
 import { isDrill } from '../../../../domain/recovery/drill.ts';
 import { sameData } from '../../../../domain/same-data.ts';
 import { type Applied, patchOf } from '../../../../domain/store/changes.ts';
+import { type Clock, pause } from '../../../../lib/clock.ts';
 import { background } from '../../../../lib/report.ts';
 import type { SiteCertificates } from '../../ports.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
@@ -16,9 +23,13 @@ import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';
 
 export interface CertificatesPorts extends ReconcilerPorts {
   readonly siteCertificates?: (() => Promise<SiteCertificates>) | undefined;
+  readonly clock: Clock;
   readonly mayServe: () => boolean;
   readonly wake: (name: string) => void;
 }
+
+/** The wait for the proxies to load a token, ms. One that is slower may not be the one that the CA asks. */
+const tokenMs = { look: 250, limit: 20_000 } as const;
 
 /** Obtains and renews the certificates of the proxy's sites. Orders run beside the plans, so a slow one delays no other. */
 export class Certificates implements ClusterReconciler {
@@ -82,6 +93,15 @@ export class Certificates implements ClusterReconciler {
     }
   }
 
+  async #publish(order: Order, token: string): Promise<void> {
+    const { propose, view, clock } = this.#ports;
+    await propose((state) => ({ changes: challengeBegun(state, order, token), result: undefined }));
+    const isKnown = (): boolean => areLoaded(view, [order.host]);
+    const unended = new AbortController().signal;
+    for (const end = clock.now() + tokenMs.limit; !isKnown() && clock.now() < end; )
+      await pause(clock, tokenMs.look, unended);
+  }
+
   async #obtain(
     issuer: SiteCertificates,
     order: Order,
@@ -93,7 +113,10 @@ export class Certificates implements ClusterReconciler {
     try {
       const result = secret
         ? issuer.read(host, atob(secret.spec.Data), now())
-        : await issuer.order(host, acme, mayServe);
+        : await issuer.order(host, acme, {
+            publish: (token) => this.#publish(order, token),
+            canStore: mayServe,
+          });
       await propose((state, ctx) => ({
         changes: orderEnded(state, order, result, ctx.now),
         result: undefined,

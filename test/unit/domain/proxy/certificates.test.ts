@@ -2,12 +2,15 @@ import { expect, test } from '@jest/globals';
 import { limits } from '../../../../domain/limits.ts';
 import { explainProblem } from '../../../../domain/proxy/acme-errors.ts';
 import {
+  challengeBegun,
+  type Order,
   orderEnded,
   type OrderResult,
   planCertificates,
 } from '../../../../domain/proxy/certificates.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
+import { traefikConfig } from '../../../../domain/proxy/traefik.ts';
 import { range } from '../../../support/tier.ts';
 import type { World } from '../orchestrate/world.ts';
 import { publish, serve, withProxy } from './world.ts';
@@ -125,4 +128,20 @@ test('a certificate from a secret does not wait for the CA’s orders', () => {
   expect(planCertificates(world.store, running, world.now).orders).toMatchObject([
     { host: 'z.example' },
   ]);
+});
+
+test('the proxy answers only the token of an order in progress, unless its leader names none', () => {
+  const world = site();
+  const rule = (front: object): unknown =>
+    JSON.parse(traefikConfig(sitesOf(world.store), { trusted: [], ...front }, 'x:1', 1)).http
+      .routers.acme?.rule;
+  const { orders, changes } = planCertificates(world.store, new Set(), world.now);
+  const order = orders[0] as Order;
+  world.apply(changes);
+  expect(() => challengeBegun(world.store, order, 'a`) || Path(`/')).toThrow('invalid token');
+  world.apply(challengeBegun(world.store, order, 'a-Z_0'));
+  expect(rule({ namesTokens: true })).toBe('Path(`/.well-known/acme-challenge/a-Z_0`)');
+  world.apply(orderEnded(world.store, order, { error: 'refused' }, world.now));
+  expect(rule({ namesTokens: true })).toBeUndefined();
+  expect(rule({})).toContain('PathRegexp');
 });
