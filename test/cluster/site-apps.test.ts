@@ -30,24 +30,19 @@ const containerOf = (service: string): Promise<string> =>
   worker.engine.mustDocker('ps', '-q', `--filter=label=com.docker.swarm.service.name=${service}`);
 
 /** Replaces the service's only task ten times, in the default order: stop-first. */
-async function updateTenTimes(
-  service: string,
-  untilAnswered: () => Promise<unknown>,
-): Promise<void> {
+async function updateTenTimes(service: string): Promise<void> {
   const update = ['service', 'update', '--force', '--quiet', '--update-monitor=500ms', service];
   const containers = new Set([await containerOf(service)]);
   for (let count = 0; count < 10; count++) {
     await swarm.manager.mustDocker(...update);
     containers.add(await containerOf(service));
-    // A cold server on a busy machine needs longer for the held requests than the next update would give it.
-    await untilAnswered();
   }
   expect([...containers]).toEqual(Array(11).fill(expect.stringMatching(/^\w{12}$/)));
 }
 
 /** The distinct results of 50 requests/s during the updates. */
-async function resultsOf(target: RequestOptions, service: string): Promise<string[]> {
-  return Object.keys(await resultsAtRate(target, 50, (wait) => updateTenTimes(service, wait)));
+async function resultsOf(target: RequestOptions, updates: Promise<void>): Promise<string[]> {
+  return Object.keys(await resultsAtRate(target, 50, () => updates));
 }
 
 /** Types a command into ttyd's page, and waits for its output. */
@@ -106,22 +101,25 @@ test('ttyd runs a command from Chromium over a WebSocket', async () => {
 test('Gitea fails no request in ten updates, and keeps its data', async () => {
   // Gitea's POST routes need a login, which writes to SQLite in every request.
   const target = { ...swarm.at('git', '/api/v1/version'), method: 'GET' };
-  const results = await resultsOf(target, 'git_web');
+  const results = await resultsOf(target, updateTenTimes('git_web'));
   expect(results).toEqual([expect.stringMatching(/^200 \{"version":/)]);
   const { text } = await swarm.get('git', '/api/v1/repos/ops/notes');
   expect(text).toContain('Written before the updates');
 });
 
 test('Next.js fails no request in ten updates', async () => {
-  const results = await resultsOf(swarm.at('shop1', '/task'), 'next_shop1');
+  const results = await resultsOf(swarm.at('shop1', '/task'), updateTenTimes('next_shop1'));
   // each task answers with its hostname
   expect(results).toEqual(Array(11).fill(expect.stringMatching(/^200 \w{12}$/)));
 });
 
 test('ttyd fails no request and no WebSocket handshake in ten updates', async () => {
-  const updates = resultsOf(swarm.at('term', '/token'), 'term_web');
-  const handshakes = await handshakesDuring(swarm.at('term', '/ws'), updates);
-  expect(await updates).toEqual(['200 {"token": ""}']);
+  const updates = updateTenTimes('term_web');
+  const [results, handshakes] = await Promise.all([
+    resultsOf(swarm.at('term', '/token'), updates),
+    handshakesDuring(swarm.at('term', '/ws'), updates),
+  ]);
+  expect(results).toEqual(['200 {"token": ""}']);
   expect(handshakes).toEqual(['101']);
   await expectWorkingTerminal();
 });

@@ -106,12 +106,12 @@ export async function resultsDuring(
 
 /**
  * Starts requests while the work runs, however long each takes, and returns how often each result occurred. A late timer catches
- * up, so the rate holds on a busy machine. The work can wait for the requests that have started so far.
+ * up, so the rate holds on a busy machine.
  */
 export async function resultsAtRate(
   { ca, ...target }: RequestOptions,
   perS: number,
-  work: (untilAnswered: () => Promise<unknown>) => Promise<unknown>,
+  work: () => Promise<unknown>,
 ): Promise<Record<string, number>> {
   // Connections for 10 s of held requests. Without a bound, TLS handshakes starve a process that has fallen behind.
   const pool = { keepAlive: true, maxSockets: 10 * perS, maxFreeSockets: 10 * perS };
@@ -123,7 +123,7 @@ export async function resultsAtRate(
     while (visits.length < due) visits.push(visit({ ...target, agent }, 90_000));
   }, 1_000 / perS);
   try {
-    await work(() => Promise.all(visits));
+    await work();
   } finally {
     clearInterval(timer);
     await Promise.all(visits);
