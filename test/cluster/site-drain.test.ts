@@ -65,7 +65,7 @@ async function upload(site: string): Promise<string> {
 
 /** The distinct results of each kind of visitor during ten updates. */
 async function tenUpdates(order: string, replicas: number): Promise<readonly string[]> {
-  const site = `${order}${replicas}`;
+  const site = `${order.replace('-', '')}${replicas}`;
   const deploy = { replicas, update_config: { order, monitor: '1s' } };
   await swarm.mustDeploy(site, project(site, {}, { deploy }));
   const end = new AbortController();
