@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { hostFrom } from '../../../client/host.ts';
 import { commandFirst, dockerHint } from '../../../cmd/docker-compat.ts';
 import { examples, fullName } from '../../../cmd/help.ts';
@@ -42,25 +42,55 @@ const link = (command: Command): string =>
     command.description(),
   );
 
-function section(command: Command): readonly string[] {
-  const help = command.createHelp();
+const optionRow = (command: Command, option: Option): string =>
+  row(`\`${option.flags}\``, command.createHelp().optionDescription(option));
+const optionRows = (command: Command): readonly string[] =>
+  command.options.filter(({ hidden }) => !hidden).map((one) => optionRow(command, one));
+
+const daemonRows = commands.filter((one) => one.name() === 'daemon').flatMap(optionRows);
+/** The options that the page describes only once, because many commands have them. */
+const commonRows = commands
+  .filter((one) => fullName(one) === 'natswarm release ls')
+  .flatMap(optionRows);
+
+function optionsOf(command: Command): readonly string[] {
+  const rows = optionRows(command);
+  const hasDaemonOptions = daemonRows.every((one) => rows.includes(one));
+  const elsewhere = hasDaemonOptions ? daemonRows : commonRows;
   return [
-    `${command.parent === program ? '##' : '###'} ${fullName(command)}`,
-    `${command.description().replace(/^./, (first) => first.toUpperCase())}.`,
-    `Usage: \`${help.commandUsage(command)}\``,
-    table('Command', command.commands.map(link)),
+    table(
+      'Option',
+      rows.filter((one) => !elsewhere.includes(one)),
+    ),
+    hasDaemonOptions ? 'For the daemon’s options, see [Daemon settings](settings.md).' : '',
+  ];
+}
+
+function usageOf(command: Command): string {
+  const common = command.options
+    .filter((one) => commonRows.includes(optionRow(command, one)))
+    .map(({ long, flags }) => `[${long}=${/<(.*)>/.exec(flags)?.[1]}]`);
+  const hasOwn = optionRows(command).length > common.length;
+  const options = [...common, ...(hasOwn ? ['[options]'] : [])].map((one) => ` ${one}`).join('');
+  return `Usage: \`${command.createHelp().commandUsage(command).replace(' [options]', options)}\``;
+}
+
+function section(command: Command): readonly string[] {
+  const heading = `${command.parent === program ? '##' : '###'} ${fullName(command)}`;
+  const description = `${command.description().replace(/^./, (first) => first.toUpperCase())}.`;
+  // the sections of its subcommands follow, each with its own example
+  if (command.commands.length > 0)
+    return [heading, description, notesOf(command).replace(/\s*Example: .*/, '')];
+  const described = command.registeredArguments.filter((one) => one.description !== '');
+  return [
+    heading,
+    description,
+    usageOf(command),
     table(
       'Argument',
-      help.visibleArguments(command).map((one) => row(`\`${one.name()}\``, one.description)),
+      described.map((one) => row(`\`${one.name()}\``, one.description)),
     ),
-    command.name() === 'daemon'
-      ? 'For its options, see [Daemon settings](settings.md).'
-      : table(
-          'Option',
-          command.options
-            .filter(({ hidden }) => !hidden)
-            .map((one) => row(`\`${one.flags}\``, help.optionDescription(one))),
-        ),
+    ...optionsOf(command),
     notesOf(command),
   ];
 }
@@ -73,6 +103,9 @@ test('docs/commands.md is current; UPDATE_DOCS=1 regenerates it', () => {
     ...Object.keys(examples).map((group) =>
       table(group, program.commands.filter((one) => one.helpGroup() === `${group}:`).map(link)),
     ),
+    '## Common options',
+    'The usage line of each command shows which of these options it accepts.',
+    table('Option', commonRows),
     ...commands.flatMap(section),
     '## natswarm complete',
     'Print a completion script for `bash`, `zsh`, `fish` or `powershell`. Bash requires the `bash-completion` package.',
