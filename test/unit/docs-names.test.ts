@@ -98,9 +98,11 @@ describe('routes', () => {
     expect(own.length).toBeGreaterThan(3);
     expect(joinPaths.length).toBeGreaterThan(5);
   });
-  test('of natswarm: each is named in docs/api.md, with its method', () => {
-    const routes = own.map(({ method, path }) => `${method} ${path}`);
-    expect(unnamed('docs/api.md', routes)).toEqual([]);
+  test('of natswarm: each is named with its method, in docs/bus.md if it is an operation, else in docs/api.md', () => {
+    const routesOf = (routes: typeof own): readonly string[] =>
+      routes.filter((route) => own.includes(route)).map(({ method, path }) => `${method} ${path}`);
+    expect(unnamed('docs/bus.md', routesOf(ofOperations))).toEqual([]);
+    expect(unnamed('docs/api.md', routesOf(served))).toEqual([]);
   });
   test('of the join listener: each is named in docs/internals/api.md', () => {
     const text = readProjectFile('docs/internals/api.md');
@@ -135,7 +137,7 @@ describe('commands and flags', () => {
     expect(offered.filter((name) => !text.includes(`natswarm ${name}`))).toEqual([]);
   });
   test('every command that a page shows exists', () => {
-    const pattern = /(?:`|^ {4}(?:\$ )?)natswarm ([a-z-]+)\b/gm;
+    const pattern = /(?:`|^ {4}(?:\$ )?|^\$ )natswarm ([a-z-]+)\b/gm;
     expect(unknown(documents, pattern, (name) => offered.includes(name))).toEqual([]);
   });
   test('every flag of a command is described', () => {

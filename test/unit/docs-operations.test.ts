@@ -1,26 +1,31 @@
-// Generates the tables of operations in docs/bus.md and docs/api.md. Run with UPDATE_DOCS=1 to rewrite them.
+// Generates the table of operations in docs/bus.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Definition } from '../../domain/operations/definition.ts';
 import { busOperations, definitionOf, operationNames } from '../../domain/operations/mod.ts';
-import { nameOn, type Transport } from '../../domain/operations/request.ts';
 import { projectRoot, readProjectFile } from '../support/project-files.ts';
 
-function fieldsOf(definition: Definition, transport: Transport): string {
-  const { request, needsOneOf = [], http, isList } = definition;
-  const isHttp = transport === 'http';
-  if (isHttp && isList) return '`filters`?';
+function fieldsOf({ request, needsOneOf = [] }: Definition): string {
   const fields = Object.entries(request).flatMap(([field, { type }]) => {
-    if (isHttp && http?.route.includes(`{${field}}`)) return [];
-    if (isHttp && field === http?.body) return `the ${field} as body`;
     if (needsOneOf.includes(field))
       return field === needsOneOf[0] ? `\`${needsOneOf.join('` or `')}\`` : [];
-    return `\`${nameOn(transport, definition, field)}\`${type === 'optional' ? '?' : ''}`;
+    return `\`${field}\`${type === 'optional' ? '?' : ''}`;
   });
-  const isStrict = definition.released !== 'everywhere' && definition.released !== transport;
-  return (fields.join(', ') || '–') + (isStrict ? ' †' : '');
+  return fields.join(', ') || '–';
+}
+
+/** Marks the name or the route under which the operation refuses unknown fields. */
+const strictMark = ({ released }: Definition, transport: 'bus' | 'http'): string =>
+  released === 'everywhere' || released === transport ? '' : ' †';
+
+function routeOf(definition: Definition): string {
+  const { http } = definition;
+  if (http === undefined) return '';
+  const body = http.body === undefined ? '' : ` (body: \`${http.body}\`)`;
+  const capitals = http.isCapitalized ? ' (capitalized)' : '';
+  return `\`${http.route}\`${strictMark(definition, 'http')}${body}${capitals}`;
 }
 
 const permissionOf = ({ permission, effect }: Definition): string =>
@@ -35,28 +40,21 @@ const permissionOf = ({ permission, effect }: Definition): string =>
 const summaryOf = ({ summary, effect }: Definition): string =>
   summary + (effect === 'destroy' ? ' (destructive)' : '');
 
-const tables = {
-  'docs/bus.md': [
-    '| Operation | Fields (`?` means optional) | Permission | Description |\n|---|---|---|---|',
-    ...[...busOperations].map(
-      ([name, one]) =>
-        `| \`${name}\` | ${fieldsOf(one, 'bus')} | ${permissionOf(one)} | ${summaryOf(one)} |`,
-    ),
-  ],
-  'docs/api.md': [
-    '| Route | Fields (`?` means optional) | Description |\n|---|---|---|',
-    ...operationNames
-      .map(definitionOf)
-      .flatMap((one) =>
-        one.http ? `| \`${one.http.route}\` | ${fieldsOf(one, 'http')} | ${summaryOf(one)} |` : [],
-      ),
-  ],
-};
+const rows = [
+  '| Operation | HTTP route | Fields (`?` means optional) | Permission | Description |\n|---|---|---|---|---|',
+  ...operationNames.map((name) => {
+    const one = definitionOf(name);
+    const onBus = busOperations.has(name) ? `\`${name}\`${strictMark(one, 'bus')}` : 'HTTP only';
+    const cells = [onBus, routeOf(one), fieldsOf(one), permissionOf(one), summaryOf(one)];
+    return `| ${cells.join(' | ')} |`;
+  }),
+];
 
 const marker =
   '<!-- Generated from domain/operations/ by: UPDATE_DOCS=1 npx jest test/unit/docs-operations -->';
 
-test.each(Object.entries(tables))('%s has the table of operations', (page, rows) => {
+test('docs/bus.md has the table of operations', () => {
+  const page = 'docs/bus.md';
   const [before, after = ''] = readProjectFile(page).split(`${marker}\n\n`);
   const wanted = `${before}${marker}\n\n${rows.join('\n')}\n${after.replace(/^(?:\|.*\n)+/, '')}`;
   if (process.env['UPDATE_DOCS'] === '1') writeFileSync(join(projectRoot, page), wanted);
