@@ -50,7 +50,7 @@ function commandsOf(heading: string): string {
   const section = readProjectFile(page)
     .split('\n## ')
     .find((text) => text.startsWith(heading));
-  const lines = section?.match(/^ {4}(natswarm|docker) .*/gm) ?? ['false'];
+  const lines = section?.match(/(?<=^ {4}|^\$ )(natswarm|docker) .*/gm) ?? ['false'];
   return (
     ['set -e', ...lines]
       .join('\n')
