@@ -4,10 +4,13 @@ import { projectFiles, readProjectFile } from './project-files.ts';
 
 export const documents = projectFiles.filter((file) => file.endsWith('.md'));
 
-/** The pages for operators and for authors of programs, as one text; those for contributors lie deeper. */
+/** The pages that each describe one task, and the tutorial. */
+export const guides = documents.filter((file) => /^docs\/(?:guides\/|tutorial\.md$)/.test(file));
+
+/** The pages for operators and for authors of programs, as one text; those for contributors are in docs/internals/. */
 export const manual = (): string =>
   documents
-    .filter((file) => /^(?:README|docs\/[^/]+)\.md$/.test(file))
+    .filter((file) => /^(?:README|docs\/(?:guides\/)?[^/]+)\.md$/.test(file))
     .map(readProjectFile)
     .join('\n');
 

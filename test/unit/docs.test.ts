@@ -57,6 +57,18 @@ test.each(documents)('%s: every link within the project leads somewhere', (file)
   expect(broken).toEqual([]);
 });
 
+// Released versions keep printing these, so a page or heading stays even when no message names it any more.
+test.each([
+  'docs/bus.md',
+  'docs/install.md',
+  'docs/recovery.md#change-the-password',
+  'docs/upgrades.md#downgrades',
+])('%s, which a message prints, exists', (link) => {
+  const [page = '', anchor] = link.split('#');
+  expect(isPath(page)).toBe(true);
+  if (anchor !== undefined) expect(anchorsOf(page)).toContain(anchor);
+});
+
 test.each(documents)('%s: every file that it names is there', (file) => {
   const folders = [
     ...new Set(projectFiles.flatMap((path) => path.split('/').slice(0, -1)[0] ?? [])),
