@@ -45,17 +45,11 @@ test('a task writes 1 GB of logs, and its neighbour keeps writing', async () => 
     SLEEP,
     'sh',
     '-c',
-    'yes $(printf %09999d 0) | head -n 100000; echo done; touch /done; sleep 9999',
+    'yes $(printf %09999d 0) | head -n 100000; echo done; sleep 9999',
   );
-  await node.untilRunning('loud');
-  const loud = await node.container('loud');
-  // not by its logs: the engine keeps rotated files that were read open, and so on the disk, until it collects garbage
   const isDone = async (): Promise<boolean> =>
-    (await node.engine.mustDocker('exec', loud, 'ls', '/')).split('\n').includes('done');
+    said(await node.daemon.docker('service', 'logs', '--raw', '--tail=1', 'loud')) === 'done';
   await until(isDone, 150_000, '1 GB of logs');
-  const lastLine = async (): Promise<string> =>
-    said(await node.daemon.docker('service', 'logs', '--raw', '--tail=1', 'loud'));
-  await until(async () => (await lastLine()) === 'done', 10_000, 'the last line');
   expect(await node.container('neighbour')).toBe(neighbour);
 }, 200_000);
 
