@@ -1,5 +1,5 @@
 import type { ApiInfo } from '../api/view/info.ts';
-import { copiesLevel, directoriesLevel } from '../domain/format/levels.ts';
+import { controllersLevel, copiesLevel, directoriesLevel } from '../domain/format/levels.ts';
 import { limits } from '../domain/limits.ts';
 import type { LocalVolume } from '../domain/model/api-volume.ts';
 import type { ApiNode, ApiObject, ApiService, ApiTask } from '../domain/model/docker-api.ts';
@@ -12,12 +12,15 @@ import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
+import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
+import { withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { StackApi } from './stack-api.ts';
 import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
+import { withSwarmNames } from './swarm-names.ts';
 import { risksIn } from './unsafe.ts';
 import { withVolumesFrom } from './volumes-from.ts';
 
@@ -44,11 +47,12 @@ export interface Adapting {
 /** Adapts a project to this swarm. Throws if it cannot be deployed safely; services that are deployed already get a warning instead. */
 export async function adaptProject(
   api: StackApi,
-  { project: given, projectDir }: ReadProject,
+  { project: read, projectDir }: ReadProject,
   options: Adapting,
 ): Promise<Pick<Portable, 'project' | 'volumes'>> {
   const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
   const { stack } = api;
+  const given = withSwarmNames(read, stack);
   const names = Object.keys(given.services ?? {});
   for (const name of names) requireShortName(stack, name);
   const [info, swarm, services, tasks, level] = await Promise.all([
@@ -81,9 +85,18 @@ export async function adaptProject(
   const placed = tracked
     ? withFieldsLabelled(withDataPlaced(portable.project, target), labelling)
     : plain;
-  const project = mayList
-    ? { ...placed, services: withDirectoriesListed(placed.services ?? {}, projectDir) }
-    : placed;
+  const completed = mapped(placed.services ?? {}, (service, name) => {
+    const deployed = deployedAs(target, name);
+    return withTmpfsOptions(
+      withStartPeriod(service, deployed),
+      deployed,
+      level >= controllersLevel,
+    );
+  });
+  const project = {
+    ...placed,
+    services: mayList ? withDirectoriesListed(completed, projectDir) : completed,
+  };
   const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs, portable.obstacles);
   if (missing.length > 0)
     throw new Error(
@@ -97,7 +110,7 @@ export async function adaptProject(
       `these fields cannot be deployed:\n  ${refused.join('\n  ')}\nRemove them, or deploy without them with --allow-unsafe.`,
     );
   for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
-  for (const [name, service] of Object.entries(mayList ? (project.services ?? {}) : {}))
+  for (const [name, service] of Object.entries(mayList ? project.services : {}))
     for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
   for (const line of leftBehindWarnings(project, { stack, services, tracked: tracked ?? [] }))
     warn(line);

@@ -36,6 +36,9 @@ const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string 
   ...volumeSourcesIn(TaskTemplate.ContainerSpec?.Labels).map(({ name }) => name),
 ];
 
+const healthAdvice = (name: string): string =>
+  `Tasks of ${name} are replaced when they fail their health check. If it needs more time to start, set a longer healthcheck.start_period.`;
+
 /** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
 export async function failureReport(
   api: Pick<StackApi, 'stack' | 'list' | 'logs'>,
@@ -63,13 +66,17 @@ export async function failureReport(
   const details = names.slice(0, shown.services).map(async (name) => {
     const service = serviceOf(name);
     if (service === undefined) return [];
-    const ids = ownTasks(service, tasks).flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
+    const own = ownTasks(service, tasks);
+    const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
     const lines = await api.logs(service.Spec, ids.slice(0, shown.tasks), shown.lines);
     const quoted = lines.map(
       (line) =>
         `  ${printableText(stripVTControlCharacters(line).trimEnd().slice(0, shown.lineLength))}`,
     );
-    return lines.length === 0 ? [] : [`Last log lines of ${name}:`, ...quoted];
+    return [
+      ...(lines.length === 0 ? [] : [`Last log lines of ${name}:`, ...quoted]),
+      ...(own.some(({ Status }) => Status.Reason === 'unhealthy') ? [healthAdvice(name)] : []),
+    ];
   });
   return [
     `${names.join(', ')} ${outcome}:`,

@@ -9,7 +9,7 @@ export type Field =
   /** Has no effect on containers in Compose either. */
   | 'idle'
   /** Left out. The text says what happens instead. */
-  | { readonly instead: string };
+  | { readonly instead: string; readonly kind?: 'remark' };
 
 interface Place {
   readonly deployed?: string;
@@ -17,6 +17,8 @@ interface Place {
   readonly translated?: string;
   readonly idle?: string;
   readonly instead?: Readonly<Record<string, string>>;
+  /** The same for fields whose absence needs no action. */
+  readonly remarks?: Readonly<Record<string, string>>;
 }
 
 const noLimit = 'ignored; use mem_limit, cpus or pids_limit to limit resources';
@@ -70,16 +72,22 @@ const places: Readonly<Record<string, Place>> = {
       oom_score_adj: 'ignored; set it with docker service update --oom-score-adj',
       pid: noSetting,
       platform: 'ignored; tasks can run on any platform that the image supports',
-      post_start: 'ignored; move the hook into the container’s command',
-      pre_stop: 'ignored; handle stop_signal in the container instead',
+      post_start:
+        'ignored, so these commands never run; move them into the container’s command or entrypoint',
+      pre_start:
+        'ignored, so the service starts without these steps; make each step a service, and depend on it with "condition: service_completed_successfully"',
+      pre_stop:
+        'ignored, so the service stops without these commands; handle stop_signal in the container instead',
       provider: 'ignored; provider services are not supported',
-      pull_policy: 'ignored; nodes pull missing images (see --resolve-image)',
-      pull_refresh_after: 'ignored; the image is resolved on every deploy (see --resolve-image)',
       runtime: noSetting,
       storage_opt: noSetting,
       use_api_socket: 'ignored; mount /var/run/docker.sock instead',
       userns_mode: noSetting,
       uts: noSetting,
+    },
+    remarks: {
+      pull_policy: 'ignored; nodes pull missing images (see --resolve-image)',
+      pull_refresh_after: 'ignored; the image is resolved on every deploy (see --resolve-image)',
     },
   },
   'services.*.deploy': {
@@ -114,20 +122,14 @@ const places: Readonly<Record<string, Place>> = {
   },
   'services.*.volumes.bind': {
     deployed: 'propagation',
-    translated: 'create_host_path',
-    instead: {
-      recursive: 'ignored; submounts are always included',
-      selinux: 'ignored; relabel the directory on each node with chcon',
-    },
+    translated: 'create_host_path selinux',
+    instead: { recursive: 'ignored; submounts are always included' },
   },
   'services.*.volumes.volume': {
     deployed: 'nocopy subpath',
     instead: { labels: 'ignored; set labels in the top-level "volumes" section' },
   },
-  'services.*.volumes.tmpfs': {
-    deployed: 'size',
-    instead: { mode: 'ignored; the mount is world-writable (1777)' },
-  },
+  'services.*.volumes.tmpfs': { deployed: 'size', translated: 'mode' },
   'networks.*': {
     deployed: 'name driver driver_opts ipam external internal attachable labels',
     instead: {
@@ -160,12 +162,15 @@ const places: Readonly<Record<string, Place>> = {
 
 const words = (text = ''): readonly string[] => text.split(' ').filter(Boolean);
 
-const fieldsAt = ({ instead = {}, ...kinds }: Place): ReadonlyMap<string, Field> =>
+const fieldsAt = ({ instead = {}, remarks = {}, ...kinds }: Place): ReadonlyMap<string, Field> =>
   new Map<string, Field>([
     ...(['deployed', 'merged', 'translated', 'idle'] as const).flatMap((kind) =>
       words(kinds[kind]).map((name) => [name, kind] as const),
     ),
     ...Object.entries(instead).map(([name, text]) => [name, { instead: text }] as const),
+    ...Object.entries(remarks).map(
+      ([name, text]) => [name, { instead: text, kind: 'remark' }] as const,
+    ),
   ]);
 
 const table = new Map(Object.entries(places).map(([place, row]) => [place, fieldsAt(row)]));

@@ -3,8 +3,8 @@ import { below, fieldsOf, hasNames } from './fields.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Receives one line for a field that is left out. */
-export type Note = (field: string, instead: string) => void;
+/** Receives one line for a field that is left out or changed. A `remark` needs no action. */
+export type Note = (field: string, instead: string, kind?: 'remark') => void;
 
 const isEmpty = (value: unknown): boolean =>
   value === undefined || (isRecord(value) && Object.keys(value).length === 0);
@@ -43,7 +43,7 @@ export function keptFields(value: unknown, place: string, note: Note, path = '')
     const field = known.get(name) ?? { instead: 'ignored; unknown to this version of natswarm' };
     if (field === 'deployed')
       kept[name] = keptFields(one, below(place, name), note, below(path, name));
-    else if (typeof field === 'object') note(below(path, name), field.instead);
+    else if (typeof field === 'object') note(below(path, name), field.instead, field.kind);
   }
   return filledOnly(kept);
 }

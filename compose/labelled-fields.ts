@@ -135,8 +135,10 @@ function withPortBindings(service: ComposeService): ComposeService {
 
 function withHostAlias(service: ComposeService, services: ComposeServices): ComposeService {
   const { hostname = '', networks } = service;
-  if (networks === undefined || !/^[\w.-]+$/.test(hostname) || Object.hasOwn(services, hostname))
-    return service;
+  const isOfService = Object.entries(services).some(
+    ([name, one]) => (one['x-original-name'] ?? name) === hostname,
+  );
+  if (networks === undefined || !/^[\w.-]+$/.test(hostname) || isOfService) return service;
   const aliased = mapped(networks, (use) => ({
     ...use,
     aliases: [...new Set([...(use?.aliases ?? []), hostname])],

@@ -1,6 +1,9 @@
+import type { Labels } from '../domain/model/spec.ts';
+import { isTmpfsEntry, tmpfsIn, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
 import { type Fields, filledOnly, type Note } from './kept-fields.ts';
 
 export interface ServiceMounts {
+  readonly labels?: Labels;
   readonly shm_size?: string;
   readonly tmpfs?: readonly string[];
   readonly volumes?: readonly {
@@ -8,7 +11,7 @@ export interface ServiceMounts {
     readonly source?: string;
     readonly target?: string;
     readonly read_only?: boolean;
-    readonly bind?: { readonly create_host_path?: boolean };
+    readonly bind?: { readonly create_host_path?: boolean; readonly selinux?: string };
     /** The source is a path on the node to which the service is pinned, not on this machine. */
     readonly 'x-on-pinned-node'?: boolean;
     /** For a pinned service: the source, relative to the project. */
@@ -16,7 +19,7 @@ export interface ServiceMounts {
     readonly volume?: { readonly subpath?: string };
     /** It is read-only here, and writable in the service that `volumes_from` names. */
     readonly 'x-written-elsewhere'?: boolean;
-    readonly tmpfs?: { readonly size?: string };
+    readonly tmpfs?: { readonly size?: string; readonly mode?: number };
   }[];
 }
 
@@ -51,9 +54,11 @@ export function mountsOf(
       ? volume
       : { ...volume, tmpfs: { size: bytesIn(String(tmpfs.size)) } };
   });
+  noteSelinux(service, note);
+  noteLostOptions(service, note);
   const all = [
     ...volumes,
-    ...(service.tmpfs ?? []).map((text) => tmpfsMount(text, note)),
+    ...(service.tmpfs ?? []).map(tmpfsMount),
     ...(service.shm_size === undefined ? [] : [memory('/dev/shm', service.shm_size)]),
   ];
   return all.length === 0 ? undefined : (all as readonly Fields[]);
@@ -63,14 +68,41 @@ const memory = (target: string, size = ''): Fields =>
   filledOnly({ type: 'tmpfs', target, tmpfs: filledOnly({ size: bytesIn(size) }) });
 
 /** A line such as `/run:size=64m,mode=755`. */
-function tmpfsMount(text: string, note: Note): Fields {
-  const [target = '', options = ''] = text.split(':');
-  const words = options.split(',').filter(Boolean);
-  const size = words.find((word) => word.startsWith('size='));
-  // these are the engine's own
-  const others = words.filter(
-    (word) => word !== size && !/^(?:rw|noexec|nosuid|nodev|mode=1777)$/.test(word),
-  );
-  if (others.length > 0) note(`tmpfs ${target}`, `mounted without ${others.join(', ')}`);
-  return memory(target, size?.slice('size='.length));
+function tmpfsMount(entry: string): Fields {
+  const [target, options] = tmpfsParts(entry);
+  return memory(target, options.map(sizeIn).find(Boolean));
+}
+
+const sizeIn = (option: string): string | undefined => /^size=(.*)/.exec(option)?.[1];
+
+/** The tmpfs mounts that a stack file may not express, as `docker run --tmpfs` takes them. */
+export const tmpfsEntriesOf = ({ tmpfs = [], volumes = [] }: ServiceMounts): readonly string[] => [
+  ...tmpfs,
+  ...volumes.flatMap(({ target, read_only: isReadOnly, tmpfs: { size, mode } = {} }) => {
+    const options = [size && `size=${size}`, isReadOnly && 'ro'].filter(Boolean);
+    return mode ? `${target}:${[`mode=${mode.toString(8)}`, ...options].join()}` : [];
+  }),
+];
+
+const engineDefault = /^(?:defaults|rw|noexec|nosuid|nodev|mode=1777)$/;
+
+function noteLostOptions(service: ServiceMounts, note: Note): void {
+  for (const entry of tmpfsEntriesOf(service)) {
+    const [target, options] = tmpfsParts(entry);
+    const lost = options.filter(
+      (option) => !engineDefault.test(option) && bytesIn(sizeIn(option) ?? '') === undefined,
+    );
+    if (lost.length === 0 || tmpfsIn(service.labels).has(target)) continue;
+    const remedy = isTmpfsEntry(entry)
+      ? `; once all nodes are upgraded, add "${tmpfsLabel}: ${entry}" to the service’s labels, which replaces its tasks`
+      : '';
+    note(`tmpfs ${target}`, `mounted without ${lost.join(', ')}${remedy}`);
+  }
+}
+
+function noteSelinux({ volumes = [] }: ServiceMounts, note: Note): void {
+  for (const { type } of volumes.filter(({ bind }) => bind?.selinux !== undefined))
+    if (type === 'bind')
+      note('volumes.bind.selinux', 'ignored; relabel the directory on each node with chcon');
+    else note('volumes.bind.selinux', 'not needed; Docker Engine labels volumes itself', 'remark');
 }

@@ -51,7 +51,7 @@ function obstacleOf({ mode, host_ip: ip = '', published = '' }: ComposePort): st
 
 function stackPort({ mode, target, published = '', protocol }: ComposePort, note: Note): Fields {
   const [first = '', last] = published.split('-');
-  if (last !== undefined) note(`ports ${published}:${target}`, `published at ${first}`);
+  if (last !== undefined) note(`ports ${published}:${target}`, `published at ${first}`, 'remark');
   return filledOnly({
     mode,
     target,

@@ -3,6 +3,7 @@ import { isExpandable } from '../domain/spec/container.ts';
 import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
+import { noteDockerSocket, noteRoutedNames } from './pitfalls.ts';
 import { type ComposePort, portsOf } from './ports.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -28,6 +29,8 @@ interface FileUse {
 
 /** The fields of a service that are translated, as `docker compose config` prints them. */
 export interface ComposeService extends ServiceMounts {
+  /** Its name in the Compose file, if services cannot have that name. */
+  readonly 'x-original-name'?: string;
   readonly image?: string;
   readonly hostname?: string;
   readonly group_add?: readonly string[];
@@ -57,8 +60,13 @@ export interface ComposeService extends ServiceMounts {
   readonly environment?: Readonly<Record<string, string | null>>;
   readonly expose?: readonly (string | number)[];
   readonly extra_hosts?: readonly string[];
-  readonly healthcheck?: { readonly disable?: boolean };
-  readonly labels?: Texts;
+  readonly healthcheck?: {
+    readonly disable?: boolean;
+    readonly test?: readonly string[];
+    readonly interval?: string;
+    readonly start_period?: string;
+    readonly start_interval?: string;
+  };
   readonly links?: readonly string[];
   readonly mem_limit?: string;
   readonly mem_reservation?: string;
@@ -99,10 +107,18 @@ export function stackService(
   const kept = keptFields(service, 'services.*', note) as Fields;
   for (const option of service.security_opt ?? [])
     note(`security_opt ${option}`, whyIgnored(option));
+  if (service['x-original-name'] !== undefined)
+    note(
+      `name ${service['x-original-name']}`,
+      'not valid for a service, so it becomes a network alias',
+      'remark',
+    );
+  noteDockerSocket(service, note);
+  noteRoutedNames(service, services, note);
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
-    note('ports', 'ignored; host networking exposes all container ports');
+    note('ports', 'ignored; host networking exposes all container ports', 'remark');
   const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
     one.startsWith('node.id=='),
   );
@@ -143,7 +159,7 @@ function whyIgnored(option: string): string {
 function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
   return mapped(values, (value, name) => {
     if (value === null || isExpandable(value.replaceAll('$$', '$'))) return value;
-    note(`environment ${name}`, 'not a Swarm template; passed to containers unchanged');
+    note(`environment ${name}`, 'not a Swarm template; passed to containers unchanged', 'remark');
     return value.replaceAll('{{', '{{"{{"}}');
   });
 }
@@ -243,7 +259,11 @@ function startsAfter(name: string, services: ComposeServices, note: Note): strin
       );
     const { healthcheck } = services[other];
     if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable)
-      note(`depends_on ${other}`, 'tasks wait until the dependency is healthy, not just started');
+      note(
+        `depends_on ${other}`,
+        'tasks wait until the dependency is healthy, not just started',
+        'remark',
+      );
     if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
       return [other];
     note(
@@ -283,7 +303,7 @@ function networksOf(
   note: Note,
 ): Fields | undefined {
   const service = services[name] ?? {};
-  const { network_mode: mode, container_name: alias } = service;
+  const { network_mode: mode, container_name: alias, 'x-original-name': original } = service;
   for (const { to, as } of linksOf(service))
     if (linkedAs(as, services) === undefined)
       note(
@@ -294,32 +314,43 @@ function networksOf(
     note(
       'network_mode',
       'replaced by an isolated internal network, with no published ports or outbound access',
+      'remark',
     );
   const [only] = networkOfMode(name, service) ?? [];
   if (only !== undefined) {
-    if (alias !== undefined) note('container_name', 'ignored; container names are generated');
+    if (alias !== undefined)
+      note('container_name', 'ignored; container names are generated', 'remark');
     return { [only]: null };
   }
-  if (mode !== undefined)
-    note(
-      'network_mode',
-      'not supported; traffic will not pass through the other container, and each task gets its own address',
-    );
+  if (mode !== undefined) noteMode(mode, note);
   if (alias !== undefined)
     note(
       'container_name',
       'containers are named after their tasks; the name still works as a network alias',
+      'remark',
     );
   const linked = linksOf(...Object.values(services))
     .map(({ as }) => as)
     .filter((as) => linkedAs(as, services) === name);
-  const aliases = new Set([...(alias === undefined ? [] : [alias]), ...linked]);
+  const aliases = new Set([alias, original, ...linked].filter((one) => one !== undefined));
   aliases.delete(name);
   if (aliases.size === 0) return networks;
   return mapped(networks ?? { default: null }, (use) => ({
     ...use,
     aliases: [...(use?.aliases ?? []), ...aliases],
   }));
+}
+
+/** For a `network_mode` in place of which the service joins the stack's default network. */
+function noteMode(mode: string, note: Note): void {
+  const instead = 'the service joins the stack’s default network instead';
+  if (/^(?:service|container):/.test(mode))
+    note(
+      'network_mode',
+      'not supported; traffic will not pass through the other container, and each task gets its own address',
+    );
+  else if (mode === 'bridge' || mode === 'default') note(`network_mode ${mode}`, instead, 'remark');
+  else note(`network_mode ${mode}`, `ignored; ${instead}, so list that network under "networks"`);
 }
 
 function containerLabels(

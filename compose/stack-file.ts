@@ -36,6 +36,8 @@ export interface StackFile {
   readonly files: ReadonlyMap<string, string>;
   /** The fields that are left out, grouped by what happens instead. */
   readonly notes: readonly string[];
+  /** The same for differences that need no action. */
+  readonly remarks: readonly string[];
 }
 
 export interface StackPlace {
@@ -58,11 +60,11 @@ export const variablesOf = ({ secrets, configs }: ComposeProject): readonly stri
 
 /** Translates a compose project to a file for `docker stack deploy`. Throws for one that cannot be deployed. */
 export function stackFile(project: ComposeProject, place: StackPlace): StackFile {
-  const notes = new Map<string, Noted[]>();
+  const [notes, remarks] = [new Map<string, Noted[]>(), new Map<string, Noted[]>()];
   const noteOf =
     (object: string): Note =>
-    (field, instead) => {
-      entryIn(notes, instead, () => []).push({ object, field });
+    (field, instead, kind) => {
+      entryIn(kind === 'remark' ? remarks : notes, instead, () => []).push({ object, field });
     };
   const {
     services = {},
@@ -98,12 +100,11 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     secrets: contents('secret', secrets),
     configs: contents('config', configs),
   });
-  return {
-    stack,
-    files,
-    notes: [...notes].map(([instead, all]) => `${namesOfNoted(all)}: ${instead}`),
-  };
+  return { stack, files, notes: linesOf(notes), remarks: linesOf(remarks) };
 }
+
+const linesOf = (notes: ReadonlyMap<string, readonly Noted[]>): readonly string[] =>
+  [...notes].map(([instead, all]) => `${namesOfNoted(all)}: ${instead}`);
 
 interface Noted {
   readonly object: string;
@@ -140,11 +141,21 @@ function withoutUsualNames(project: ComposeProject): ComposeProject {
   };
 }
 
+/** The first becomes the address of ports, and the second is checked as a protection. */
+const handledBridgeOption = /^com\.docker\.network\.bridge\.(?:host_binding_ipv4|enable_icc)$/;
+
 /** Bridges are for the containers of one machine. */
 function stackNetwork(network: Driven | null, note: Note): unknown {
   const kept = keptFields(network ?? {}, 'networks.*', note);
   if (network?.driver !== 'bridge' || network.external === true || !isRecord(kept)) return kept;
-  note('driver', 'using an overlay network instead of a bridge to connect tasks across nodes');
+  note(
+    'driver',
+    'using an overlay network instead of a bridge to connect tasks across nodes',
+    'remark',
+  );
+  for (const option of Object.keys(network.driver_opts ?? {}))
+    if (!handledBridgeOption.test(option))
+      note(`driver_opts ${option}`, 'ignored; an overlay network replaces the bridge');
   const { driver: _, driver_opts: _options, ...others } = kept;
   return others;
 }

@@ -24,11 +24,40 @@ export async function submissionOf(
   const said = await rehearsal.record((host) =>
     stackDeploy(host, stack, { ...options, prune: false }, output),
   );
-  const callsOf = (noun: Noun) => rehearsal.steps.filter((step) => step.noun === noun);
+  return { submission: submissionIn(stack, rehearsal.steps), said };
+}
+
+/** The requests of `docker stack deploy`, of which none is carried out, and its warnings. */
+export async function rehearse(
+  daemon: DaemonHost,
+  stack: string,
+  options: StackDeployOptions,
+): Promise<{ readonly steps: readonly RehearsedCall[]; readonly said: string }> {
+  const rehearsal = new Rehearsal(daemon);
+  const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
+  return { steps: rehearsal.steps, said };
+}
+
+/** A deploy creates the objects with a driver before its release. Here, plain ones stand in for them. */
+export function rehearsedSubmission(stack: string, steps: readonly RehearsedCall[]): Submission {
+  const plain = steps.map((step) => {
+    if (!hasOwnDriver(step)) return step;
+    const { Name } = step.body as { readonly Name: string };
+    return {
+      ...step,
+      body: { Name, ...(step.noun === 'secret' ? { Data: 'AA==' } : { Driver: 'overlay' }) },
+    };
+  });
+  return submissionIn(stack, plain);
+}
+
+function submissionIn(stack: string, steps: readonly RehearsedCall[]): Submission {
+  const callsOf = (noun: Noun) =>
+    steps.filter((step) => step.noun === noun && step.verb !== 'remove');
   const specsOf = (noun: Noun) => callsOf(noun).map(({ body }) => body as object);
-  const submission = compact({
+  return compact({
     id: stack,
-    apiVersion: rehearsal.steps[0]?.apiVersion || undefined,
+    apiVersion: steps[0]?.apiVersion || undefined,
     networks: specsOf('network'),
     secrets: specsOf('secret'),
     configs: specsOf('config'),
@@ -37,5 +66,4 @@ export async function submissionOf(
       registryAuth,
     })),
   });
-  return { submission, said };
 }

@@ -47,6 +47,7 @@ const growing: ReadonlySet<string> = new Set([
   'home.backup',
   'proxy.enable',
   'release.submit',
+  'release.check',
 ]);
 
 const fullText =

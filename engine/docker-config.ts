@@ -18,6 +18,7 @@ import { expandContainer } from '../domain/spec/expand.ts';
 import type { containerType } from '../domain/spec/task-types.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
+import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';
 
 /*
  * Task → body of the engine's `POST /containers/create` (swarm-compat §3.5). Pure. Fields that are undefined vanish
@@ -163,12 +164,19 @@ function hostConfig(task: Task, spec: ContainerSpec) {
   const bounds = task.spec.Resources?.Limits;
   const log = task.spec.LogDriver;
   const dns = usableDns(spec.DNSConfig);
+  const tmpfs = tmpfsIn(spec.Labels);
   return {
     RestartPolicy: { Name: 'no' },
     NetworkMode: networkMode(task),
     PortBindings: portBindings(task),
     // volumes of the cluster come from a hook
-    Mounts: spec.Mounts?.filter(({ Type }) => Type !== 'cluster'),
+    Mounts: spec.Mounts?.filter(
+      ({ Type, Target = '' }) => Type !== 'cluster' && !(Type === 'tmpfs' && tmpfs.has(Target)),
+    ),
+    Tmpfs:
+      tmpfs.size === 0
+        ? undefined
+        : Object.fromEntries([...tmpfs].map(([path, options]) => [path, options.join()])),
     ReadonlyRootfs: spec.ReadOnly,
     GroupAdd: spec.Groups,
     Init: spec.Init ?? undefined,

@@ -73,6 +73,7 @@ interface Specs {
   readonly 'config.create': { readonly spec: ConfigSpec };
   readonly 'config.update': { readonly spec: ConfigSpec };
   readonly 'config.rotate': { readonly spec: ConfigSpec };
+  readonly 'release.check': Specs['release.submit'];
   readonly 'release.submit': {
     readonly services: readonly { readonly spec: ServiceSpec }[];
     readonly secrets?: readonly SecretSpec[] | undefined;

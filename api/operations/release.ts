@@ -34,7 +34,7 @@ function stackView(view: View, stack: string): ResponseOf<'release.list'>[number
 }
 
 /** Looks up what the leader cannot: the engine's networks, and the images on the nodes. */
-async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'release.submit'>) {
+async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'release.check'>) {
   const [view, planned] = [await deps.swarm.read(), networks.map(nameIn)];
   for (const name of planned) await requireFreeName(deps, name, true);
   const prepare = async (one: (typeof services)[number]) => {
@@ -47,6 +47,18 @@ async function prepared(deps: Deps, { services, networks = [] }: RequestOf<'rele
   for (let at = 0; at < services.length; at += 16)
     all.push(...(await Promise.all(services.slice(at, at + 16).map(prepare))));
   return all;
+}
+
+async function decided<Name extends 'release.submit' | 'release.check'>(
+  name: Name,
+  deps: Deps,
+  request: RequestOf<'release.check'>,
+) {
+  const services = await prepared(deps, request);
+  const result = await deps.swarm.command(name, { ...request, services });
+  const response = responseOf<ResponseOf<Name> & { readonly Warnings?: readonly string[] }>(result);
+  const Warnings = [...services.flatMap(({ warnings }) => warnings), ...(response.Warnings ?? [])];
+  return { ...response, Warnings: [...new Set(Warnings)] };
 }
 
 export const releaseHandlers: Handlers = {
@@ -87,16 +99,10 @@ export const releaseHandlers: Handlers = {
     const after = to === undefined ? presentOf(view, id) : numbered(view, id, to).content;
     return changesBetween(before?.content ?? after, after);
   },
-  async 'release.submit'(deps, request, caller) {
-    const services = await prepared(deps, request);
-    const result = await deps.swarm.command('release.submit', { ...request, services, ...caller });
-    const response = responseOf<ResponseOf<'release.submit'>>(result);
-    const Warnings = [
-      ...services.flatMap(({ warnings }) => warnings),
-      ...(response.Warnings ?? []),
-    ];
-    return { ...response, Warnings: [...new Set(Warnings)] };
-  },
+  'release.submit': (deps, request, caller) =>
+    decided('release.submit', deps, { ...request, ...caller }),
+  'release.check': (deps, request, caller) =>
+    decided('release.check', deps, { ...request, ...caller }),
   async 'release.rollback'(deps, request, caller) {
     const view = await deps.swarm.read();
     let count = 0;

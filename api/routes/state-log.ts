@@ -18,7 +18,8 @@ export function stateLogRoutes({ swarm, identity }: Deps): Routes {
       const view = await swarm.read();
       const nodes = [...view.list('node')].filter(({ status }) => status.state === 'ready');
       const levels = nodes.map(({ description }) => levelOf(description));
-      return ok({ CommonLevel: Math.min(levelOf(view.cluster()), ...levels) });
+      const Level = levelOf(view.cluster());
+      return ok({ Level, CommonLevel: Math.min(Level, ...levels) });
     },
     'POST /natswarm/log/follow': async () => {
       await swarm.follow();

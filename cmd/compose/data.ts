@@ -77,7 +77,7 @@ export async function prepareVolumes(
     const node = nodeFor(name);
     const waiting = tasks.find((task) => task.node === undefined);
     // it would start empty as soon as it can run, and never be filled
-    if (node === undefined && waiting && !dryRun)
+    if (node === undefined && waiting)
       throw new Error(
         `cannot choose a node for the files of ${dir}, because ${waiting.task} would wait: ${waiting.reason}`,
       );

@@ -15,7 +15,7 @@ import { Interruption } from './interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 import { warn } from '../release/follow.ts';
-import { submissionOf } from '../../compose/submission.ts';
+import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
 import { VolumeClient } from '../volume/client.ts';
 import { followPins, prepareVolumes } from './data.ts';
 import { sendStack } from './send.ts';
@@ -32,6 +32,7 @@ export interface DeployOptions
   readonly dryRun?: boolean;
   readonly replace?: boolean;
   readonly allowUnsafe?: boolean;
+  readonly verbose?: boolean;
 }
 
 /** `natswarm deploy`. */
@@ -76,7 +77,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
-  for (const line of made.notes) warn(line);
+  for (const line of options.verbose ? made.remarks : []) warn(`Note: ${line}`);
+  for (const line of made.notes) warn(`Warning: ${line}`);
   for (const [name, { deploy: how, labels }] of Object.entries(project.services ?? {}))
     for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);
 
@@ -86,7 +88,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const planned = { ...options, composeFile: [file] };
   write(made.stack);
   const data = { client: new VolumeClient(host), stack, project, tracked: tracked ?? [], nodes };
-  const submission = async () => (await submissionOf(host, stack, planned, 'ignore')).submission;
+  const submission = async () =>
+    rehearsedSubmission(stack, (await rehearse(host, stack, planned)).steps);
   if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });
   if (dryRun)
     return plan(stack, { ...planned, renewsContents: true, showsPlacement: tracked !== undefined });

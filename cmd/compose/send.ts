@@ -4,19 +4,22 @@ import { type ApplyOptions, applyStack } from '../../compose/apply.ts';
 import type { Fields } from '../../compose/kept-fields.ts';
 import { Narrator } from '../../compose/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import {
-  stackDeploy,
-  type StackDeployOptions,
-  withoutWrapping,
-} from '../../compose/stack-deploy.ts';
+import { stackDeploy, type StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { submissionOf } from '../../compose/submission.ts';
-import { limits } from '../../domain/limits.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { historyIn, submitInTurn } from '../../sdk/release.ts';
 import { siteLines, siteReport } from '../proxy/domains.ts';
 import { commitIn, submitter } from '../release/author.ts';
-import { isTooLarge, patiently, say, untilEnded, warn } from '../release/follow.ts';
+import {
+  exceedsRelease,
+  isTooLarge,
+  patiently,
+  say,
+  showWarnings,
+  untilEnded,
+  warn,
+} from '../release/follow.ts';
 import type { Interruption } from './interruption.ts';
 
 interface Releasing extends ApplyOptions, StackDeployOptions {
@@ -28,10 +31,6 @@ interface Releasing extends ApplyOptions, StackDeployOptions {
   /** Replaces the content of the stack file. */
   readonly write: (stack: Fields) => void;
 }
-
-/** The daemon warns about Traefik's labels only for updates; this command has done so for all services. */
-const showWarnings = (said: string): boolean =>
-  process.stderr.write(withoutWrapping(said).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
 
 /** Deploys a stack, as a release if the swarm can take it. Resolves with the lines about its sites. */
 export async function sendStack(
@@ -79,17 +78,16 @@ async function deployRelease(
   const narrator = new Narrator(say);
   const unsure = `Interrupted; run "natswarm release ls ${stack}" to see whether the deploy has begun.`;
   interruption.enter(unsure);
-  const begun =
-    Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax
-      ? undefined
-      : await submitInTurn(call, request, ({ Ahead, Release, Author }) => {
-          const holder = Release === undefined ? [] : [`release ${Release} by ${Author}`];
-          const others = Ahead > 0 ? [counted(Ahead, 'earlier deploy')] : [];
-          const text = `waiting for ${listed([...holder, ...others])}; --replace does not wait`;
-          narrator.show([[stack, { state: 'waiting', text }]]);
-        }).catch((error: unknown) => {
-          if (!isTooLarge(error)) throw error;
-        });
+  const begun = exceedsRelease(request)
+    ? undefined
+    : await submitInTurn(call, request, ({ Ahead, Release, Author }) => {
+        const holder = Release === undefined ? [] : [`release ${Release} by ${Author}`];
+        const others = Ahead > 0 ? [counted(Ahead, 'earlier deploy')] : [];
+        const text = `waiting for ${listed([...holder, ...others])}; --replace does not wait`;
+        narrator.show([[stack, { state: 'waiting', text }]]);
+      }).catch((error: unknown) => {
+        if (!isTooLarge(error)) throw error;
+      });
   if (begun === undefined) {
     warn(`Warning: ${stack} is too large for a release, so it is deployed without history.`);
     return false;
@@ -99,7 +97,7 @@ async function deployRelease(
     `The deploy continues in the background${rollbackOnFailure ? ', and is rolled back if it fails' : ''}. Run "docker stack ps ${stack}" to check progress.`,
   );
   for (const step of begun.Steps) say(step);
-  showWarnings(said + (begun.Warnings ?? []).map((line) => `${line}\n`).join(''));
+  showWarnings(said, begun.Warnings);
   if (detach)
     say(
       `Release ${begun.Number} has begun. "natswarm release ls ${stack}" shows what it waits for.`,

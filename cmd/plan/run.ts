@@ -3,13 +3,12 @@ import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../columns.ts';
-import {
-  type StackDeployOptions,
-  stackDeploy,
-  withoutWrapping,
-} from '../../compose/stack-deploy.ts';
+import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
-import { Rehearsal, type RehearsedCall } from '../../compose/plan/rehearsal.ts';
+import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
+import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
+import { showWarnings } from '../release/follow.ts';
+import { checkRelease } from './check.ts';
 
 export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
@@ -21,20 +20,22 @@ export interface PlanOptions extends StackDeployOptions {
 /** Resolves with what `docker stack deploy` would change, and sets the exit code. Rejects with its error. */
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
-  const rehearsal = new Rehearsal(daemon);
-  const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
-  process.stderr.write(withoutWrapping(said));
-  const rows = await rowsOf(daemon, rehearsal.steps, options.renewsContents);
+  const { steps, said } = await rehearse(daemon, stack, options);
+  const rows = await rowsOf(daemon, steps, options.renewsContents);
+  const request = { ...rehearsedSubmission(stack, steps), prune: options.prune };
+  const { refusal, warnings } = await checkRelease(daemon, request);
+  showWarnings(said, warnings);
+  // the leader reports only its first refusal, which such a row has already
+  if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
   if (
     options.renewsContents &&
-    rehearsal.steps.some(({ noun, verb }) => noun === 'secret' && verb === 'update')
+    steps.some(({ noun, verb }) => noun === 'secret' && verb === 'update')
   )
     process.stderr.write(
       'Note: the contents of secrets cannot be read, so they were not compared.\n',
     );
   const isRefused = rows.some(({ mark }) => mark === '!');
-  const placement =
-    options.showsPlacement && !isRefused ? await placementLines(daemon, rehearsal.steps) : [];
+  const placement = options.showsPlacement && !isRefused ? await placementLines(daemon, steps) : [];
   if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
   process.exitCode = isRefused ? 1 : 2;
   return rows

@@ -3,13 +3,24 @@ import { userMessage } from '../../client/user-message.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import { Narrator } from '../../compose/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
+import { withoutWrapping } from '../../compose/stack-deploy.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
+import { limits } from '../../domain/limits.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { followRelease, historyIn, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 
 export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
+
+/** Prints the warnings of the docker CLI and of the daemon. It warns about Traefik's labels only for updates; a deploy has done so for all services. */
+export function showWarnings(said: string, warnings: readonly string[] = []): void {
+  const all = said + warnings.map((line) => `${line}\n`).join('');
+  process.stderr.write(withoutWrapping(all).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
+}
+
+export const exceedsRelease = (request: object): boolean =>
+  Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax;
 
 export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');

@@ -38,6 +38,8 @@ export interface CommandContext extends Context {
 export interface Decision {
   /** Applied in one transaction, all or none. */
   readonly changes: readonly Change[];
+  /** The changes of a dry run. They are checked like real ones, and not applied. */
+  readonly rehearsed?: readonly Change[];
   /** Returned to the caller when the changes are durable. */
   readonly result: unknown;
 }

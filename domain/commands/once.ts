@@ -18,7 +18,7 @@ export function decideOnce(
   const { idempotencyKey: key } = readBody(name, { idempotencyKey: field.text }, input);
   const decide = (): Decision => {
     const decision = command.decide(view, ctx, input);
-    checkGrants(view, ctx.sender, decision.changes);
+    checkGrants(view, ctx.sender, decision.rehearsed ?? decision.changes);
     return decision;
   };
   if (key === '') return decide();

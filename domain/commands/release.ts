@@ -5,6 +5,7 @@ import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { printableLine } from '../printable.ts';
+import { plainFields } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts';
@@ -151,6 +152,17 @@ export const releaseSubmit: Command = command(
     return begin(draft, body, { ...own, ...(isRepeat && { isRepeat }) }, steps);
   },
 );
+
+/** Decides a release as if it were its turn, and commits nothing. */
+export const releaseCheck: Command = {
+  name: 'release.check',
+  decide(view, ctx, body) {
+    const request = { ...plainFields(body), replace: true, key: undefined };
+    const { changes, result } = releaseSubmit.decide(view, ctx, request);
+    const { steps, warnings } = result as Readonly<Record<string, unknown>>;
+    return { changes: [], rehearsed: changes, result: { steps, warnings } };
+  },
+};
 
 /** A place lasts for `ms` after each request, and is renewed when a third of that has passed. */
 const waiting = { ms: 15_000, most: 100 } as const;

@@ -35,6 +35,7 @@ import { checkReleaseLabels } from '../spec/release-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
 import { checkSchedule, scheduleOf } from '../spec/schedule-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../spec/service.ts';
+import { checkTmpfsLabel } from '../spec/tmpfs-label.ts';
 import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
@@ -96,6 +97,8 @@ function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): voi
     requireFeature(view, directoriesLevel, 'tracked directories, and backups with the method live');
   if (checkEngineLabels(spec))
     requireFeature(view, copiesLevel, 'labels for security options, host ports and shared volumes');
+  if (checkTmpfsLabel(spec.TaskTemplate.ContainerSpec.Labels))
+    requireFeature(view, controllersLevel, 'options of tmpfs mounts');
   if (envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels).size > 0)
     requireFeature(view, proxyLevel, 'secrets as environment variables');
   if (runsPlugin(spec.TaskTemplate))

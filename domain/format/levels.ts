@@ -72,7 +72,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   },
   {
     level: controllersLevel,
-    adds: 'durable consumers, standby actors, bus credentials for services, tracked directories, and backups with the method live',
+    adds: 'durable consumers, standby actors, bus credentials for services, tracked directories, backups with the method live, options of tmpfs mounts, and checks of releases',
   },
 ];
 export const newestLevel = Math.max(...featureLevels.map(({ level }) => level));

@@ -60,6 +60,8 @@ export interface Spec {
     readonly ContainerSpec?: {
       readonly Image?: string;
       readonly Labels?: Labels | null;
+      /** ns. */
+      readonly Healthcheck?: { readonly StartPeriod?: number } | null | undefined;
       readonly Mounts?: readonly ApiMount[] | null;
       readonly Secrets?: readonly Reference[] | null | undefined;
       readonly Configs?: readonly Reference[] | null | undefined;

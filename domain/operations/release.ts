@@ -48,6 +48,18 @@ const submitter = {
   author: takes(text, 'for the history'),
   key: takes(text, 'a repeated request with this key returns the same release'),
 };
+const stack = {
+  id,
+  services: needs(
+    v.array(v.strictObject({ spec: objectOf(), registryAuth: v.optional(text) }), 'array'),
+    'each with its `spec`, and optionally `registryAuth`. Specs refer to secrets, configs and networks by name',
+  ),
+  networks: takes(specs, 'overlay networks to create'),
+  secrets: takes(specs, 'secrets to create, or to give new content'),
+  configs: takes(specs, 'the same for configs'),
+  apiVersion: takes(text, 'the version of Docker’s API that the specs are in'),
+  prune: takes(flag, 'remove the stack’s other services'),
+};
 
 /** Operations on the releases of stacks (docs/releases.md). Times are in RFC 3339 format. */
 export const releaseOperations = {
@@ -101,22 +113,23 @@ export const releaseOperations = {
       'check a whole stack, and begin to deploy it; `AlreadyExists` while another release has not ended',
     http: { route: 'POST /natswarm/stacks/{id}/releases' },
     request: {
-      id,
-      services: needs(
-        v.array(v.strictObject({ spec: objectOf(), registryAuth: v.optional(text) }), 'array'),
-        'each with its `spec`, and optionally `registryAuth`. Specs refer to secrets, configs and networks by name',
-      ),
-      networks: takes(specs, 'overlay networks to create'),
-      secrets: takes(specs, 'secrets to create, or to give new content'),
-      configs: takes(specs, 'the same for configs'),
-      apiVersion: takes(text, 'the version of Docker’s API that the specs are in'),
-      prune: takes(flag, 'remove the stack’s other services'),
+      ...stack,
       rollbackOnFailure: takes(flag, 'restore the stack if the release fails'),
       replace: takes(flag, 'take the place of a release that has not ended'),
       commit: takes(text, 'for the history'),
       ...submitter,
     },
     response: v.object(begun),
+  },
+  'release.check': {
+    summary: 'make the checks of `release.submit`, and change nothing',
+    permission: 'admin',
+    partOf: ['release.submit'],
+    effect: 'read',
+    feature: [controllersLevel, 'checks of releases'],
+    http: { route: 'POST /natswarm/stacks/{id}/check' },
+    request: stack,
+    response: v.object({ Steps: lines, Warnings: v.exactOptional(lines) }),
   },
   'release.wait': {
     summary:

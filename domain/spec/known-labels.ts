@@ -19,6 +19,7 @@ import { publishLabels } from './publish-labels.ts';
 import { releaseLabels } from './release-labels.ts';
 import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
+import { tmpfsLabel } from './tmpfs-label.ts';
 import { volumeLabels } from './volume-labels.ts';
 import { windowLabels } from './window-labels.ts';
 import { directoriesLabel } from '../volumes/directories.ts';
@@ -47,6 +48,7 @@ export const knownLabels = {
     groupsLabel,
     envSecretsLabel,
     noNewPrivilegesLabel,
+    tmpfsLabel,
     ...Object.values(engineLabels),
     ...Object.values(backupLabels),
   ],

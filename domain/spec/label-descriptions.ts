@@ -177,6 +177,11 @@ export const labelDescriptions = {
     value: 'space-separated list, such as `apparmor=strict label=type:svirt_apache_t`',
     description: "Sets the container's AppArmor profile and SELinux label.",
   },
+  'natswarm.tmpfs': {
+    value: 'space-separated list, such as `/run:exec,uid=1000 /tmp`',
+    description:
+      "Mounts a tmpfs at each path, with the options of `docker run --tmpfs`. It takes the place of the service's tmpfs mount at that path.",
+  },
   'natswarm.publish.bind-host-ports': {
     value: 'list, such as `8080:80/tcp=127.0.0.1`',
     description:

@@ -1,4 +1,5 @@
 /** EndpointSpec: published ports and the mode of service discovery. */
+import { Fault } from '../errors.ts';
 import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../model/spec.ts';
@@ -85,6 +86,15 @@ export function withAllocatedPorts(
   });
 }
 
+export class PortConflict extends Fault {
+  readonly port: PortConfig;
+
+  constructor(port: PortConfig, text: string) {
+    super('InvalidArgument', text);
+    this.port = port;
+  }
+}
+
 /**
  * Refuses a port of the routing mesh that another service has. Services may share host ports, because the scheduler puts them on
  * different nodes. `ownId` is ignored ('' for a new service).
@@ -103,7 +113,8 @@ export function checkPortConflicts(
       // the index also has ports that the other service has just released
       if (other === undefined || (!isMeshPort(port) && !isMeshPort(other))) continue;
       const as = isMeshPort(other) ? 'an ingress port' : 'a host-published port';
-      throw invalid(
+      throw new PortConflict(
+        port,
         `port '${port.PublishedPort}' is already in use by service '${service.spec.Name}' (${service.id}) as ${as}`,
       );
     }

@@ -11,6 +11,7 @@ const names = {
   check: 'natswarm.update.check',
   timeout: 'natswarm.update.check.timeout',
 } as const;
+export const jobBeforeLabel = names.before;
 export const releaseLabels = Object.values(names);
 const timeoutMs = { default: 60_000, least: 1_000, most: 24 * 3_600_000 } as const;
 

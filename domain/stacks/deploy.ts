@@ -7,11 +7,14 @@ import { listIn } from '../kinds/kind.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import { portKey } from '../model/ports.ts';
 import type { ReleaseWork } from '../model/release.ts';
 import { claimsOf } from '../proxy/routes.ts';
 import { plainFields } from '../same-data.ts';
 import { dependencySpecFrom } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
+import { httpLabels } from '../spec/http-labels.ts';
+import { PortConflict } from '../spec/ports.ts';
 import { jobBefore } from '../spec/release-labels.ts';
 import type { View } from '../store/view.ts';
 import { newestOf, servicesOf } from './content.ts';
@@ -51,6 +54,19 @@ function checkRoutes(view: View, names: ReadonlySet<string>): void {
     }
 }
 
+/** Several sites can share the ports of HTTP only behind the proxy. Docker's own routes keep Docker's message. */
+function withRouteAdvice(write: () => void): void {
+  try {
+    write();
+  } catch (error) {
+    if (!(error instanceof PortConflict && ['tcp/80', 'tcp/443'].includes(portKey(error.port))))
+      throw error;
+    throw invalid(
+      `${error.message}. To serve it through the HTTPS proxy, remove the port and set the label ${httpLabels.host}=DOMAIN`,
+    );
+  }
+}
+
 /** Writes a submitted stack into a draft. Throws the first refusal. */
 export class Deploy {
   /** In the words of `docker stack deploy`. */
@@ -75,7 +91,10 @@ export class Deploy {
         this.#prune(service, given.rollbackOnFailure === true);
     const jobs = services.map(({ spec }) => `${id}_${jobBefore(this.#labelsOf(spec))}`);
     const steps = services
-      .map((one) => ({ name: nameIn(one.spec), run: () => this.#service(one) }))
+      .map((one) => ({
+        name: nameIn(one.spec),
+        run: () => withRouteAdvice(() => this.#service(one)),
+      }))
       .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
     const [refusal] = inAnyOrder(steps);
     if (refusal) throw refusal;

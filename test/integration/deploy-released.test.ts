@@ -136,6 +136,23 @@ test.each(['dd4c27b6', '60a07b41'])(
   },
 );
 
+test.each(['dd4c27b6', '4b02f0cd'])(
+  'a health check and tmpfs options that %s deployed keep their task',
+  async (version) => {
+    const healthcheck = { test: 'true', interval: '1s' };
+    const services = { app: { healthcheck, tmpfs: ['/run:exec'], restart: 'always' } };
+    const stack = `kept${version}`;
+    expect(await deploy(version, stack, services)).toMatchObject({ code: 0 });
+    const tasks = await tasksOf(`${stack}_app`);
+    expect(await deploy('current', stack, services)).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('natswarm.tmpfs: /run:exec'),
+    });
+    expect(await tasksOf(`${stack}_app`)).toEqual(tasks);
+    await daemon.mustDocker('stack', 'rm', stack);
+  },
+);
+
 test('with a daemon of 60a07b41, the fields deploy unless a protection would be lost', async () => {
   await daemon.stop();
   await engine.stop();
@@ -149,6 +166,12 @@ test('with a daemon of 60a07b41, the fields deploy unless a protection would be 
     code: 0,
     stderr: expect.stringContaining('until all nodes are upgraded'),
   });
+  const dotted = { 'a.b': { tmpfs: ['/run:exec'], healthcheck: { test: 'true', interval: '1s' } } };
+  expect(await deploy('current', 'new', dotted, '--dry-run')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('were not checked'),
+  });
+  expect(await deploy('current', 'new', dotted)).toMatchObject({ code: 0 });
   const ports = [{ mode: 'host', host_ip: '127.0.0.1', published: '8080', target: 80 }];
   expect(await deploy('current', 'bound', { web: { ports } })).toMatchObject({
     code: 1,

@@ -137,7 +137,7 @@ const specsOf = async (name: string): Promise<readonly object[]> => {
 
   test('a compose file runs when the command ends; what fails is rolled back', async () => {
     await writeFile(file(), project('', 'Welcome'));
-    const first = await deploy('--timeout', '60s');
+    const first = await deploy('--timeout', '60s', '--verbose');
     expect(first).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/Stack shop is running\.\n$/),

@@ -52,6 +52,10 @@ const deliberate: readonly (readonly [RegExp, string])[] = [
     /^\S+ compose .*: gained deploy.labels.natswarm.directories=\./,
     'the project directories of a pinned service are tracked, which restarts nothing',
   ],
+  [
+    /^\S+ compose .*: gained (healthcheck.start_(period=300s|interval=)|labels.natswarm.tmpfs=)/,
+    'a new service gets a start period and its tmpfs options; a deployed one keeps its tasks',
+  ],
 ];
 
 let today: Facts;

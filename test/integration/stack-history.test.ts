@@ -196,6 +196,7 @@ test('a program submits releases and receives their events; readers only read', 
     'release.get': await stack.rollback(),
     'release.list': await reader.call('release.list', {}),
     'release.diff': await reader.stack('blog').diff(1, 2),
+    'release.check': await admin.call('release.check', { id: 'blog', services: services(3) }),
     'release.rollback': await admin.call('release.rollback', { id: 'blog', dryRun: true }),
   } as const;
   for (const [name, response] of Object.entries(responses))
@@ -212,6 +213,7 @@ test('a program submits releases and receives their events; readers only read', 
   const limited = await programs.letIn('limited', 'services', 'stack:blog');
   for (const refused of [
     reader.stack('blog').rollback(),
+    reader.call('release.check', { id: 'blog', services: services(3) }),
     limited.stack('blog').deploy({ services: services(3) }),
   ].map((one) => one.catch((error: unknown) => error)))
     expect(await refused).toMatchObject({ code: 'PermissionDenied' });

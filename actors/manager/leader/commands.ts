@@ -2,7 +2,12 @@ import type { Cause } from '../../../bus/log-entry.ts';
 import type { BusMessage, Unsubscribe } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { respond } from '../../../bus/wire-fault.ts';
-import { type CommandContext, readBody, specFields } from '../../../domain/commands/command.ts';
+import {
+  type CommandContext,
+  type Decision,
+  readBody,
+  specFields,
+} from '../../../domain/commands/command.ts';
 import { commands } from '../../../domain/commands/mod.ts';
 import { decideOnce } from '../../../domain/commands/once.ts';
 import type { SentLoad } from '../../../domain/commands/service.ts';
@@ -36,6 +41,8 @@ export interface LeaderCommandsPorts
   readonly leases: { renew(body: unknown): void };
   readonly autoscaler: { takeLoad(sent: SentLoad): void };
 }
+
+type DecideCommand = (...args: Parameters<Decide<unknown>>) => Decision;
 
 const caCommands: ReadonlySet<string> = new Set(['cluster.update']);
 
@@ -71,7 +78,7 @@ export class LeaderCommands {
     if (name === 'secret.create') await this.#findDriver(body);
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
     const cause = sender && { command: name, ...sender };
-    const decide: Decide<unknown> = (view, ctx) =>
+    const decide: DecideCommand = (view, ctx) =>
       decideOnce(command, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
     const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent, canWait: name === 'consumer.ack' }),
@@ -83,12 +90,12 @@ export class LeaderCommands {
   };
 
   /** Asks the nodes before a decision publishes new ports. */
-  async #propose(decide: Decide<unknown>, origin: Origin): Promise<Committed<unknown>> {
+  async #propose(decide: DecideCommand, origin: Origin): Promise<Committed<unknown>> {
     const { committer } = this.#ports;
     try {
       return await committer.propose((view, ctx) => {
         const decision = decide(view, ctx);
-        const ports = newMeshPorts(view, decision.changes);
+        const ports = newMeshPorts(view, decision.rehearsed ?? decision.changes);
         if (ports.length > 0) throw new UncheckedPorts(ports);
         return decision;
       }, origin);

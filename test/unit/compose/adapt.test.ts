@@ -4,7 +4,7 @@ import type { ComposePort } from '../../../compose/ports.ts';
 import type { ComposeService, ComposeServices } from '../../../compose/service.ts';
 import type { StackApi } from '../../../compose/stack-api.ts';
 import { type ComposeProject, stackFile } from '../../../compose/stack-file.ts';
-import { newestLevel, proxyLevel } from '../../../domain/format/levels.ts';
+import { copiesLevel, newestLevel, proxyLevel } from '../../../domain/format/levels.ts';
 import type { Labels } from '../../../domain/model/spec.ts';
 
 interface Swarm {
@@ -17,6 +17,7 @@ interface Swarm {
 interface Result {
   readonly services: Readonly<Record<string, ComposeService>>;
   readonly warnings: string;
+  readonly remarks: string;
 }
 
 /** The services as `docker stack deploy` receives them. */
@@ -44,10 +45,11 @@ async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result
       warn: (line) => warnings.push(line),
     },
   );
-  const { stack, notes } = stackFile(project, { filesDir: '/', values: {} });
+  const { stack, notes, remarks } = stackFile(project, { filesDir: '/', values: {} });
   return {
     services: stack['services'] as Result['services'],
     warnings: [...warnings, ...notes].join('\n'),
+    remarks: remarks.join('\n'),
   };
 }
 
@@ -245,4 +247,125 @@ test.each<ComposeService>([
   { network_mode: 'host', ports: [hostPort('127.0.0.1')] },
 ])('%j loses no protection, and deploys with older nodes too', async (web) => {
   expect(await webOf(web, { level: proxyLevel })).toMatchObject({ image: 'app:1' });
+});
+
+const container = (ContainerSpec: object): object => ({ TaskTemplate: { ContainerSpec } });
+const fiveMinutes = container({ Healthcheck: { StartPeriod: 300e9 } });
+const start_period = '300s';
+
+test.each<[string, NonNullable<ComposeService['healthcheck']>, object | undefined, object]>([
+  ['a new service', { interval: '5s' }, undefined, { start_period }],
+  ['its later deploys', { interval: '5s' }, fiveMinutes, { start_period }],
+  ['frequent checks', { interval: '1.5s' }, undefined, { start_period, start_interval: '1.5s' }],
+  ['a start_interval', { interval: '1s', start_interval: '9s' }, undefined, { start_period }],
+  ['a service of an earlier version', { interval: '5s' }, container({ Healthcheck: {} }), {}],
+  ['a start_period of 0', { start_period: '0s' }, fiveMinutes, {}],
+  ['a disabled check', { disable: true }, undefined, {}],
+  ['the test NONE', { test: ['NONE'] }, undefined, {}],
+])('the start period for %s', async (_, healthcheck, deployed, added) => {
+  const web = await webOf({ healthcheck }, { deployed });
+  expect(web.healthcheck).toEqual({ ...healthcheck, ...added });
+});
+
+describe('tmpfs options', () => {
+  const tmpfs = ['/run:exec,uid=7', '/tmp'];
+  const Mounts = ['/run', '/tmp'].map((Target) => ({ Type: 'tmpfs', Target }));
+
+  test.each<[string, Swarm]>([
+    ['a new service', {}],
+    ['a service that gains a mount', { deployed: container({ Mounts: Mounts.slice(1) }) }],
+    [
+      'a service that gains options, also beside an older node',
+      { level: copiesLevel, deployed: container({ Mounts, Labels: { 'natswarm.tmpfs': '/run' } }) },
+    ],
+  ])('are applied to %s', async (_, swarm) => {
+    const { services, warnings } = await deploy({ web: { tmpfs } }, swarm);
+    expect(services['web']?.labels).toEqual({ 'natswarm.tmpfs': '/run:exec,uid=7 /tmp' });
+    expect(warnings).toBe('');
+  });
+
+  test.each<[string, Swarm]>([
+    ['a service of an earlier version', { deployed: container({ Mounts }) }],
+    ['older nodes', { level: copiesLevel }],
+  ])('are left out with a warning for %s', async (_, swarm) => {
+    const { services, warnings } = await deploy({ web: { tmpfs } }, swarm);
+    expect(services['web']?.labels).toBeUndefined();
+    expect(warnings).toMatch(/without exec, uid=7.*"natswarm.tmpfs: \/run:exec,uid=7"/);
+  });
+
+  test('include the mode of the long syntax, and exclude what is no option of a tmpfs', async () => {
+    const volumes = [{ type: 'tmpfs', target: '/t', tmpfs: { size: '1024', mode: 0o750 } }];
+    const { services, warnings } = await deploy({ web: { volumes, tmpfs: ['/b:bind'] } });
+    expect(services['web']?.labels).toEqual({ 'natswarm.tmpfs': '/t:mode=750,size=1024' });
+    expect(warnings).toBe('web: tmpfs /b: mounted without bind');
+  });
+});
+
+describe('names with dots', () => {
+  test('are replaced in the service and its references, and stay as an alias', async () => {
+    const { services, warnings } = await deploy({
+      'a.db': { hostname: 'a.db', networks: { default: null } },
+      'a.vpn': { network_mode: 'service:a.db' },
+      web: {
+        depends_on: { 'a.db': { condition: 'service_started' } },
+        links: ['a.db:db'],
+        volumes_from: ['a.db:ro'],
+        deploy: { labels: { 'natswarm.update.before': 'a.job' } },
+      },
+    });
+    expect(warnings).toBe('');
+    expect(services).toMatchObject({
+      'a-db': { hostname: 'a.db', networks: { default: { aliases: ['a.db', 'db'] } } },
+      'a-vpn': { labels: { 'natswarm.sidecar-of': 'app_a-db' } },
+      web: {
+        labels: { 'natswarm.volumes.from': 'app_a-db:ro' },
+        deploy: { labels: { 'natswarm.start-after': 'a-db', 'natswarm.update.before': 'a-job' } },
+      },
+    });
+  });
+
+  test('are refused if two services would get one name', async () => {
+    await expect(deploy({ 'a.b': {}, 'a-b': {} })).rejects.toThrow('both be named app_a-b');
+  });
+});
+
+const socket = { type: 'bind', source: '/var/run/docker.sock', target: '/s', read_only: true };
+const labelled = { source: '/srv', target: '/d', read_only: true, bind: { selinux: 'z' } };
+const routed = { labels: { 'natswarm.http.host': 'git.example' }, networks: { default: null } };
+
+test.each<[object, string]>([
+  [{ pre_start: [{ command: ['migrate'] }] }, 'pre_start: ignored, so the service starts without'],
+  [{ post_start: [{ command: ['a'] }] }, 'post_start: ignored, so these commands never run'],
+  [{ pre_stop: [{ command: ['a'] }] }, 'pre_stop: ignored, so the service stops without'],
+  [{ network_mode: 'lan' }, 'network_mode lan: ignored'],
+  [{ ...routed, hostname: 'Git.example' }, 'hostname git.example: inside the stack'],
+  [{ ...routed, container_name: 'git.example' }, 'container_name git.example: inside the stack'],
+  [{ ...routed, networks: { default: { aliases: ['git.example'] } } }, 'aliases git.example: '],
+  [{ volumes: [socket] }, 'sees only the containers of its own node'],
+  [{ volumes: [{ ...labelled, type: 'bind' }] }, 'chcon'],
+])('%j gets one warning', async (web, text) => {
+  const { warnings } = await deploy({ web });
+  expect(warnings.split('\n')).toEqual([expect.stringContaining(text)]);
+});
+
+test('an option of a bridge that the overlay network lacks gets a warning', async () => {
+  const networks = {
+    net: { driver: 'bridge', driver_opts: { 'com.docker.network.bridge.name': 'br1' } },
+  };
+  expect((await deploy({ web: onBridge }, { networks })).warnings).toContain(
+    'bridge.name: ignored',
+  );
+});
+
+test.each<[ComposeService, string, Swarm]>([
+  [{ container_name: 'front' }, 'network alias', {}],
+  [{ network_mode: 'bridge' }, 'joins the stack’s default network', {}],
+  [onBridge, 'overlay network', { networks: { net: { driver: 'bridge' } } }],
+  [{ volumes: [{ ...labelled, type: 'volume', source: 'data' }] }, 'selinux: not needed', {}],
+  [{ volumes: [socket], deploy: { mode: 'global' } }, 'its own node', {}],
+])('%j needs no action, so it gets only a remark', async (web, text, swarm) => {
+  expect(await deploy({ web }, swarm)).toMatchObject({
+    warnings: '',
+    remarks: expect.stringContaining(text),
+  });
 });

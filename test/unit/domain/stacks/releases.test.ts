@@ -141,7 +141,30 @@ describe('a deploy', () => {
     shop.deploy([web(1)]);
     const { index } = shop.store;
     expect(() => shop.submit([web(2)], fields)).toThrow(text);
+    const check = { id: 'shop', services: [web(2)], ...fields };
+    expect(() => shop.world.send('release.check', check)).toThrow(text);
     expect(shop.store.index).toBe(index);
+  });
+
+  test('is checked without a change, also while another one has its turn', () => {
+    const shop = new Shop();
+    shop.submit([web(1)]);
+    const result = shop.world.send('release.check', { id: 'shop', services: [service('db', 'x')] });
+    expect(result).toMatchObject({ steps: ['Creating service shop_db'] });
+    expect([shop.history(), shop.service('db')]).toEqual([['1 running'], undefined]);
+  });
+
+  test.each([
+    [443, /ingress port\. .*natswarm\.http\.host/],
+    [8443, /ingress port$/],
+  ])('with a conflict on port %d is refused with %s', (number, text) => {
+    const services = [web(1, port(number)), service('other', 'x', {}, port(number))];
+    expect(() => new Shop().submit(services)).toThrow(text);
+  });
+
+  test('with a flag that is no option of a tmpfs is refused', () => {
+    const app = service('app', 'x', { Labels: { 'natswarm.tmpfs': '/tmp /run:exec,rbind' } });
+    expect(() => new Shop().submit([app])).toThrow('invalid mount "/run:exec,rbind"');
   });
 
   test('does not take a service or a secret of another stack', () => {

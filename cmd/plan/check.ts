@@ -1,0 +1,36 @@
+import { askJson, operationsOf, unlessTooOld } from '../../client/ask-daemon.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import { userMessage } from '../../client/user-message.ts';
+import type { PlanRow } from '../../compose/plan/plan.ts';
+import type { Submission } from '../../compose/submission.ts';
+import { controllersLevel } from '../../domain/format/levels.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { exceedsRelease, isTooLarge } from '../release/follow.ts';
+
+export interface Verdict {
+  readonly refusal?: PlanRow;
+  readonly warnings: readonly string[];
+}
+
+const unchecked = (why: string): Verdict => ({
+  warnings: [`Note: conflicts, such as ports in use, were not checked, because ${why}.`],
+});
+
+/** Has the leader decide the release as for a deploy, without committing it. */
+export async function checkRelease(daemon: DaemonHost, request: Submission): Promise<Verdict> {
+  if (request.services.length === 0) return { warnings: [] };
+  const asked = { method: 'GET', path: '/natswarm/level' };
+  const swarm = await askJson<{ readonly Level?: number }>(daemon, asked).catch(unlessTooOld);
+  if ((swarm?.Level ?? 0) < controllersLevel) return unchecked('not all managers are upgraded');
+  const tooLarge = unchecked('the stack is too large for a release');
+  if (exceedsRelease(request)) return tooLarge;
+  try {
+    const { Warnings = [] } = await operationsOf(daemon)('release.check', request);
+    return { warnings: Warnings };
+  } catch (error) {
+    if (isTooLarge(error)) return tooLarge;
+    if (!(error instanceof HttpError)) throw error;
+    const text = `stack ${request.id}: ${userMessage(error)}`;
+    return { refusal: { mark: '!', text, details: [] }, warnings: [] };
+  }
+}

@@ -1,0 +1,41 @@
+/** Translations that earlier versions lacked. They would replace the tasks of a deployed service, so it keeps what it has. */
+import type { ApiService } from '../domain/model/docker-api.ts';
+import { isTmpfsEntry, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
+import { tmpfsEntriesOf } from './mounts.ts';
+import type { ComposeService } from './service.ts';
+
+const startPeriodS = 300;
+/** Less than the 5 s at which the engine checks during a start period, as Compose prints it. */
+const shortInterval = /^(?:[1-4](?:\.\d+)?s|[\d.]+ms)$/;
+
+/** Compose lets an unhealthy container continue its slow first start, whereas a swarm replaces it. */
+export function withStartPeriod(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const { healthcheck: check } = service;
+  if (!check || check.disable || check.test?.[0] === 'NONE' || check.start_period) return service;
+  const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Healthcheck;
+  if (deployed !== undefined && present?.StartPeriod !== startPeriodS * 1e9) return service;
+  const { interval = '' } = check;
+  const pace = shortInterval.test(interval) && { start_interval: interval };
+  return { ...service, healthcheck: { ...pace, ...check, start_period: `${startPeriodS}s` } };
+}
+
+/**
+ * Lists mounts without options too, so that options which the file gains later are applied.
+ * @param isSupported all nodes know the label
+ */
+export function withTmpfsOptions(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+  isSupported: boolean,
+): ComposeService {
+  const entries = tmpfsEntriesOf(service).filter(isTmpfsEntry);
+  const { Labels: labels, Mounts: mounts } = deployed?.Spec.TaskTemplate.ContainerSpec ?? {};
+  const isNew = (entry: string): boolean =>
+    !mounts?.some(({ Target }) => Target === tmpfsParts(entry)[0].replaceAll('$$', '$'));
+  const applies = labels?.[tmpfsLabel] !== undefined || (isSupported && entries.some(isNew));
+  if (entries.length === 0 || !applies) return service;
+  return { ...service, labels: { [tmpfsLabel]: entries.join(' '), ...service.labels } };
+}

@@ -1,0 +1,71 @@
+/** Compose allows names such as `wazuh.indexer`, which the services and networks of a swarm cannot have. */
+import { itemsOf, startLabel } from '../domain/spec/labels.ts';
+import { jobBeforeLabel } from '../domain/spec/release-labels.ts';
+import { volumeLabels } from '../domain/spec/volume-labels.ts';
+import { builtServices } from './images.ts';
+import { filledOnly, mapped } from './kept-fields.ts';
+import type { ComposeService } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+
+const swarmName = (name: string): string => name.replaceAll('.', '-').replace(/[_-]+$/, '');
+
+/** The labels that list services. */
+const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabels.peers];
+
+/** Renames such services, also in references to them, and such networks. Throws if two services would get one name. */
+export function withSwarmNames(project: ComposeProject, stack: string): ComposeProject {
+  const { services = {}, networks = {} } = project;
+  const built = new Map(builtServices(project));
+  const renamed = new Map<string, ComposeService>();
+  for (const [original, given] of Object.entries(services)) {
+    const name = swarmName(original);
+    const twin = Object.keys(services).find((one) => one !== original && swarmName(one) === name);
+    if (twin !== undefined)
+      throw new Error(
+        `the services ${original} and ${twin} would both be named ${stack}_${name}: rename one of them`,
+      );
+    // the name of a built image follows from the original name
+    const service =
+      name === original
+        ? given
+        : { ...(built.get(original) ?? given), 'x-original-name': original };
+    renamed.set(name, withReferencesRenamed(service));
+  }
+  return {
+    ...project,
+    services: Object.fromEntries(renamed),
+    networks: mapped(networks, (network, key) =>
+      key !== swarmName(key) && !network?.external && network?.name === `${project.name}_${key}`
+        ? { ...network, name: `${stack}_${swarmName(key)}` }
+        : network,
+    ),
+  };
+}
+
+function withReferencesRenamed(service: ComposeService): ComposeService {
+  const { depends_on: needed, links, volumes_from: sources, deploy } = service;
+  const inMode = (mode: string | undefined): string | undefined =>
+    mode?.replace(/(?<=^service:).+/, swarmName);
+  const inEntry = (entry: string): string => entry.replace(/^[^:]+/, swarmName);
+  const labels = mapped(deploy?.labels ?? {}, (value, label) =>
+    namingLabels.includes(label) && value.includes('.')
+      ? itemsOf({ [label]: value }, label)
+          .map(swarmName)
+          .join()
+      : value,
+  );
+  return {
+    ...service,
+    ...filledOnly({
+      depends_on: Object.fromEntries(
+        Object.entries(needed ?? {}).map(([name, how]) => [swarmName(name), how]),
+      ),
+      links: links?.map(inEntry),
+      volumes_from: sources?.map(inEntry),
+      network_mode: inMode(service.network_mode),
+      ipc: inMode(service.ipc),
+      pid: inMode(service.pid),
+      deploy: deploy?.labels && { ...deploy, labels },
+    }),
+  };
+}
