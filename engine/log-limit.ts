@@ -38,7 +38,9 @@ export class LogLimits {
       if (this.#isEngineConfigured) return made;
       await made.remove({ v: true });
     }
-    const Config = { 'max-size': `${megabytes}m`, 'max-file': `${files}` };
+    // After each read of a log, the engine keeps its rotated files open, and so on the disk, until it collects garbage.
+    const compression = files > 1 && { compress: 'true' };
+    const Config = { 'max-size': `${megabytes}m`, 'max-file': `${files}`, ...compression };
     return create({ LogConfig: { Type: 'json-file', Config } });
   }
 }

@@ -125,9 +125,17 @@ async function expectRefusal(services: Project['services'], text: RegExp): Promi
 
 test('a dry run refuses what the deploy refuses, in the same words', async () => {
   const route = { labels: { 'natswarm.http.host': 'shop.example' }, scale: 0 };
-  const holder = { services: { web: { ports: ['80:80', '8080:80'], ...route } } };
+  // without a node to run on, the proxy still holds its ports
+  const proxy = {
+    email: 'a@shop.example',
+    directory: 'https://127.0.0.1:1/',
+    image: SLEEP,
+    constraints: ['node.hostname==none'],
+  };
+  expect(await daemon.api('POST', '/natswarm/proxy/enable', proxy)).toMatchObject({ status: 200 });
+  const holder = { services: { web: { ports: ['8080:80'], ...route } } };
   expect(await deploy('first', holder, '--detach')).toMatchObject({ code: 0 });
-  await expectRefusal({ a: { ports: ['80:80'] } }, /'first_web'.*natswarm\.http\.host=DOMAIN/);
+  await expectRefusal({ a: { ports: ['80:80'] } }, /'natswarm-proxy'.*natswarm\.http\.host=DOMAIN/);
   await expectRefusal({ a: { ports: ['8080:80'] } }, /'first_web'.* ingress port\n/);
   await expectRefusal({ a: { ports: ['81:80'] }, b: { ports: ['81:80'] } }, /port '81'/);
   await expectRefusal({ a: route }, /route shop.example is already in use/);

@@ -91,10 +91,12 @@ test('new containers get a log limit, unless their service or a label says other
       ),
     );
   };
-  expect(await logOf('plain')).toEqual({ 'max-size': '20m', 'max-file': '5' });
+  expect(await logOf('plain')).toEqual({ 'max-size': '20m', 'max-file': '5', compress: 'true' });
   expect(await logOf('own', '--log-driver=json-file')).toEqual({});
   await labelCluster(node.daemon, { 'natswarm.logs.size': '1' });
-  expect(await logOf('small')).toEqual({ 'max-size': '1m', 'max-file': '5' });
+  expect(await logOf('small')).toEqual({ 'max-size': '1m', 'max-file': '5', compress: 'true' });
+  await labelCluster(node.daemon, { 'natswarm.logs.files': '1' });
+  expect(await logOf('single')).toEqual({ 'max-size': '1m', 'max-file': '1' });
   await labelCluster(node.daemon, { 'natswarm.logs.size': '0' });
   expect(await logOf('unlimited')).toEqual({});
 });
