@@ -3,7 +3,6 @@ import { isExpandable } from '../domain/spec/container.ts';
 import { isSecurityOption } from '../domain/spec/engine-labels.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
-import { noteDockerSocket, noteRoutedNames } from './pitfalls.ts';
 import { type ComposePort, portsOf } from './ports.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -107,14 +106,6 @@ export function stackService(
   const kept = keptFields(service, 'services.*', note) as Fields;
   for (const option of service.security_opt ?? [])
     note(`security_opt ${option}`, whyIgnored(option));
-  if (service['x-original-name'] !== undefined)
-    note(
-      `name ${service['x-original-name']}`,
-      'not valid for a service, so it becomes a network alias',
-      'remark',
-    );
-  noteDockerSocket(service, note);
-  noteRoutedNames(service, services, note);
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
@@ -329,6 +320,8 @@ function networksOf(
       'containers are named after their tasks; the name still works as a network alias',
       'remark',
     );
+  if (original !== undefined)
+    note(`name ${original}`, 'not valid for a service, so it becomes a network alias', 'remark');
   const linked = linksOf(...Object.values(services))
     .map(({ as }) => as)
     .filter((as) => linkedAs(as, services) === name);

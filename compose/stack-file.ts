@@ -3,6 +3,7 @@ import { entryIn, groupBy } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isRecord } from '../domain/same-data.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
+import { noteDockerSocket, noteRoutedNames } from './pitfalls.ts';
 import { type ComposeServices, networkOfMode, stackService } from './service.ts';
 
 interface Named {
@@ -89,9 +90,11 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     });
   const stack = filledOnly({
     ...(keptFields(rest, '', noteOf('')) as Fields),
-    services: mapped(services, (_, name) =>
-      stackService(name, services, place.projectDir, noteOf(name)),
-    ),
+    services: mapped(services, (service, name) => {
+      noteDockerSocket(service, noteOf(name));
+      noteRoutedNames(service, services, noteOf(name));
+      return stackService(name, services, place.projectDir, noteOf(name));
+    }),
     volumes: keptFields(volumes, 'volumes', noteOf('volume')),
     networks: {
       ...mapped(networks ?? {}, (one, name) => stackNetwork(one, noteOf(`network ${name}`))),

@@ -18,11 +18,10 @@ export async function submissionOf(
   daemon: DaemonHost,
   stack: string,
   options: StackDeployOptions,
-  output: 'progress' | 'ignore' = 'progress',
 ): Promise<{ readonly submission: Submission; readonly said: string }> {
   const rehearsal = new Rehearsal(daemon, hasOwnDriver);
   const said = await rehearsal.record((host) =>
-    stackDeploy(host, stack, { ...options, prune: false }, output),
+    stackDeploy(host, stack, { ...options, prune: false }, 'progress'),
   );
   return { submission: submissionIn(stack, rehearsal.steps), said };
 }

@@ -13,7 +13,7 @@ import { followRelease, historyIn, type ReleaseCall, type ReleaseView } from '..
 export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 
-/** Prints the warnings of the docker CLI and of the daemon. It warns about Traefik's labels only for updates; a deploy has done so for all services. */
+/** Prints the warnings of the docker CLI and of the daemon. Those about Traefik's labels are left out: a deploy prints its own, for all services. */
 export function showWarnings(said: string, warnings: readonly string[] = []): void {
   const all = said + warnings.map((line) => `${line}\n`).join('');
   process.stderr.write(withoutWrapping(all).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));

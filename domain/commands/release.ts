@@ -5,7 +5,6 @@ import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { printableLine } from '../printable.ts';
-import { plainFields } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts';
@@ -108,11 +107,14 @@ function wayBackOf(view: View, replaced: Release | undefined, current: Release |
   return { stable: good?.content, returnsTo: (good ?? current)?.number };
 }
 
+/** The API has added the images of each. */
+const preparedServices = v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services');
+
 export const releaseSubmit: Command = command(
   'release.submit',
   {
     ...releaseOperations['release.submit'].request,
-    services: v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services'),
+    services: preparedServices,
     via: field.text,
   },
   (view, ctx, body) => {
@@ -154,15 +156,15 @@ export const releaseSubmit: Command = command(
 );
 
 /** Decides a release as if it were its turn, and commits nothing. */
-export const releaseCheck: Command = {
-  name: 'release.check',
-  decide(view, ctx, body) {
-    const request = { ...plainFields(body), replace: true, key: undefined };
-    const { changes, result } = releaseSubmit.decide(view, ctx, request);
+export const releaseCheck: Command = command(
+  'release.check',
+  { ...releaseOperations['release.check'].request, services: preparedServices },
+  (view, ctx, body) => {
+    const { changes, result } = releaseSubmit.decide(view, ctx, { ...body, replace: true });
     const { steps, warnings } = result as Readonly<Record<string, unknown>>;
     return { changes: [], rehearsed: changes, result: { steps, warnings } };
   },
-};
+);
 
 /** A place lasts for `ms` after each request, and is renewed when a third of that has passed. */
 const waiting = { ms: 15_000, most: 100 } as const;

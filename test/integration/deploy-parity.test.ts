@@ -116,11 +116,14 @@ async function expectRefusal(services: Project['services'], text: RegExp): Promi
     await deploy('late', { services }),
   ];
   expect(real).toMatchObject({ code: 1, stderr: expect.stringMatching(text) });
-  const message = real.stderr.split('natswarm: ').at(-1) ?? '';
-  expect(dry).toMatchObject({
-    code: 1,
-    stdout: expect.stringContaining(`! stack late: ${message}`),
-  });
+  // new services get random IDs, and the docker CLI sends them in a random order
+  const refusalIn = (output: string, prefix: string): string | undefined =>
+    output.split(prefix)[1]?.replaceAll(/late_[ab]|\(\w{25}\)/g, '');
+  expect(dry.stdout).toMatch(text);
+  expect([dry.code, refusalIn(dry.stdout, '! stack late: ')]).toEqual([
+    1,
+    refusalIn(real.stderr, 'natswarm: '),
+  ]);
 }
 
 test('a dry run refuses what the deploy refuses, in the same words', async () => {
@@ -151,7 +154,7 @@ test('a dry run refuses what the deploy refuses, in the same words', async () =>
 });
 
 test('a dry run finds a port that a program on the node holds', async () => {
-  const [program = '', ...args] = [...engine.enter, process.execPath, '-e'];
+  const [program, ...args] = [...engine.enter, process.execPath, '-e'];
   const server = spawn(program, [
     ...args,
     'net.createServer().listen(2222); process.stdin.on("end", process.exit).resume()',

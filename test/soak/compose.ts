@@ -28,7 +28,7 @@ const aspects: Readonly<Record<string, Aspect>> = {
   user: { fields: ['group_add'], script: () => 'id; pwd' },
   hostname: { fields: ['domainname'], script: ({ hostname }) => (hostname ? 'hostname' : '') },
   mounts: {
-    fields: ['volumes_from', 'ipc', 'tmpfs', 'volumes.tmpfs.mode'],
+    fields: ['volumes_from', 'ipc', 'tmpfs'],
     script: ({ volumes = [], tmpfs = [] }) =>
       each(
         ['/', '/dev/shm', ...volumes.map(({ target }) => target), ...tmpfs],
@@ -175,7 +175,13 @@ async function compare(place: Place, name: string): Promise<ComposeResult> {
   await compose('down', '--timeout', '0', '--volumes');
 
   const how = ['--resolve-image', 'never', '--timeout', '1m'];
-  const { code, stdout, stderr } = await daemon.natswarm({ env }, 'deploy', ...how, ...file);
+  const { code, stdout, stderr } = await daemon.natswarm(
+    { env },
+    'deploy',
+    '--verbose',
+    ...how,
+    ...file,
+  );
   if (code !== 0) throw new Error(`${name}: natswarm deploy: ${stdout}${stderr}`);
   const label = (service: string): string =>
     `com.docker.swarm.service.name=${project.name}_${service}`;
