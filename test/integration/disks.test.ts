@@ -95,7 +95,7 @@ test('new containers get a log limit, unless their service or a label says other
   expect(await logOf('own', '--log-driver=json-file')).toEqual({});
   await labelCluster(node.daemon, { 'natswarm.logs.size': '1' });
   expect(await logOf('small')).toEqual({ 'max-size': '1m', 'max-file': '5', compress: 'true' });
-  await labelCluster(node.daemon, { 'natswarm.logs.files': '1' });
+  await labelCluster(node.daemon, { 'natswarm.logs.size': '1', 'natswarm.logs.files': '1' });
   expect(await logOf('single')).toEqual({ 'max-size': '1m', 'max-file': '1' });
   await labelCluster(node.daemon, { 'natswarm.logs.size': '0' });
   expect(await logOf('unlimited')).toEqual({});
