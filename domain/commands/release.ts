@@ -107,11 +107,14 @@ function wayBackOf(view: View, replaced: Release | undefined, current: Release |
   return { stable: good?.content, returnsTo: (good ?? current)?.number };
 }
 
+/** The API has added the images of each. */
+const preparedServices = v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services');
+
 export const releaseSubmit: Command = command(
   'release.submit',
   {
     ...releaseOperations['release.submit'].request,
-    services: v.array(v.looseObject({ spec: v.looseObject({}) }), 'a list of services'),
+    services: preparedServices,
     via: field.text,
   },
   (view, ctx, body) => {
@@ -149,6 +152,17 @@ export const releaseSubmit: Command = command(
     };
     const own = { content, work, ...compact({ commit: shortText(body.commit), returnsTo }) };
     return begin(draft, body, { ...own, ...(isRepeat && { isRepeat }) }, steps);
+  },
+);
+
+/** Decides a release as if it were its turn, and commits nothing. */
+export const releaseCheck: Command = command(
+  'release.check',
+  { ...releaseOperations['release.check'].request, services: preparedServices },
+  (view, ctx, body) => {
+    const { changes, result } = releaseSubmit.decide(view, ctx, { ...body, replace: true });
+    const { steps, warnings } = result as Readonly<Record<string, unknown>>;
+    return { changes: [], rehearsed: changes, result: { steps, warnings } };
   },
 );
 
