@@ -12,6 +12,10 @@ import type { StackApi } from './stack-api.ts';
 
 export type Named = readonly [name: string, ServiceProgress];
 
+/** The texts about routes name their service, because a site has several. */
+export const namedLine = (name: string, text: string): string =>
+  text.startsWith(`${name} `) ? text : `${name}: ${text}`;
+
 const shown = { services: 3, tasks: 3, lines: 10, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
@@ -80,7 +84,7 @@ export async function failureReport(
   });
   return [
     `${names.join(', ')} ${outcome}:`,
-    ...services.map(([name, { text }]) => `  ${name}: ${text}`),
+    ...services.map(([name, { text }]) => `  ${namedLine(name, text)}`),
     ...(await Promise.all(details)).flat(),
     `Run "docker service logs ${names[0]}" or "docker service ps --no-trunc ${names[0]}" for details.`,
   ].join('\n');

@@ -1,4 +1,4 @@
-import type { Named } from './failure.ts';
+import { type Named, namedLine } from './failure.ts';
 
 /** Pipelines end programs that print nothing for long. */
 const silenceMsMax = 30_000;
@@ -21,7 +21,7 @@ export class Narrator {
 
   show(all: readonly Named[]): void {
     for (const [name, { state, text }] of all) {
-      const line = `${name}: ${text}`;
+      const line = namedLine(name, text);
       // a task that is tried again and again goes through the same states
       const isKnown =
         this.#last.get(name) === line || (state === 'waiting' && this.#said.has(line));

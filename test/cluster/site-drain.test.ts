@@ -69,6 +69,7 @@ async function tenUpdates(order: string, replicas: number): Promise<readonly str
   const deploy = { replicas, update_config: { order, monitor: '1s' } };
   await swarm.mustDeploy(site, project(site, {}, { deploy }));
   const end = new AbortController();
+  const ended = once(end.signal, 'abort');
   const visitors = {
     quick: () => sleep(50).then(() => slowly(site, 10)),
     slow: () => slowly(site, 10_000),
@@ -76,7 +77,7 @@ async function tenUpdates(order: string, replicas: number): Promise<readonly str
     upload: () => upload(site),
     websocket: async () => {
       const { socket, closed } = await webSocket(site);
-      await Promise.race([closed, end.signal.aborted || once(end.signal, 'abort')]);
+      await Promise.race([closed, ended]);
       socket.destroy();
       return '101';
     },
