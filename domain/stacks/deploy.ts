@@ -18,7 +18,7 @@ import { PortConflict } from '../spec/ports.ts';
 import { jobBefore } from '../spec/release-labels.ts';
 import type { View } from '../store/view.ts';
 import { newestOf, servicesOf } from './content.ts';
-import { type Draft, inAnyOrder } from './draft.ts';
+import { type Draft, inAnyOrder, type Step } from './draft.ts';
 import { suspended } from './suspended.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -83,9 +83,15 @@ export class Deploy {
     [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
     const names = new Set(services.map(({ spec }) => nameIn(spec)));
     if (names.size < services.length) throw invalid('two services have the same name');
-    for (const spec of networks) this.#network(spec);
-    for (const spec of secrets) this.#file('secret', spec);
-    for (const spec of configs) this.#file('config', spec);
+    const run = (all: readonly Step[]): void => {
+      const [refusal] = inAnyOrder(all);
+      if (refusal) throw refusal;
+    };
+    run([
+      ...networks.map((spec) => ({ name: nameIn(spec), run: () => this.#network(spec) })),
+      ...secrets.map((spec) => ({ name: nameIn(spec), run: () => this.#file('secret', spec) })),
+      ...configs.map((spec) => ({ name: nameIn(spec), run: () => this.#file('config', spec) })),
+    ]);
     for (const service of servicesOf(draft.view, id))
       if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
         this.#prune(service, given.rollbackOnFailure === true);
@@ -96,8 +102,7 @@ export class Deploy {
         run: () => withRouteAdvice(() => this.#service(one)),
       }))
       .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
-    const [refusal] = inAnyOrder(steps);
-    if (refusal) throw refusal;
+    run(steps);
     checkRoutes(draft.view, names);
   }
 
