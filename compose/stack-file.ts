@@ -17,6 +17,7 @@ interface Driven extends Named {
 }
 
 interface ComposeContent extends Named {
+  readonly file?: string;
   readonly content?: string;
   readonly environment?: string;
 }

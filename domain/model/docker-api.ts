@@ -42,6 +42,7 @@ export interface Port {
   readonly PublishMode?: string;
 }
 interface Reference {
+  readonly File?: { readonly Name?: string; readonly Mode?: number } | null | undefined;
   readonly SecretID?: string;
   readonly SecretName?: string;
   readonly ConfigID?: string;
@@ -59,6 +60,7 @@ export interface Spec {
   readonly TaskTemplate: {
     readonly ContainerSpec?: {
       readonly Image?: string;
+      readonly Command?: readonly string[] | null | undefined;
       readonly Labels?: Labels | null;
       /** ns. */
       readonly Healthcheck?: { readonly StartPeriod?: number } | null | undefined;

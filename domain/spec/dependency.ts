@@ -27,7 +27,10 @@ export const secretType = specType('swarm.SecretSpec');
 export const configType = specType('swarm.ConfigSpec');
 
 /** Swarm's limits for the decoded data, bytes. */
-const bytesMax: Readonly<Record<DependencyKind, number>> = { secret: 512_000, config: 1_024_000 };
+export const bytesMax: Readonly<Record<DependencyKind, number>> = {
+  secret: 512_000,
+  config: 1_024_000,
+};
 const nameForm = /^[a-zA-Z0-9](?:[\w.-]{0,62}[a-zA-Z0-9])?$/;
 
 export function dependencySpecFrom(
