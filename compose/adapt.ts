@@ -11,11 +11,12 @@ import { unlessTooOld } from '../client/ask-daemon.ts';
 import { withDefaultAddresses } from './bridge-options.ts';
 import { clientMounts } from './client-mounts.ts';
 import type { ReadProject } from './compose.ts';
+import { requireStorable, withExecutableConfigs } from './content-files.ts';
 import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
-import { withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
+import { withEntrypointCleared, withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { StackApi } from './stack-api.ts';
@@ -53,6 +54,7 @@ export async function adaptProject(
   const { nodes, isLocal, tracked, allowUnsafe, warn } = options;
   const { stack } = api;
   const given = withSwarmNames(read, stack);
+  requireStorable(given);
   const names = Object.keys(given.services ?? {});
   for (const name of names) requireShortName(stack, name);
   const [info, swarm, services, tasks, level] = await Promise.all([
@@ -87,11 +89,9 @@ export async function adaptProject(
     : plain;
   const completed = mapped(placed.services ?? {}, (service, name) => {
     const deployed = deployedAs(target, name);
-    return withTmpfsOptions(
-      withStartPeriod(service, deployed),
-      deployed,
-      level >= controllersLevel,
-    );
+    const started = withEntrypointCleared(withStartPeriod(service, deployed), deployed);
+    const mounted = withTmpfsOptions(started, deployed, level >= controllersLevel);
+    return withExecutableConfigs(mounted, deployed, given);
   });
   const project = {
     ...placed,

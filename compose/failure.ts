@@ -43,6 +43,9 @@ const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string 
 const healthAdvice = (name: string): string =>
   `Tasks of ${name} are replaced when they fail their health check. If it needs more time to start, set a longer healthcheck.start_period.`;
 
+const orderAdvice = (waiting: string): string =>
+  `${waiting} starts only when its dependencies are healthy. If one of them needs it to become healthy, remove that one from depends_on.`;
+
 /** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
 export async function failureReport(
   api: Pick<StackApi, 'stack' | 'list' | 'logs'>,
@@ -82,10 +85,23 @@ export async function failureReport(
       ...(own.some(({ Status }) => Status.Reason === 'unhealthy') ? [healthAdvice(name)] : []),
     ];
   });
+  const isStarting = (name: string): boolean =>
+    tasks.some(
+      ({ ServiceID, Status }) => ServiceID === serviceOf(name)?.ID && Status.State === 'starting',
+    );
+  const [waiting] =
+    services.find(
+      (one) =>
+        isBlocked(one) &&
+        startsAfter(serviceOf(one[0])?.Spec.Labels ?? {}).some((other) =>
+          isStarting(`${api.stack}_${other}`),
+        ),
+    ) ?? [];
   return [
     `${names.join(', ')} ${outcome}:`,
     ...services.map(([name, { text }]) => `  ${namedLine(name, text)}`),
     ...(await Promise.all(details)).flat(),
+    ...(waiting ? [orderAdvice(waiting)] : []),
     `Run "docker service logs ${names[0]}" or "docker service ps --no-trunc ${names[0]}" for details.`,
   ].join('\n');
 }

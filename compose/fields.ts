@@ -24,7 +24,8 @@ interface Place {
 const noLimit = 'ignored; use mem_limit, cpus or pids_limit to limit resources';
 const noSetting = 'ignored; the Docker Engine default applies';
 const noGpu = 'ignored; to use a GPU, allow its devices on the nodes and list them under "devices"';
-const anyAddress = 'ignored; addresses are assigned dynamically, so connect by service name';
+const anyAddress =
+  'ignored; addresses are assigned dynamically, so connect by service name. A setting that needs the address, such as "dns", will not reach the service';
 
 /** The fields at each place. `*` stands for any name; lists count as their elements. A place that is missing here is taken whole. */
 const places: Readonly<Record<string, Place>> = {

@@ -56,11 +56,10 @@ export function mountsOf(
   });
   noteSelinux(service, note);
   noteLostOptions(service, note);
-  const all = [
-    ...volumes,
-    ...(service.tmpfs ?? []).map(tmpfsMount),
-    ...(service.shm_size === undefined ? [] : [memory('/dev/shm', service.shm_size)]),
-  ];
+  const all = [...volumes, ...(service.tmpfs ?? []).map(tmpfsMount)];
+  // as in the engine, a mount of its own wins
+  if (service.shm_size !== undefined && !all.some(({ target }) => target === '/dev/shm'))
+    all.push(memory('/dev/shm', service.shm_size));
   return all.length === 0 ? undefined : (all as readonly Fields[]);
 }
 

@@ -14,7 +14,9 @@ export function withStartPeriod(
   deployed: ApiService | undefined,
 ): ComposeService {
   const { healthcheck: check } = service;
-  if (!check || check.disable || check.test?.[0] === 'NONE' || check.start_period) return service;
+  if (!check || check.disable || check.test?.[0] === 'NONE') return service;
+  // 0s is the default, which public files often spell out
+  if ((check.start_period ?? '0s') !== '0s') return service;
   const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Healthcheck;
   if (deployed !== undefined && present?.StartPeriod !== startPeriodS * 1e9) return service;
   const { interval = '' } = check;
@@ -38,4 +40,16 @@ export function withTmpfsOptions(
   const applies = labels?.[tmpfsLabel] !== undefined || (isSupported && entries.some(isNew));
   if (entries.length === 0 || !applies) return service;
   return { ...service, labels: { [tmpfsLabel]: entries.join(' '), ...service.labels } };
+}
+
+/** A service takes an empty entrypoint for an absent one, but `[""]` clears the image's. That also drops the image's command. */
+export function withEntrypointCleared(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const mayClear =
+    deployed === undefined || Boolean(deployed.Spec.TaskTemplate.ContainerSpec?.Command?.length);
+  return service.entrypoint?.length === 0 && service.command?.length && mayClear
+    ? { ...service, entrypoint: [''] }
+    : service;
 }

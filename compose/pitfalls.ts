@@ -19,7 +19,13 @@ export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note:
 
 /** Inside the stack, a name of a service takes precedence over public DNS. */
 export function noteRoutedNames(
-  { hostname, container_name, networks = {}, 'x-original-name': original }: ComposeService,
+  {
+    hostname,
+    container_name,
+    links = [],
+    networks = {},
+    'x-original-name': original,
+  }: ComposeService,
   services: ComposeServices,
   note: Note,
 ): void {
@@ -31,6 +37,7 @@ export function noteRoutedNames(
     name: [original],
     hostname: [hostname],
     container_name: [container_name],
+    links: links.map((link) => link.split(':')[1]),
     // the hostname has become an alias
     aliases: aliases.filter((alias) => alias !== hostname),
   };

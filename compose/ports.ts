@@ -30,7 +30,10 @@ export function portsOf(
   // a port that is meant for one address must not be open at all of them
   const published = ports.filter((port) => {
     if (bind !== undefined || !isBound(port)) return true;
-    note(`ports ${port.host_ip}:${port.target}`, `not published, because ${obstacleOf(port)}`);
+    note(
+      `ports ${[port.host_ip, port.published, port.target].filter(Boolean).join(':')}`,
+      `not published, because ${obstacleOf(port)}`,
+    );
     return false;
   });
   return {

@@ -31,6 +31,8 @@ export interface ComposeService extends ServiceMounts {
   /** Its name in the Compose file, if services cannot have that name. */
   readonly 'x-original-name'?: string;
   readonly image?: string;
+  readonly entrypoint?: readonly string[] | null;
+  readonly command?: readonly string[] | null;
   readonly hostname?: string;
   readonly group_add?: readonly string[];
   readonly security_opt?: readonly string[];
@@ -106,6 +108,11 @@ export function stackService(
   const kept = keptFields(service, 'services.*', note) as Fields;
   for (const option of service.security_opt ?? [])
     note(`security_opt ${option}`, whyIgnored(option));
+  if (service.entrypoint?.length === 0)
+    note(
+      'entrypoint',
+      'empty, so that of the image runs; to clear it, write entrypoint: [""] and set a command',
+    );
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
@@ -249,12 +256,27 @@ function startsAfter(name: string, services: ComposeServices, note: Note): strin
         '"restart: true" is ignored; this service is not restarted when its dependency is updated',
       );
     const { healthcheck } = services[other];
-    if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable)
+    if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable) {
+      // the dependency could never become healthy first
+      if (
+        healthcheck.test
+          ?.join(' ')
+          .match(/(?<=\/\/|@)[\w.-]+/g)
+          ?.includes(services[name]?.['x-original-name'] ?? name)
+      ) {
+        note(
+          `depends_on ${other}`,
+          'both services start at the same time, because its health check calls this one',
+          'remark',
+        );
+        return [];
+      }
       note(
         `depends_on ${other}`,
         'tasks wait until the dependency is healthy, not just started',
         'remark',
       );
+    }
     if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
       return [other];
     note(

@@ -1,4 +1,5 @@
 /** Compose allows names such as `wazuh.indexer`, which the services and networks of a swarm cannot have. */
+import { groupBy } from '../domain/maps.ts';
 import { itemsOf, startLabel } from '../domain/spec/labels.ts';
 import { jobBeforeLabel } from '../domain/spec/release-labels.ts';
 import { volumeLabels } from '../domain/spec/volume-labels.ts';
@@ -12,18 +13,19 @@ const swarmName = (name: string): string => name.replaceAll('.', '-').replace(/[
 /** The labels that list services. */
 const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabels.peers];
 
-/** Renames such services, also in references to them, and such networks. Throws if two services would get one name. */
+/** Renames such services, also in references to them, and such networks. Throws if two would get one name. */
 export function withSwarmNames(project: ComposeProject, stack: string): ComposeProject {
   const { services = {}, networks = {} } = project;
+  requireDistinct('services', Object.keys(services), stack);
+  requireDistinct(
+    'networks',
+    Object.keys(networks).filter((key) => !networks[key]?.external),
+    stack,
+  );
   const built = new Map(builtServices(project));
   const renamed = new Map<string, ComposeService>();
   for (const [original, given] of Object.entries(services)) {
     const name = swarmName(original);
-    const twin = Object.keys(services).find((one) => one !== original && swarmName(one) === name);
-    if (twin !== undefined)
-      throw new Error(
-        `the services ${original} and ${twin} would both be named ${stack}_${name}: rename one of them`,
-      );
     // the name of a built image follows from the original name
     const service =
       name === original
@@ -40,6 +42,14 @@ export function withSwarmNames(project: ComposeProject, stack: string): ComposeP
         : network,
     ),
   };
+}
+
+function requireDistinct(noun: string, names: readonly string[], stack: string): void {
+  for (const [name, twins] of groupBy(names, swarmName))
+    if (twins.length > 1)
+      throw new Error(
+        `the ${noun} ${twins[0]} and ${twins[1]} would both be named ${stack}_${name}: rename one of them`,
+      );
 }
 
 function withReferencesRenamed(service: ComposeService): ComposeService {

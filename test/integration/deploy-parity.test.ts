@@ -60,7 +60,7 @@ test('a first start that outlasts the retries of its health check becomes health
   expect(await deploy('slow', { services: { app } })).toMatchObject({ code: 0 });
   expect(await tasksOf('slow')).toHaveLength(1);
 
-  const hasty = { ...app, healthcheck: { ...healthcheck, start_period: '0s' }, restart: 'no' };
+  const hasty = { ...app, healthcheck: { ...healthcheck, start_period: '1ms' }, restart: 'no' };
   expect(await deploy('hasty', { services: { hasty } })).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/hasty_hasty .* healthcheck\.start_period/),

@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { adaptProject } from '../../../compose/adapt.ts';
 import type { ComposePort } from '../../../compose/ports.ts';
@@ -12,6 +15,7 @@ interface Swarm {
   /** The spec of the deployed service `web`. */
   readonly deployed?: object | undefined;
   readonly networks?: ComposeProject['networks'];
+  readonly configs?: ComposeProject['configs'];
 }
 
 interface Result {
@@ -22,7 +26,7 @@ interface Result {
 
 /** The services as `docker stack deploy` receives them. */
 async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result> {
-  const { level = newestLevel, deployed, networks = {} } = swarm;
+  const { level = newestLevel, deployed, networks = {}, configs = {} } = swarm;
   const present = deployed ? [{ Spec: { Name: 'app_web', TaskTemplate: {}, ...deployed } }] : [];
   const api = {
     stack: 'app',
@@ -35,7 +39,12 @@ async function deploy(given: ComposeServices, swarm: Swarm = {}): Promise<Result
   const warnings: string[] = [];
   const { project } = await adaptProject(
     api,
-    { project: { name: 'app', services, networks }, projectDir: '/app', values: {}, warnings: [] },
+    {
+      project: { name: 'app', services, networks, configs },
+      projectDir: '/app',
+      values: {},
+      warnings: [],
+    },
     {
       nodes: [],
       isLocal: false,
@@ -259,7 +268,8 @@ test.each<[string, NonNullable<ComposeService['healthcheck']>, object | undefine
   ['frequent checks', { interval: '1.5s' }, undefined, { start_period, start_interval: '1.5s' }],
   ['a start_interval', { interval: '1s', start_interval: '9s' }, undefined, { start_period }],
   ['a service of an earlier version', { interval: '5s' }, container({ Healthcheck: {} }), {}],
-  ['a start_period of 0', { start_period: '0s' }, fiveMinutes, {}],
+  ['a start_period of 0', { start_period: '0s' }, undefined, { start_period }],
+  ['a start_period of its own', { start_period: '1s' }, fiveMinutes, {}],
   ['a disabled check', { disable: true }, undefined, {}],
   ['the test NONE', { test: ['NONE'] }, undefined, {}],
 ])('the start period for %s', async (_, healthcheck, deployed, added) => {
@@ -368,4 +378,62 @@ test.each<[ComposeService, string, Swarm]>([
     warnings: '',
     remarks: expect.stringContaining(text),
   });
+});
+
+test.each<[string, ComposeService, object | undefined, readonly string[]]>([
+  ['a new service', { command: ['run'] }, undefined, ['']],
+  ['its later deploys', { command: ['run'] }, container({ Command: [''] }), ['']],
+  ['a service of an earlier version', { command: ['run'] }, container({}), []],
+  ['the command of the image', {}, undefined, []],
+])('an empty entrypoint is cleared or warned about: %s', async (_, web, deployed, entrypoint) => {
+  const { services, warnings } = await deploy({ web: { ...web, entrypoint: [] } }, { deployed });
+  expect([services['web']?.entrypoint, warnings.includes('entrypoint')]).toEqual([
+    entrypoint,
+    entrypoint.length === 0,
+  ]);
+});
+
+test.each([
+  ['wget -qO- http://web:80/up', undefined],
+  ['wget -qO- http://localhost/web', 'proxy'],
+])('a service waits for a dependency with the check %j: %s', async (command, after) => {
+  const { services } = await deploy({
+    proxy: { healthcheck: { test: ['CMD-SHELL', command] } },
+    web: { depends_on: { proxy: { condition: 'service_started' } } },
+  });
+  expect(services['web']?.deploy?.labels?.['natswarm.start-after']).toBe(after);
+});
+
+test('two networks that would get one name are refused', async () => {
+  const networks = { 'a.b': {}, 'a-b': {} };
+  await expect(deploy({ web: {} }, { networks })).rejects.toThrow('networks a.b and a-b');
+});
+
+test('a mount on /dev/shm takes the place of shm_size', async () => {
+  const volumes = [{ type: 'bind', source: '/dev/shm', target: '/dev/shm' }];
+  expect((await webOf({ shm_size: '1g', volumes })).volumes).toEqual(volumes);
+});
+
+test('a config keeps its execute permission, and one that cannot be stored is named', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-configs-'));
+  const modeOf = async (bytes: number, mode: number, deployed?: object): Promise<unknown> => {
+    const file = join(dir, `${bytes}-${mode}`);
+    writeFileSync(file, 'x'.repeat(bytes), { mode });
+    const web = { configs: [{ source: 'c', target: '/run.sh' }] };
+    return (await webOf(web, { configs: { c: { file } }, deployed })).configs?.[0]?.mode;
+  };
+  try {
+    const earlier = container({ Configs: [{ File: { Name: '/run.sh', Mode: 0o444 } }] });
+    expect([
+      await modeOf(1, 0o755),
+      await modeOf(1, 0o644),
+      await modeOf(1, 0o755, earlier),
+    ]).toEqual([0o555, undefined, undefined]);
+    for (const bytes of [0, 1_200_000])
+      await expect(modeOf(bytes, 0o644)).rejects.toThrow(
+        new RegExp(`^config c: .* has ${bytes} bytes`),
+      );
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
 });
