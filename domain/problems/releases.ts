@@ -39,7 +39,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
         ]
       : [
           undone ? 'was only partly rolled back' : 'has failed',
-          undone ? 'Deploy a fix.' : fixAdvice(view, stack),
+          undone ? 'Deploy a fix.' : fixAdvice(view, release),
         ];
   return [
     {
@@ -56,22 +56,20 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   ];
 }
 
-/** It names no release, because the target depends on the drift at the time of the rollback. */
-const fixAdvice = (view: View, stack: string): string =>
-  historyOf(view, stack).some(isGood)
-    ? `Deploy a fix, or return to the last good release with natswarm release rollback ${stack}.`
+/** It names no release to return to, because that depends on the drift at the time of the rollback. */
+function fixAdvice(view: View, { stack, number, content, failure }: Release): string {
+  const isMix = content.services.length > (failure?.services.length ?? 0);
+  const others = isMix ? `The other services of ${stack} keep release ${number}. ` : '';
+  return historyOf(view, stack).some(isGood)
+    ? `${others}Deploy a fix, or return to the last good release with natswarm release rollback ${stack}.`
     : 'Deploy a fix.';
+}
 
 /** For a service whose update has failed its release: a rollback of that service alone would leave a mix of two versions. */
 export function stackAdviceFor(view: View, { spec }: Service): string | undefined {
   const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
-  if (!release?.failure?.services.some(({ name }) => name === spec.Name) || release.undone)
-    return undefined;
-  const others =
-    release.content.services.length > 1
-      ? `The other services of ${release.stack} keep release ${release.number}. `
-      : '';
-  return others + fixAdvice(view, release.stack);
+  const isCause = release?.failure?.services.some(({ name }) => name === spec.Name);
+  return release && isCause && !release.undone ? fixAdvice(view, release) : undefined;
 }
 
 /** Whether a rollback of the service's stack has dealt with what began at this time. Nothing else would resolve that problem. */
