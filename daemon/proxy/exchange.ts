@@ -28,8 +28,14 @@ export async function handshake(
   plain: Duplex,
   servername: string,
   signal: AbortSignal,
+  ALPNProtocols: string[] = [],
 ): Promise<TLSSocket> {
-  const socket = connectTls({ socket: plain, servername, rejectUnauthorized: false });
+  const socket = connectTls({
+    socket: plain,
+    servername,
+    ALPNProtocols,
+    rejectUnauthorized: false,
+  });
   await once(
     socket.on('error', () => undefined),
     'secureConnect',

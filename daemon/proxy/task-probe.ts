@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { connect as connectHttp2 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import type { ProbeResult } from '../../actors/agent/ports/proxy.ts';
 import type { ResponseProbe } from '../../domain/model/sockets.ts';
@@ -9,31 +10,57 @@ import { handshake, headRequest, http2Preface, malformed, responseTo } from './e
 
 const limitMs = { connection: 3_000, response: 60_000 } as const;
 
-/** Any version of HTTP counts, whatever the route's scheme is: the proxy's checks report a mismatch. */
-const isHttp = (response = ''): boolean =>
-  response.startsWith('HTTP/') || response.startsWith('\0');
+/** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
+function respondsInHttp2(
+  socket: Socket,
+  { scheme, host, path }: ResponseProbe,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const origin = `${scheme === 'https' ? 'https' : 'http'}://${host}`;
+  const session = connectHttp2(origin, { createConnection: () => socket });
+  return new Promise<boolean>((resolve) => {
+    let isHttp2 = false;
+    signal.addEventListener('abort', () => resolve(false));
+    session.on('remoteSettings', () => (isHttp2 = true)).on('error', () => resolve(false));
+    session
+      .request({ ':method': 'HEAD', ':path': path, 'user-agent': 'natswarm' })
+      .on('response', () => resolve(true))
+      .on('error', () => undefined)
+      .on('close', () => resolve(isHttp2 && !session.destroyed));
+  }).finally(() => session.destroy());
+}
+
+/** In the protocol that the proxy would use. */
+async function responds(
+  plain: Socket,
+  probe: ResponseProbe,
+  isMalformed: boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { scheme, host, path } = probe;
+  const secured =
+    scheme === 'https' ? await handshake(plain, host, signal, ['h2', 'http/1.1']) : undefined;
+  const socket = secured ?? plain;
+  const startsWith = async (request: string, text: string): Promise<boolean> =>
+    (await responseTo(socket, request, signal))?.startsWith(text) === true;
+  if (scheme !== 'h2c' && secured?.alpnProtocol !== 'h2')
+    return startsWith(isMalformed ? malformed : headRequest(host, path), 'HTTP/');
+  return isMalformed ? startsWith(http2Preface, '\0') : respondsInHttp2(socket, probe, signal);
+}
 
 /** Sends one request from this machine to one of its tasks. Never rejects. */
 export function askAt(
   place: TaskPlace,
-  { port, scheme, host, path }: ResponseProbe,
+  probe: ResponseProbe,
   isMalformed: boolean,
   scope: AbortSignal,
 ): Promise<ProbeResult> {
-  const plain = isMalformed ? malformed : headRequest(host, path);
-  const request = scheme === 'h2c' ? http2Preface : plain;
-  return inScope([scope, timeoutSignal(limitMs.response)], async (signal) => {
-    const open = async (): Promise<Socket> => {
-      const socket = connect({ ...place, port, signal }).on('error', () => undefined);
-      const timer = setTimeout(() => socket.destroy(new Error('timed out')), limitMs.connection);
-      await once(socket, 'connect').finally(() => clearTimeout(timer));
-      return socket;
-    };
-    const first = await open();
-    const socket =
-      scheme === 'https'
-        ? await handshake(first, host, signal).catch(() => (signal.aborted ? undefined : open()))
-        : first;
-    return socket && isHttp(await responseTo(socket, request, signal)) ? 'response' : 'silence';
+  return inScope([scope, timeoutSignal(limitMs.response)], async (signal): Promise<ProbeResult> => {
+    const socket = connect({ ...place, port: probe.port, signal }).on('error', () => undefined);
+    const timer = setTimeout(() => socket.destroy(new Error('timed out')), limitMs.connection);
+    await once(socket, 'connect').finally(() => clearTimeout(timer));
+    const isResponse = await responds(socket, probe, isMalformed, signal).catch(() => false);
+    socket.destroy();
+    return isResponse ? 'response' : 'silence';
   }).catch(() => 'unreachable');
 }

@@ -49,7 +49,7 @@ export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   (responseOf(route, task) === undefined || silenceOf(route, task) !== undefined);
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
-  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)}`;
+  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${route.options.scheme ?? 'http'}`;
 
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>

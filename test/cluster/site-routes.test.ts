@@ -123,9 +123,12 @@ test('after each change of a route, the status says what a request gets', async 
   ]) {
     await update(...change.split(' '), '--update-parallelism=0', 'mix_web');
     const state = ['service', 'inspect', '--format={{json .UpdateStatus}}', 'mix_web'];
+    // a version in another protocol than the route's never counts as running, so its update does not end
     await until(
-      async () => !(await manager.mustDocker(...state)).includes('updating'),
-      60_000,
+      async () =>
+        !(await manager.mustDocker(...state)).includes('updating') ||
+        (await swarm.domain('mix'))?.Status === 'error',
+      90_000,
       change,
     );
     await until(async () => !(await swarm.domain('mix'))?.Pending, 60_000, change);

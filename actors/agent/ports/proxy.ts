@@ -34,7 +34,7 @@ export interface ProxyHost {
   close(): void;
 }
 
-/** `silence` includes a response that is not HTTP. */
+/** `silence` includes a response in another protocol than the route's. */
 export type ProbeResult = 'response' | 'silence' | 'unreachable';
 
 /** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
