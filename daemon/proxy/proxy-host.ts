@@ -8,11 +8,13 @@ import type { ProxyConfig, ProxyHost, RoutedTask } from '../../actors/agent/port
 import type { Task } from '../../domain/model/objects.ts';
 import { challengePort, proxyFiles, type Site } from '../../domain/model/proxy.ts';
 import type { CheckedSite } from '../../domain/proxy/checks.ts';
-import { challengePath, traefikConfig } from '../../domain/proxy/traefik.ts';
+import { awaitedBackends, challengePath, traefikConfig } from '../../domain/proxy/traefik.ts';
+import { sameData } from '../../domain/same-data.ts';
 import { taskSandbox } from '../../engine/engine-facts.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import { dialerIn } from '../task-network.ts';
+import { holdIn } from './held-connections.ts';
 import { cutSilent, peersIn } from './lost-backends.ts';
 import { SiteProbe, tasksIn } from './site-probe.ts';
 import { RoutedSandbox } from './routed-sandbox.ts';
@@ -29,6 +31,9 @@ export class TraefikHost implements ProxyHost {
   /** The tasks that are backends, and former ones that may still have connections. Probing a virtual IP would count as traffic. */
   #backends: ReadonlySet<string> = new Set();
   #former = new Set<string>();
+  /** The backends that connection attempts should wait for, and those that they do wait for in each proxy. */
+  #awaited: readonly string[] = [];
+  readonly #held = new Map<string, readonly string[]>();
   readonly #speaking = new Set<string>();
   #responder:
     | { readonly key: string; readonly server: Server; readonly ready: Promise<unknown> }
@@ -54,7 +59,22 @@ export class TraefikHost implements ProxyHost {
     for (const url of this.#speaking)
       if (!backends.has(url.replace(/.*\//, ''))) this.#speaking.delete(url);
     const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
-    for (const id of taskIds) await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
+    this.#awaited = awaitedBackends(sites);
+    for (const id of this.#held.keys()) if (!taskIds.includes(id)) this.#held.delete(id);
+    for (const id of taskIds) {
+      // the routes must be written even if the engine is away; the next check repeats this
+      await this.#hold(id).catch(() => undefined);
+      await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
+    }
+  }
+
+  async #hold(taskId: string): Promise<void> {
+    const awaited = this.#awaited;
+    if (sameData(awaited, this.#held.get(taskId))) return;
+    const namespace = await this.#namespaceOf(taskId);
+    if (namespace === undefined) return;
+    await holdIn(namespace, awaited);
+    this.#held.set(taskId, awaited);
   }
 
   async listen({ gateway, thumbprint }: ProxyConfig): Promise<void> {
@@ -76,6 +96,7 @@ export class TraefikHost implements ProxyHost {
     scope: AbortSignal,
   ): Promise<readonly CheckedSite[]> {
     const version = this.#version;
+    await this.#hold(taskId);
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];
     return untilDone(scope, (own) =>

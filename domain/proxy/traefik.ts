@@ -21,14 +21,43 @@ const kept = {
 };
 /** A virtual IP may still lead to the task that stops, so its requests reuse no connection meanwhile. */
 const held = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
-/** No CA issues certificates for the addresses of tasks. */
-const unverified = { insecureSkipVerify: true };
-const serversTransports = {
-  kept,
-  held,
-  'kept-https': { ...kept, ...unverified },
-  'held-https': { ...held, ...unverified },
-};
+
+/**
+ * Whether a task may speak HTTP/2. Its response can arrive before Traefik has noted that the request was sent. The retry middleware
+ * then discards it, and the visitor gets an empty 200. So such routes have no retries, and wait in the connection attempt instead.
+ */
+const mayUseHttp2 = ({ scheme }: SiteRoute): boolean => scheme !== undefined;
+
+const reusesNone = ({ isHeld, drainS }: SiteRoute): boolean => isHeld ?? drainS !== undefined;
+
+function http2TransportOf(route: SiteRoute): object {
+  const { maySleep, drainS = 0 } = route;
+  // the kernel doubles its pauses, and this covers the attempt after a minute
+  const dialTimeout = `${maySleep ? 75 + 2 * drainS : 4}s`;
+  const { forwardingTimeouts, ...pool } = reusesNone(route) ? held : kept;
+  // no CA issues certificates for the addresses of tasks
+  return {
+    ...pool,
+    forwardingTimeouts: { ...forwardingTimeouts, dialTimeout },
+    insecureSkipVerify: true,
+  };
+}
+
+/** Without retries, a request cannot try a second port. */
+function backendsIn(route: SiteRoute): readonly string[] {
+  const all = route.guardedBackends ?? route.backends;
+  return mayUseHttp2(route) && route.isHeld ? all.slice(0, 1) : all;
+}
+
+/** The backends whose refusals the proxy's node must hide from Traefik. */
+export const awaitedBackends = (sites: readonly Site[]): readonly string[] =>
+  [
+    ...new Set(
+      sites.flatMap(({ routes }) =>
+        routes.filter((one) => mayUseHttp2(one) && one.maySleep).flatMap(backendsIn),
+      ),
+    ),
+  ].sort();
 
 /**
  * The pauses add up to a minute, plus the time for which the previous task may drain. The option `timeout` is no alternative: it
@@ -54,6 +83,7 @@ interface Http {
   readonly routers: Named;
   readonly services: Named;
   readonly middlewares: Named;
+  readonly serversTransports: Named;
 }
 
 /** What some applications take for a slash, and the parameters of a segment, which some drop. */
@@ -79,14 +109,13 @@ const dotSegments = (host: string): object => ({
   service: 'noop@internal',
 });
 
-function serviceOf(host: string, route: SiteRoute): object {
-  const { scheme = 'http', backends, guardedBackends = backends, isHeld, drainS, isSticky } = route;
+function serviceOf(host: string, route: SiteRoute, serversTransport: string): object {
+  const { scheme = 'http', isSticky } = route;
   const name = `natswarm_${textDigest(host + route.path).toString(36)}`;
   return {
     loadBalancer: {
-      serversTransport:
-        (isHeld || drainS !== undefined ? 'held' : 'kept') + (scheme === 'https' ? '-https' : ''),
-      servers: guardedBackends.map((backend) => ({ url: `${scheme}://${backend}` })),
+      serversTransport,
+      servers: backendsIn(route).map((backend) => ({ url: `${scheme}://${backend}` })),
       ...(isSticky && {
         sticky: { cookie: { name, secure: true, httpOnly: true, sameSite: 'lax' } },
       }),
@@ -111,18 +140,22 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
     http.middlewares[`${name}-${kind}`] = middleware;
     return `${name}-${kind}`;
   };
+  const retry = (): string =>
+    isHeld && drainS ? define(['wait', waiting(drainS)]) : maySleep ? 'wait' : 'retry';
   const chain = [
     ...Object.entries(ownMiddlewares(route)).map(define),
     ...(compresses ? ['compress'] : []),
     ...(isHeld ? ['bound'] : []),
-    isHeld && drainS ? define(['wait', waiting(drainS)]) : maySleep ? 'wait' : 'retry',
+    ...(mayUseHttp2(route) ? [] : [retry()]),
   ];
   const allowing = (kind: string, more?: object): readonly string[] =>
     allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
   const rule = `Host(\`${host}\`)${pathRule(route)}`;
   const priority = priorities.routes + 2 * route.path.length;
   const direct = { entryPoints: ['https'], rule, priority, service: name };
-  http.services[name] = serviceOf(host, route);
+  const shared = reusesNone(route) ? 'held' : 'kept';
+  if (mayUseHttp2(route)) http.serversTransports[name] = http2TransportOf(route);
+  http.services[name] = serviceOf(host, route, mayUseHttp2(route) ? name : shared);
   http.routers[name] = { ...direct, middlewares: allowing('allow'), tls: {} };
   // An application may order certificates itself. Other requests for that path are redirected, and CAs follow that.
   if (route.path === '' && !route.redirectTo && !isRestricted(route))
@@ -196,7 +229,8 @@ export function traefikConfig(
   const customResponseHeaders = { [versionRoute.header]: String(version) };
   const http: Http = {
     routers: { ...ownRouters(front), ...challengeRouters(sites, front) },
-    services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }) },
+    services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }, 'kept') },
+    serversTransports: { kept, held },
     middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
   };
   for (const { host, routes } of sites) {
@@ -208,7 +242,7 @@ export function traefikConfig(
   const keys = new Map(sites.flatMap(({ tls }) => (tls ? [[tls.chainPem, tls.keyPem]] : [])));
   const certificates = Array.from(keys, ([certFile, keyFile]) => ({ certFile, keyFile }));
   return JSON.stringify({
-    http: { ...http, serversTransports },
+    http,
     ...(certificates.length > 0 && { tls: { certificates } }),
   });
 }

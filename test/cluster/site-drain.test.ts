@@ -232,6 +232,29 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   await remove(...sites, 'first', 'never', 'sockets');
 });
 
+test('with HTTP/2 behind the proxy, responses arrive whole, also when they were held, and no other protocol takes over', async () => {
+  const h2c = (environment: object, fields = {}) =>
+    project('grpc', { SERVER: 'h2c', ...environment }, fields, { scheme: 'h2c' });
+  await swarm.mustDeploy('grpc', h2c({ NAME: 'a' }));
+  const results = await resultsAtRate(swarm.at('grpc'), 100, () =>
+    swarm.mustDeploy('grpc', h2c({ NAME: 'b', DELAY: '2000' })),
+  );
+  expect(Object.keys(results).sort()).toEqual(['200 a', '200 b']);
+  for (const environment of [{ STALL: '900000' }, { SERVER: 'http' }]) {
+    const { code, output } = await swarm.deploy(
+      'grpc',
+      h2c(environment, startFirst),
+      '--timeout=15s',
+    );
+    expect([code, output]).toEqual([
+      1,
+      expect.stringContaining('does not respond to HEAD / over h2c'),
+    ]);
+    expect(await visit(swarm.at('grpc'))).toMatch(/^200 b/);
+  }
+  await remove('grpc');
+});
+
 test('proxy enable says so if no node can run the proxy', async () => {
   const { manager } = swarm;
   await manager.mustDocker('node', 'update', '--availability=drain', manager.name);
