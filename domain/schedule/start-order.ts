@@ -10,9 +10,14 @@ import { isWanted } from '../task-state.ts';
 import { hasCompleted } from './job-state.ts';
 
 /** Yields the services after which a task starts, with the names in its label. */
-function* namedBy({ serviceLabels }: Task, view: View): Generator<[string, Service | undefined]> {
+function* namedBy(
+  { serviceId, serviceLabels }: Task,
+  view: View,
+): Generator<[string, Service | undefined]> {
+  // a change of the label replaces no task, and must still end a wait
+  const present = startsAfter(view.service(serviceId)?.spec.Labels ?? serviceLabels);
   for (const name of startsAfter(serviceLabels))
-    yield [name, serviceMeant(view, serviceLabels, name)];
+    if (present.includes(name)) yield [name, serviceMeant(view, serviceLabels, name)];
 }
 
 /** The service that a label names: first one of the same stack. */

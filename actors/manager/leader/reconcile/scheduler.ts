@@ -1,6 +1,7 @@
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { RealUse } from '../../../../domain/schedule/real-use.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
+import { startLabel } from '../../../../domain/spec/labels.ts';
 import { volumePolicyIn } from '../../../../domain/spec/volume-labels.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../../domain/task-state.ts';
@@ -26,7 +27,7 @@ export function schedulerOf(
       for (const change of applied)
         if (change.kind === 'task' && change.after?.displaced === true && !change.before?.displaced)
           ports.report('task_displaced', { task: change.id, service: change.after.serviceName });
-      return applied.some(concernsScheduler) || (scheduler.isAwaiting && applied.some(isUp));
+      return applied.some(concernsScheduler) || (scheduler.isAwaiting && applied.some(mayEndWait));
     },
     async plan() {
       let spans: readonly TraceSpan[] = [];
@@ -55,9 +56,11 @@ function concernsScheduler({ kind, before, after }: Applied): boolean {
   return kind === 'node' || kind === 'volume' || kind === 'home';
 }
 
-/** Tasks of services that depend on this one may wait for that. */
-const isUp = ({ kind, before, after }: Applied): boolean =>
-  kind === 'task' && after?.status.state === 'running' && before?.status.state !== 'running';
+/** A dependency runs, or a service names other dependencies. */
+function mayEndWait({ kind, before, after }: Applied): boolean {
+  if (kind === 'service') return before?.spec.Labels[startLabel] !== after?.spec.Labels[startLabel];
+  return kind === 'task' && after?.status.state === 'running' && before?.status.state !== 'running';
+}
 
 function needsPass(before: Task | undefined, after: Task | undefined): boolean {
   if (after?.status.state === 'pending') return true;

@@ -26,6 +26,18 @@ test('a task waits until the services that it names run, and says so', () => {
   expect(told(world, 'web')).toBe('runs');
 });
 
+test('a task stops waiting for a service that the label no longer names', () => {
+  const world = new World(1);
+  world.create('web', after('cache, db'));
+  world.run(100);
+  world.update('web', after('db'));
+  world.run(100);
+  expect(told(world, 'web')).toBe('waiting for service db, which does not exist');
+  world.update('web', { Labels: {} });
+  world.run(100);
+  expect([world.tasks('web').length, told(world, 'web')]).toEqual([1, 'runs']);
+});
+
 test('within a stack the names are those of its file', () => {
   const world = new World(1);
   const stack = { 'com.docker.stack.namespace': 'shop' };
