@@ -15,4 +15,7 @@ table ip held {
 /** @param backends `ADDRESS:PORT`; they replace those of the last call */
 export async function holdIn(namespace: string, backends: readonly string[]): Promise<void> {
   await runIn(namespace, ['nft', '-f', '-'], rulesFor(backends));
+  // one attempt a second; before Linux 6.5, the pauses double
+  const evenly = ['sysctl', '-qw', 'net.ipv4.tcp_syn_linear_timeouts=127'];
+  if (backends.length > 0) await runIn(namespace, evenly).catch(() => undefined);
 }

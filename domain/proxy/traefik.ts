@@ -34,11 +34,11 @@ function http2TransportOf(route: SiteRoute): object {
   const { maySleep, drainS = 0 } = route;
   // the kernel doubles its pauses, and this covers the attempt after a minute
   const dialTimeout = `${maySleep ? 75 + 2 * drainS : 4}s`;
-  const { forwardingTimeouts, ...pool } = reusesNone(route) ? held : kept;
-  // no CA issues certificates for the addresses of tasks
   return {
-    ...pool,
-    forwardingTimeouts: { ...forwardingTimeouts, dialTimeout },
+    ...(reusesNone(route) ? held : kept),
+    // HTTP/2 keeps its connections in any case, and a drain waits for them
+    forwardingTimeouts: { ...kept.forwardingTimeouts, dialTimeout },
+    // no CA issues certificates for the addresses of tasks
     insecureSkipVerify: true,
   };
 }
