@@ -111,7 +111,7 @@ export function stackService(
   if (service.entrypoint?.length === 0)
     note(
       'entrypoint',
-      'empty, so that of the image runs; to clear it, write entrypoint: [""] and set a command',
+      'empty, so that of the image runs; to clear it, set a command. A service that 0.1 deployed also needs entrypoint: [""]',
     );
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
