@@ -4,11 +4,12 @@ import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
 import { isHere } from '../network/table.ts';
+import { compact } from '../spec/compact.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { expectedPorts, isListening, portOf } from './ports.ts';
+import { expectedPorts, isListening, portOf, schemeOf } from './ports.ts';
 import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 import { isProxyNetwork } from './service.ts';
@@ -71,7 +72,7 @@ export const isAwaited = (view: View, service: Service): boolean =>
 export function backendsOf(
   view: View,
   route: ServiceRoute,
-): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS'> {
+): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS' | 'scheme'> {
   const { spec, endpoint } = route.service;
   const at = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
     addresses
@@ -86,17 +87,38 @@ export function backendsOf(
       : endpoint?.virtualIps;
     const backends = expectedPorts(route, coming).flatMap((port) => at(port, targets));
     if (backends.length > 0)
-      return { backends, tasks: [], maySleep: true, isHeld: true, ...draining };
+      return {
+        backends,
+        tasks: [],
+        maySleep: true,
+        isHeld: true,
+        ...draining,
+        ...compact({ scheme: route.options.scheme }),
+      };
   }
   // a task that is about to stop is better than none, unless none is wanted
-  const serving = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : leaving;
+  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : leaving;
+  // a route has one scheme, so it changes when the first task with the new one is ready
+  const schemes = usable.map((task) => schemeOf(route, task));
+  const scheme =
+    schemes.length === 0 || schemes.includes(route.options.scheme)
+      ? route.options.scheme
+      : schemes[0];
+  const serving = usable.filter((_, i) => schemes[i] === scheme);
   const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
-  // the virtual IP also leads to a new task that does not respond
-  if (!isCounted(spec) || unready.some((task) => isUnproven(route, task)))
-    return { backends: tasks, maySleep: false };
+  // the virtual IP leads to all tasks, also to a new one that does not respond
+  const isUneven =
+    serving.length < usable.length || unready.some((task) => isUnproven(route, task));
+  if (!isCounted(spec) || isUneven) return compact({ backends: tasks, maySleep: false, scheme });
   const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
   const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
-  return { backends, tasks, maySleep: idleMsOf(spec) !== undefined, ...draining };
+  return {
+    backends,
+    tasks,
+    maySleep: idleMsOf(spec) !== undefined,
+    ...draining,
+    ...compact({ scheme }),
+  };
 }
 
 /** ms. */

@@ -1,11 +1,12 @@
 /** Which port of a task a route uses, and whether the task listens there. */
 import type { ApiTask } from '../model/docker-api.ts';
 import type { Service, Task } from '../model/objects.ts';
+import type { RouteOptions } from '../model/proxy.ts';
 import type { FoundPort } from '../model/sockets.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { specDifference } from '../orchestrate/dirty.ts';
 import { compact } from '../spec/compact.ts';
-import { exposedIn, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
+import { exposedIn, type HttpRoute, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
@@ -13,7 +14,7 @@ type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['end
 const httpPort = 80;
 const sshPort = 22;
 
-/** While an update changes the port with the image, old tasks keep the old port. */
+/** While an update changes the port or the scheme with the image, old tasks keep theirs. */
 function releaseOf(service: Service, task: Task): Release {
   if (task.specVersion === service.specVersion || !specDifference(service, task).rest)
     return service.spec;
@@ -46,10 +47,16 @@ function detected(service: Service, task: Task): FoundPort {
   return compact({ port: isUsual ? httpPort : (named ?? httpPort), named, open, exposed });
 }
 
-function labelledPort(route: ServiceRoute, task: Task): number | undefined {
-  const routes = httpRoutesOf(releaseOf(route.service, task).Labels);
-  return (routes?.find(({ name }) => name === route.name) ?? route).port;
-}
+/** The route as the task's own version has it. */
+const ownRoute = (route: ServiceRoute, task: Task): HttpRoute =>
+  httpRoutesOf(releaseOf(route.service, task).Labels)?.find(({ name }) => name === route.name) ??
+  route;
+
+const labelledPort = (route: ServiceRoute, task: Task): number | undefined =>
+  ownRoute(route, task).port;
+
+export const schemeOf = (route: ServiceRoute, task: Task): RouteOptions['scheme'] =>
+  ownRoute(route, task).options.scheme;
 
 export const portOf = (route: ServiceRoute, task: Task): number =>
   labelledPort(route, task) ?? detected(route.service, task).port;

@@ -1,7 +1,7 @@
 /** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
-import { isListening, portOf } from './ports.ts';
+import { isListening, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
 const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =>
@@ -21,7 +21,7 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
   const probes = servedBy(service)
     .filter((route) => isListening(route, task))
     .map((route): ResponseProbe => {
-      const { scheme = 'http' } = route.options;
+      const scheme = schemeOf(route, task) ?? 'http';
       return { port: portOf(route, task), scheme, host: route.hosts[0] ?? '', path: pathOf(route) };
     });
   return probes.filter((one) => one === probes.find(({ port }) => port === one.port));
@@ -49,7 +49,7 @@ export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   (responseOf(route, task) === undefined || silenceOf(route, task) !== undefined);
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
-  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${route.options.scheme ?? 'http'}`;
+  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
 
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>

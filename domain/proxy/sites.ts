@@ -25,7 +25,9 @@ function siteRouteOf(view: View, route: Route, ofSite: readonly Route[]): SiteRo
   if (options.redirectTo !== undefined) return { ...closed, ...options };
   const users = auth === undefined ? undefined : usersOf(view, service.spec, auth);
   if (typeof users === 'string') return { ...closed, ...options, users: [] };
-  const open = { path, ...options, ...(users && { users }), ...backendsOf(view, route) };
+  // the scheme is that of the backends
+  const { scheme: _, ...others } = options;
+  const open = { path, ...others, ...(users && { users }), ...backendsOf(view, route) };
   return isGuarded(route, ofSite)
     ? { ...open, backends: [], guardedBackends: open.backends }
     : open;

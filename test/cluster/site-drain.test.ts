@@ -252,6 +252,10 @@ test('with HTTP/2 behind the proxy, responses arrive whole, also when they were 
     ]);
     expect(await visit(swarm.at('grpc'))).toMatch(/^200 b/);
   }
+  const changed = await resultsAtRate(swarm.at('grpc'), 20, () =>
+    swarm.mustDeploy('grpc', project('grpc', { NAME: 'c' }, startFirst)),
+  );
+  expect(Object.keys(changed).sort()).toEqual(['200 b', '200 c']);
   await remove('grpc');
 });
 

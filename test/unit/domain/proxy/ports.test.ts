@@ -9,7 +9,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { apiTask } from '../../../../domain/stacks/stored-status.ts';
 import { range } from '../../../support/tier.ts';
-import { replicas, type SpecPatch, type World } from '../orchestrate/world.ts';
+import { forever, replicas, type SpecPatch, type World } from '../orchestrate/world.ts';
 import { http, listen, publish, serve, withProxy } from './world.ts';
 
 const host = 'a.example';
@@ -160,4 +160,23 @@ test('only listeners on one of the task’s addresses are forwarded to', () => {
       'fib daddr type local tcp dport 3 dnat to 10.0.1.5',
     ],
   });
+});
+
+test('a new scheme applies when the first task of its version is ready', () => {
+  const world = running();
+  world.fate = () => ({ fails: 'preparing' });
+  const UpdateConfig = {
+    Order: 'start-first',
+    FailureAction: 'continue',
+    Parallelism: 1,
+    MaxFailureRatio: 0,
+  } as const;
+  world.request('web', { image: 'web:2', Labels: http({ host, scheme: 'h2c' }), UpdateConfig });
+  world.run(1_000);
+  const state = () => [routeOf(world)?.scheme, (routeOf(world)?.guardedBackends ?? []).length];
+  expect(state()).toEqual([undefined, 1]);
+  world.fate = () => forever;
+  world.run(60_000);
+  serve(world, 'web');
+  expect(state()).toEqual(['h2c', 1]);
 });
