@@ -25,7 +25,10 @@ const task: GraphOptions = {
     exited: [{ exit: { container } }],
     failed: [true, false].map((retryable) => ({ error: new EngineError('no', retryable) })),
   },
-  inputs: [{ task: buildTask('t') }, { task: buildTask('t', { desired: 'ready' }) }],
+  inputs: [
+    { task: buildTask('t') },
+    { task: buildTask('t', { desired: 'ready', isRouted: true }) },
+  ],
 };
 
 const term = { generation: 1, epoch: 1 };
