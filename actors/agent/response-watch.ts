@@ -11,6 +11,8 @@ import type { RoutedTask } from './ports/proxy.ts';
 const timeMs = { every: 60_000, overdue: 120_000 } as const;
 /** Earlier requests stay open meanwhile: a slow application responds to the first one, and one that was not ready to a later one. */
 const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
+/** Only the first attempts count, because the queue of a server that never accepts fills up, and then drops connections too. */
+const attemptsToConnect = 3;
 
 interface ResponsePorts extends Pick<UplinkPorts, 'clock' | 'log'>, Pick<RoutedTask, 'ask'> {
   readonly onChange: () => void;
@@ -53,24 +55,29 @@ export class ResponseWatch {
   async #untilResponse(round: AbortController, scope: AbortSignal): Promise<void> {
     const { clock, log, ask } = this.#ports;
     const [{ port }, since] = [this.probe, clock.now()];
-    const attempt = async (isMalformed: boolean): Promise<void> => {
+    let unconnected = 0;
+    const attempt = async (count: number, isMalformed: boolean): Promise<void> => {
       const result = await ask(this.probe, isMalformed, scope);
-      if (scope.aborted) return;
+      if (scope.aborted || result === undefined) return;
+      if (result !== 'unreachable' && this.#response.state === 'unknown')
+        this.#set({ port, state: 'awaited' });
       if (result === 'response' && isMalformed) this.#set({ ...this.#response, isServerUp: true });
       else if (result === 'response') {
         this.#set({ port, state: 'given' });
         round.abort();
-      } else if (result === 'unreachable' && this.#response.state === 'awaited')
+      } else if (result === 'unreachable' && !isMalformed && count <= attemptsToConnect) {
         // the container's own firewall may let only the proxy in
-        this.#set({ port, state: 'unknown' });
+        if (++unconnected === attemptsToConnect && this.#response.state === 'awaited')
+          this.#set({ port, state: 'unknown' });
+      }
     };
     for (let count = 1; !scope.aborted; count++) {
       const { state, isServerUp } = this.#response;
       if (state !== 'unknown' && clock.now() - since >= timeMs.overdue)
         this.#set({ ...this.#response, state: 'overdue' });
-      background(attempt(false), log, 'task_hook_failed');
+      background(attempt(count, false), log, 'task_hook_failed');
       if (count > 1 && state !== 'given' && !isServerUp)
-        background(attempt(true), log, 'task_hook_failed');
+        background(attempt(count, true), log, 'task_hook_failed');
       await pause(clock, backoffMs(repeats, count), scope);
     }
   }

@@ -45,10 +45,14 @@ export class RoutedSandbox implements RoutedTask {
     return this.#inside((sandbox) => this.#readIn(sandbox));
   }
 
-  async ask(probe: ResponseProbe, isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult> {
+  async ask(
+    probe: ResponseProbe,
+    isMalformed: boolean,
+    scope: AbortSignal,
+  ): Promise<ProbeResult | undefined> {
     const find = () => taskPlace(this.#engineSocket, this.#task.id, proxyAddressOf(this.#task));
     this.#place ??= await find().catch(() => undefined);
-    return this.#place ? askAt(this.#place, probe, isMalformed, scope) : 'unreachable';
+    return this.#place && askAt(this.#place, probe, isMalformed, scope);
   }
 
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined> {

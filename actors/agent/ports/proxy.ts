@@ -40,8 +40,12 @@ export type ProbeResult = 'response' | 'silence' | 'unreachable';
 /** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
 export interface RoutedTask {
   sockets(): Promise<TaskSockets | undefined>;
-  /** Sends a request, or one that its server should refuse. Never rejects. */
-  ask(probe: ResponseProbe, isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult>;
+  /** Sends a request, or one that its server should refuse. Never rejects; resolves with undefined if nothing could be sent. */
+  ask(
+    probe: ResponseProbe,
+    isMalformed: boolean,
+    scope: AbortSignal,
+  ): Promise<ProbeResult | undefined>;
   /** Those that come from these addresses. */
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined>;
   close(connections: readonly Connection[]): Promise<void>;

@@ -8,7 +8,7 @@ import { settle } from '../../../support/settle.ts';
 
 /** The second of each change within ten minutes, and the most requests that were open at once. */
 async function watch(
-  behave: (s: number, isMalformed: boolean) => readonly [ProbeResult, afterS: number],
+  behave: (s: number, isMalformed: boolean) => readonly [ProbeResult | undefined, afterS: number],
 ) {
   const [clock, changes] = [new VirtualClock(), [] as string[]];
   const start = clock.now();
@@ -58,7 +58,15 @@ test.each<[string, Parameters<typeof watch>[0], readonly string[]]>([
     (_, isMalformed) => (isMalformed ? ['response', 0] : silence),
     ['2 awaited up', '120 overdue up'],
   ],
-  ['lets only the proxy in', () => ['unreachable', 3], ['3 unknown']],
+  ['lets only the proxy in', () => ['unreachable', 3], ['9 unknown']],
+  ['drops the first connection', (s) => (s === 0 ? ['unreachable', 3] : silence), ['120 overdue']],
+  ['has room for one connection', (s) => (s === 0 ? silence : ['unreachable', 3]), ['120 overdue']],
+  ['has an address that the engine does not tell', () => [undefined, 5], ['120 overdue']],
+  [
+    'drops connections at first, and then only accepts',
+    (s) => (s < 10 ? ['unreachable', 3] : silence),
+    ['9 unknown', '74 awaited', '120 overdue'],
+  ],
 ])('an application that %s', async (_, behave, expected) => {
   const { changes, most } = await watch(behave);
   expect(changes).toEqual(expected);
