@@ -1,8 +1,7 @@
-import { Fault } from '../errors.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { isHere } from './table.ts';
+import { taskOn } from './table.ts';
 
 export interface ServingChange {
   readonly changes: readonly Change[];
@@ -20,9 +19,7 @@ export function servingChanged(
   taskId: string,
   serving: boolean,
 ): ServingChange {
-  const task = view.task(taskId);
-  if (!isHere(task) || task.nodeId !== nodeId)
-    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const task = taskOn(view, nodeId, taskId);
   const result = (task.addresses ?? []).map(({ networkId }) => networkId);
   const isNews = isWanted(task.desired) && (task.isServing === true) !== serving;
   const fields = { isServing: serving ? true : undefined };

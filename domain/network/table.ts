@@ -1,6 +1,7 @@
 import { isAssigned } from '../assign/assignments.ts';
 import { isAttachment } from '../assign/attachment.ts';
 import { takesClients } from '../assign/node-state.ts';
+import { Fault } from '../errors.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
 import {
@@ -28,6 +29,13 @@ import {
 /** Whether the task's container exists or will soon, so that it has its addresses. */
 export const isHere = (task: Task | undefined): task is Task =>
   isAssigned(task) && !isTerminal(task.status.state);
+
+/** Throws unless the task is on the node, which may speak only for its own tasks. */
+export function taskOn(view: View, nodeId: string, taskId: string): Task {
+  const task = view.task(taskId);
+  if (isHere(task) && task.nodeId === nodeId) return task;
+  throw new Fault('NotFound', `task ${taskId} is not on this node`);
+}
 
 /** Whether clients may be sent to the task, as long as its node is up. */
 export const mayServe = ({ isServing, desired }: Task): boolean =>

@@ -1,8 +1,7 @@
 /** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
-import { Fault } from '../errors.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
-import { isHere } from '../network/table.ts';
+import { isHere, taskOn } from '../network/table.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import type { View } from '../store/view.ts';
@@ -26,9 +25,7 @@ const limitOf = (service: Service | undefined, task: Task): number =>
 
 /** Throws a `Fault` for a task that is not on this node. */
 export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainTerms {
-  const task = view.task(taskId);
-  if (!isHere(task) || task.nodeId !== nodeId)
-    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const task = taskOn(view, nodeId, taskId);
   const service = view.service(task.serviceId);
   const hosts = service ? routesOfService(service).flatMap((route) => route.hosts) : [];
   const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')]

@@ -10,7 +10,7 @@ const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =
 const hasResponded = ({ service, name }: ServiceRoute): boolean =>
   service.respondingRoutes?.includes(name) === true;
 
-const servedBy = (service: Service): readonly ServiceRoute[] =>
+export const servedBy = (service: Service): readonly ServiceRoute[] =>
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
 /** As the application sees it. */

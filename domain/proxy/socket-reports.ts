@@ -2,15 +2,15 @@
 import { Fault } from '../errors.ts';
 import type { Service, Task, TaskStatus } from '../model/objects.ts';
 import type { ResponseProbe, TaskSockets } from '../model/sockets.ts';
-import { isHere } from '../network/table.ts';
+import { taskOn } from '../network/table.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
-import { isUnproven, probesOf, respondingRoutesOf, silenceText } from './responses.ts';
-import { routesOfService, type ServiceRoute } from './routes.ts';
+import { isUnproven, probesOf, respondingRoutesOf, servedBy, silenceText } from './responses.ts';
+import type { ServiceRoute } from './routes.ts';
 
 export interface SocketsVerdict {
   /** The task listens on the ports of all its routes. */
@@ -47,12 +47,11 @@ export function socketsChanged(
   taskId: string,
   sockets: TaskSockets,
 ): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
-  const before = view.task(taskId);
-  const service = before && view.service(before.serviceId);
-  if (!isHere(before) || before.nodeId !== nodeId || service === undefined)
-    throw new Fault('NotFound', `task ${taskId} is not on this node`);
+  const before = taskOn(view, nodeId, taskId);
+  const service = view.service(before.serviceId);
+  if (service === undefined) throw new Fault('NotFound', `task ${taskId} has no service`);
   const task = { ...before, sockets };
-  const routes = routesOfService(service).filter(({ options }) => !options.redirectTo);
+  const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
   const awaited = dead ?? routes.find((route) => isUnproven(route, task));
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
