@@ -16,11 +16,16 @@ const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabel
 /** Renames such services, also in references to them, and such networks. Throws if two would get one name. */
 export function withSwarmNames(project: ComposeProject, stack: string): ComposeProject {
   const { services = {}, networks = {} } = project;
-  requireDistinct('services', Object.keys(services), stack);
+  const nameOf = (key: string): string => `${stack}_${swarmName(key)}`;
+  const hasOwnName = (key: string): boolean => {
+    const { external, name = `${project.name}_${key}` } = networks[key] ?? {};
+    return external === true || name !== `${project.name}_${key}`;
+  };
+  requireDistinct('services', Object.keys(services), nameOf);
   requireDistinct(
     'networks',
-    Object.keys(networks).filter((key) => !networks[key]?.external),
-    stack,
+    Object.keys(networks).filter((key) => !hasOwnName(key)),
+    nameOf,
   );
   const built = new Map(builtServices(project));
   const renamed = new Map<string, ComposeService>();
@@ -37,18 +42,20 @@ export function withSwarmNames(project: ComposeProject, stack: string): ComposeP
     ...project,
     services: Object.fromEntries(renamed),
     networks: mapped(networks, (network, key) =>
-      key !== swarmName(key) && !network?.external && network?.name === `${project.name}_${key}`
-        ? { ...network, name: `${stack}_${swarmName(key)}` }
-        : network,
+      key === swarmName(key) || hasOwnName(key) ? network : { ...network, name: nameOf(key) },
     ),
   };
 }
 
-function requireDistinct(noun: string, names: readonly string[], stack: string): void {
-  for (const [name, twins] of groupBy(names, swarmName))
+function requireDistinct(
+  noun: string,
+  keys: readonly string[],
+  nameOf: (key: string) => string,
+): void {
+  for (const [name, twins] of groupBy(keys, nameOf))
     if (twins.length > 1)
       throw new Error(
-        `the ${noun} ${twins[0]} and ${twins[1]} would both be named ${stack}_${name}: rename one of them`,
+        `the ${noun} ${twins[0]} and ${twins[1]} would both be named ${name}: rename one of them`,
       );
 }
 
