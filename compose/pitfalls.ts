@@ -48,3 +48,49 @@ export function noteRoutedNames(
         'inside the stack, this routed domain resolves to the container instead of the proxy, so requests to its public URL may be refused; choose another name',
       );
 }
+
+/** Compose's containers are also known by their generated names, which `docker compose ps` tempts people to copy. */
+export function noteContainerNames(
+  { environment, command, entrypoint, healthcheck }: ComposeService,
+  services: ComposeServices,
+  project: string,
+  note: Note,
+): void {
+  const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
+  const words = new Set(
+    texts
+      .flat()
+      .join(' ')
+      .match(/[\w.-]+/g),
+  );
+  for (const [name, { container_name: alias, 'x-original-name': own = name }] of Object.entries(
+    services,
+  ))
+    for (const word of [`${project}-${own}-1`, `${project}_${own}_1`])
+      if (words.has(word) && word !== alias)
+        note(word, `Compose’s container names do not resolve; use the service’s name, ${own}`);
+}
+
+export function noteReservation({ mem_reservation, deploy }: ComposeService, note: Note): void {
+  if (mem_reservation ?? deploy?.resources?.reservations?.memory)
+    note(
+      'memory reservation',
+      'only decides where tasks are placed; the container gets no soft limit',
+      'remark',
+    );
+}
+
+export function noteSecretModes({ secrets = [] }: ComposeService, note: Note): void {
+  for (const { source } of secrets.filter(({ mode }) => mode === undefined))
+    note(
+      `secrets ${source}`,
+      'every user of the container can read it, whatever the file’s mode; to restrict it, set uid and mode',
+      'remark',
+    );
+}
+
+/** These hold for every project. */
+export const generalRemarks: readonly string[] = [
+  'containers are named after their tasks, so names such as PROJECT-SERVICE-1 do not resolve',
+  'logs are rotated, unless the service or the engine configures logging',
+];

@@ -3,7 +3,13 @@ import { entryIn, groupBy } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
 import { isRecord } from '../domain/same-data.ts';
 import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
-import { noteDockerSocket, noteRoutedNames } from './pitfalls.ts';
+import {
+  noteContainerNames,
+  noteDockerSocket,
+  noteReservation,
+  noteRoutedNames,
+  noteSecretModes,
+} from './pitfalls.ts';
 import { type ComposeServices, networkOfMode, stackService } from './service.ts';
 
 interface Named {
@@ -94,6 +100,9 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     services: mapped(services, (service, name) => {
       noteDockerSocket(service, noteOf(name));
       noteRoutedNames(service, services, noteOf(name));
+      noteContainerNames(service, services, project.name, noteOf(name));
+      noteReservation(service, noteOf(name));
+      noteSecretModes(service, noteOf(name));
       return stackService(name, services, place.projectDir, noteOf(name));
     }),
     volumes: keptFields(volumes, 'volumes', noteOf('volume')),

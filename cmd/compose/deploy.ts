@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { generalRemarks } from '../../compose/pitfalls.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
 import { findHost } from '../../client/ask-daemon.ts';
@@ -77,7 +78,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
-  for (const line of options.verbose ? made.remarks : []) warn(`Note: ${line}`);
+  for (const line of options.verbose ? [...made.remarks, ...generalRemarks] : [])
+    warn(`Note: ${line}`);
   for (const line of made.notes) warn(`Warning: ${line}`);
   for (const [name, { deploy: how, labels }] of Object.entries(project.services ?? {}))
     for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);

@@ -337,6 +337,13 @@ describe('names with dots', () => {
   test('are refused if two services would get one name', async () => {
     await expect(deploy({ 'a.b': {}, 'a-b': {} })).rejects.toThrow('both be named app_a-b');
   });
+
+  test('are refused for networks only if neither has a name of its own', async () => {
+    const withName = (name: string) =>
+      deploy({ web: {} }, { networks: { 'a.b': { name }, 'a-b': { name: 'app_a-b' } } });
+    await expect(withName('app_a.b')).rejects.toThrow('both be named app_a-b');
+    expect((await withName('front')).warnings).toBe('');
+  });
 });
 
 const socket = { type: 'bind', source: '/var/run/docker.sock', target: '/s', read_only: true };
@@ -353,6 +360,8 @@ test.each<[object, string]>([
   [{ ...routed, networks: { default: { aliases: ['git.example'] } } }, 'aliases git.example: '],
   [{ volumes: [socket] }, 'sees only the containers of its own node'],
   [{ volumes: [{ ...labelled, type: 'bind' }] }, 'chcon'],
+  [{ environment: { URL: 'http://app-web-1:80' } }, 'app-web-1: Compose’s container names do not'],
+  [{ command: ['ping', 'app_web_1'] }, 'app_web_1: Compose’s container names do not resolve'],
 ])('%j gets one warning', async (web, text) => {
   const { warnings } = await deploy({ web });
   expect(warnings.split('\n')).toEqual([expect.stringContaining(text)]);
@@ -373,6 +382,10 @@ test.each<[ComposeService, string, Swarm]>([
   [onBridge, 'overlay network', { networks: { net: { driver: 'bridge' } } }],
   [{ volumes: [{ ...labelled, type: 'volume', source: 'data' }] }, 'selinux: not needed', {}],
   [{ volumes: [socket], deploy: { mode: 'global' } }, 'its own node', {}],
+  [{ mem_reservation: '64m' }, 'memory reservation: only decides', {}],
+  [{ deploy: { resources: { reservations: { memory: '64m' } } } }, 'memory reservation', {}],
+  [{ secrets: [{ source: 'key' }] }, 'secrets key: every user of the container can read it', {}],
+  [{ container_name: 'app-web-1', command: ['ping', 'app-web-1'] }, 'network alias', {}],
 ])('%j needs no action, so it gets only a remark', async (web, text, swarm) => {
   expect(await deploy({ web }, swarm)).toMatchObject({
     warnings: '',
