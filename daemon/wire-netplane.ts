@@ -56,7 +56,7 @@ function newNetplane(
     }),
     resolvDir,
     hadNetworks,
-    newTunnel: (options) => new Tunnel({ ...options, file: join(dir, 'tunnel'), run }),
+    newTunnel: (options) => new Tunnel({ ...options, run }),
     keyFile: join(dir, 'wireguard.key'),
     report,
   });

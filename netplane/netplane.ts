@@ -354,10 +354,12 @@ class Plane implements NodeNetplane {
     for (;;) {
       const table = this.#options.tables.get(networkId);
       if (this.#hasLeft) throw new EngineError('this node has left the swarm', false);
-      if (table?.get('task', taskId) !== undefined) {
+      const row = table?.get('task', taskId);
+      if (table !== undefined && row !== undefined) {
         const own = this.#presences.get(standInId(networkId, subnetWith(table, address)));
         // packets are routed to the others from here
         for (const presence of this.#presencesOf(table)) await this.#made(presence, scope);
+        if (own?.unsealed !== undefined && !row.isProxy) throw own.unsealed;
         if (own !== undefined) return own;
       }
       await within(scope, once(this.#events, 'table', { signal: scope }), abortedError);

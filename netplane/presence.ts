@@ -39,6 +39,8 @@ export class Presence {
   hasIpv6 = false;
   /** Why it is incomplete. */
   problem: EngineError | undefined;
+  /** Why its packets cannot reach other nodes, if it is the proxy's encrypted network. Only the proxy may join it then. */
+  unsealed: EngineError | undefined;
   name = '';
   /** Ports of its containers here that the engine publishes, `ADDRESS . PROTOCOL . PORT`. */
   published: readonly string[] = [];

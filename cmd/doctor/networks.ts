@@ -171,15 +171,16 @@ async function firewalls(): Promise<Finding> {
 
 async function encryption(): Promise<Finding> {
   const check = { id: 'encrypted-networks', of: 'encrypted networks' };
-  const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, file: '', run });
-  if (await tunnel.isPossible()) return { ...check, verdict: 'ok', said: 'WireGuard is available' };
+  const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, run });
+  const obstacle = await tunnel.obstacle();
+  if (obstacle === undefined) return { ...check, verdict: 'ok', said: 'WireGuard is available' };
   if (process.getuid?.() !== 0) return unchecked(check.id, check.of)('permission denied');
   const todo =
-    'install wireguard-tools, and wireguard-go, which needs /dev/net/tun, if the kernel has no WireGuard';
+    'install wireguard-tools, and wireguard-go, which needs /dev/net/tun, if the kernel has no WireGuard; if permission is denied, look for apparmor="DENIED" in the kernel log. Then restart natswarm';
   return {
     ...check,
     verdict: 'warning',
-    said: 'no WireGuard: this node gets no tasks on encrypted networks',
+    said: `no WireGuard: this node gets no tasks on encrypted networks; ${obstacle}`,
     todo,
   };
 }

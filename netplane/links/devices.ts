@@ -252,9 +252,11 @@ export class Devices {
     let isDone = false;
     for (const [presence, overlay] of this.#overlays(here, found)) {
       const steps = planOverlay(overlay, found);
-      const isSealed = presence.table.network?.isEncrypted === true;
-      presence.problem =
-        isSealed && unsealed !== undefined ? new EngineError(unsealed, true) : undefined;
+      const { isEncrypted, isProxied } = presence.table.network ?? {};
+      const problem = isEncrypted && unsealed ? new EngineError(unsealed, true) : undefined;
+      // the proxy must start for the sites on its plain network. The firewall drops what would leave unencrypted
+      presence.unsealed = isProxied ? problem : undefined;
+      presence.problem = isProxied ? undefined : problem;
       if (presence.problem !== undefined) continue;
       isDone ||= steps.some((step) => step.do !== 'ports');
       if (steps.length === 0) continue;
@@ -330,7 +332,8 @@ export class Devices {
       presence.problem ??= isHere
         ? undefined
         : new EngineError('the engine is not responding', true);
-      if (presence.problem !== undefined) problems.report(id, presence.problem);
+      const problem = presence.problem ?? presence.unsealed;
+      if (problem !== undefined) problems.report(id, problem);
       else problems.resolve(id);
       if (isHere) await this.#answerNames(presence, gateway);
     }

@@ -18,7 +18,7 @@ import { wireguardPort } from '../../domain/network/swarm-ports.ts';
 
 /** The used part of `Tunnel`. */
 export interface EncryptedWay {
-  isPossible(): Promise<boolean>;
+  obstacle(): Promise<string | undefined>;
   isUp(): Promise<boolean>;
   open(keys: WireguardKeys, address: string): Promise<void>;
   setPeers(peers: readonly TunnelPeer[]): Promise<void>;
@@ -45,6 +45,8 @@ interface OwnKeys {
 export class Encryption {
   readonly #options: EncryptionOptions;
   #keys: Promise<OwnKeys | undefined> | undefined;
+  /** Why there are no keys. */
+  #obstacle: string | undefined;
   #tunnel: EncryptedWay | undefined;
   /** The tunnel's last settings. */
   #told = '';
@@ -119,7 +121,7 @@ export class Encryption {
   async #lead(nodes: ReadonlyMap<string, NodeRow>): Promise<void> {
     const own = nodes.get(this.#options.self);
     const keys = await this.#keysKnownAs(own?.wireguardKey);
-    if (keys === undefined) throw new Error('this machine has no WireGuard');
+    if (keys === undefined) throw new Error(this.#obstacle);
     if (own?.mesh === undefined)
       throw new Error('encrypted networks need the ingress network, and this node is not on it');
     const linkMtu = await this.#mtuOfLink(own.addr);
@@ -167,7 +169,8 @@ export class Encryption {
   }
 
   async #readKeys(): Promise<OwnKeys | undefined> {
-    if (!(await this.#tunnelOver(mtuMax).isPossible())) return undefined;
+    this.#obstacle = await this.#tunnelOver(mtuMax).obstacle();
+    if (this.#obstacle !== undefined) return undefined;
     const { keyFile } = this.#options;
     const known = await readFile(keyFile, 'utf8').catch(ifMissing(undefined));
     if (known === undefined) return this.#write({ used: newWireguardKeys(), next: undefined });

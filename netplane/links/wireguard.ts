@@ -1,5 +1,4 @@
 import { createPrivateKey, createPublicKey, randomBytes } from 'node:crypto';
-import { rm, writeFile } from 'node:fs/promises';
 import { errorText } from '../../domain/errors.ts';
 import type { RunProgram } from '../run.ts';
 
@@ -23,13 +22,19 @@ export interface TunnelOptions {
   readonly port: number;
   /** MTU of the network between the nodes, bytes. */
   readonly linkMtu: number;
-  /** File for the device's settings with the private key while they are read, never on a disk. */
-  readonly file: string;
   readonly run: RunProgram;
 }
 
-/** Created and removed again to check whether the kernel has WireGuard. */
-const probeDevice = 'natswarm-probe';
+/**
+ * Ubuntu's AppArmor profile lets `wg` read only files below /etc/wireguard, and the private key must not reach a disk. So the
+ * settings are written to a tmpfs at that path, which only this process sees.
+ */
+const configureScript = `
+dir=/etc/wireguard
+[ -d "$dir" ] || dir=/tmp
+mount -n -t tmpfs -o mode=700 natswarm "$dir"
+cat >"$dir/natswarm.conf"
+exec wg syncconf "$1" "$dir/natswarm.conf"`;
 
 /** Overhead of IPv4, UDP and WireGuard, with room for IPv6. */
 const overheadBytes = 80;
@@ -75,23 +80,18 @@ export class Tunnel {
     return this.#options.linkMtu - overheadBytes;
   }
 
-  /** Whether this machine can create the device and has the tool to configure it. */
-  async isPossible(): Promise<boolean> {
-    const { run } = this.#options;
-    const probe = ['ip', 'link'] as const;
-    const ofKernel = async (): Promise<unknown> => {
-      await run([...probe, 'add', 'dev', probeDevice, 'type', 'wireguard']);
-      return run([...probe, 'delete', 'dev', probeDevice]);
-    };
-    try {
-      await run(['wg', '--version']);
-      await ofKernel().catch(() =>
-        Promise.all([run(['wireguard-go', '--version']), run(['test', '-c', '/dev/net/tun'])]),
-      );
-      return true;
-    } catch {
-      return false;
-    }
+  /** Why this machine cannot have a tunnel; undefined if a device could be created and configured. */
+  async obstacle(): Promise<string | undefined> {
+    // the daemon and `doctor` may try at the same time
+    const device = `nsprobe${randomBytes(4).toString('hex')}`;
+    const probe = new Tunnel({ ...this.#options, device, port: 0 });
+    probe.#privateKey = newWireguardKeys().privateKey;
+    const obstacle = await probe
+      .#make()
+      .then(() => probe.#configure([]))
+      .then(() => undefined, errorText);
+    await this.#options.run(['ip', 'link', 'delete', 'dev', device]).catch(() => undefined);
+    return obstacle;
   }
 
   /** Whether the device exists: it may have been removed by hand or by a reboot. */
@@ -117,16 +117,9 @@ export class Tunnel {
 
   /** Replaces the tunnel's peers. Connections to remaining ones continue. */
   async setPeers(peers: readonly TunnelPeer[]): Promise<void> {
-    const { device, port, file, run } = this.#options;
+    const { device, run } = this.#options;
     this.#peers = peers;
-    // `wg` cannot open the standard input that Node.js gives a program as a file.
-    await rm(file, { force: true });
-    await writeFile(file, configOf(peers, this.#privateKey, port), { mode: 0o600, flag: 'wx' });
-    try {
-      await run(['wg', 'syncconf', device, file]);
-    } finally {
-      await rm(file);
-    }
+    await this.#configure(peers);
     const routes = peers.map(({ address }) => `route replace ${address}/32 dev ${device}\n`);
     await run(['ip', '-batch', '-'], routes.join(''));
   }
@@ -134,6 +127,16 @@ export class Tunnel {
   async close(): Promise<void> {
     const { device, run } = this.#options;
     if (await this.isUp()) await run(['ip', 'link', 'delete', 'dev', device]);
+  }
+
+  async #configure(peers: readonly TunnelPeer[]): Promise<void> {
+    const { device, port, run } = this.#options;
+    const config = configOf(peers, this.#privateKey, port);
+    await run(['unshare', '--mount', 'sh', '-ec', configureScript, 'wg', device], config).catch(
+      (cause: Error) => {
+        throw new Error(`wg cannot configure a device (${cause.message})`, { cause });
+      },
+    );
   }
 
   async #make(): Promise<void> {

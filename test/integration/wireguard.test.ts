@@ -1,6 +1,7 @@
 // The encrypted way between nodes, with real devices in two network namespaces.
 
 import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -28,8 +29,7 @@ class End {
     this.device = `wg${name}${index}`;
     this.address = tunnelAddress(index);
     this.link = `10.99.0.${index}`;
-    const file = join(tmpdir(), this.device);
-    this.tunnel = new Tunnel({ device: this.device, port, linkMtu: 1_500, file, run: this.run });
+    this.tunnel = new Tunnel({ device: this.device, port, linkMtu: 1_500, run: this.run });
   }
 
   readonly run: RunProgram = (command, input) =>
@@ -110,9 +110,32 @@ test('a machine without WireGuard is told what to install', async () => {
     if (args.includes('wireguard') || program === 'wireguard-go') throw new Error('not here');
     return one.run([program, ...args], input);
   };
-  const file = join(tmpdir(), `wgnone${name}`);
-  const tunnel = new Tunnel({ device: 'wgnone', port, linkMtu: 1_500, file, run: without });
+  const tunnel = new Tunnel({ device: 'wgnone', port, linkMtu: 1_500, run: without });
   await expect(tunnel.open(one.keys, one.address)).rejects.toThrow(
     /install the package wireguard-go/,
   );
+});
+
+/** Probes with a `wg` that runs this line first. */
+async function obstacleWith(guard: string): Promise<string | undefined> {
+  const dir = mkdtempSync(join(tmpdir(), 'natswarm-wg-'));
+  const wg = (await runHere(['sh', '-c', 'command -v wg'])).trim();
+  writeFileSync(join(dir, 'wg'), `#!/bin/sh\n${guard}\nexec ${wg} "$@"\n`, { mode: 0o755 });
+  const run: RunProgram = (command, input) =>
+    one.run(['env', `PATH=${dir}:${process.env['PATH']}`, ...command], input);
+  return new Tunnel({ device: 'wgnone', port, linkMtu: 1_500, run })
+    .obstacle()
+    .finally(() => rmSync(dir, { recursive: true }));
+}
+const denied = '{ echo "fopen: Permission denied" >&2; exit 1; }';
+
+test('a wg that may only read below /etc/wireguard works, and no key is left there', async () => {
+  const confined = `[ "$(dirname "$(realpath "$3")")" = /etc/wireguard ] || ${denied}`;
+  expect(await obstacleWith(confined)).toBeUndefined();
+  expect(existsSync('/etc/wireguard/natswarm.conf')).toBe(false);
+});
+
+test('a wg that runs, but cannot configure a device, is an obstacle', async () => {
+  expect(await obstacleWith(`[ "$1" = --version ] || ${denied}`)).toContain('Permission denied');
+  expect(await one.run(['ip', 'link'])).not.toContain('nsprobe');
 });

@@ -67,7 +67,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
       name === broken ? failing(part, state) : part;
     const done = (): Promise<void> => Promise.resolve();
     const tunnel: EncryptedWay = {
-      isPossible: () => Promise.resolve(true),
+      obstacle: () => Promise.resolve(undefined),
       isUp: () => Promise.resolve(true),
       open: done,
       setPeers: done,

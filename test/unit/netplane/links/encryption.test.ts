@@ -21,7 +21,7 @@ function build() {
   const opened: string[] = [];
   const led: (readonly string[])[] = [];
   const tunnel: EncryptedWay = {
-    isPossible: () => Promise.resolve(true),
+    obstacle: () => Promise.resolve(undefined),
     isUp: () => Promise.resolve(true),
     open: ({ publicKey }) => Promise.resolve(void opened.push(publicKey)),
     setPeers: (peers) => Promise.resolve(void led.push(peers.map(({ endpoint }) => endpoint))),
