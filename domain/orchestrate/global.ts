@@ -1,6 +1,9 @@
 import { isGivenUp, isSuspended } from '../assign/node-state.ts';
-import type { Node } from '../model/objects.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import type { Node, Task } from '../model/objects.ts';
+import { isDown } from '../network/table.ts';
+import { proxyServiceOf } from '../proxy/service.ts';
+import { type Constraint, nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { canEncrypt } from '../schedule/filter.ts';
 import { recordErrorOf } from '../schedule/record-error.ts';
 import { heldTemplate } from './canaries.ts';
 import { wantedAs } from './new-task.ts';
@@ -15,10 +18,11 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
   const { view, service } = builder;
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   const slots: Slot[] = [];
+  const isSpare = spareProxyNodes(builder, constraints);
   for (const node of view.list('node')) {
     if (!isUsable(node)) withdraw(builder, node);
     else if (recordErrorOf(node) !== undefined) leave(builder, node);
-    else if (!nodeMatches(constraints, node)) withdraw(builder, node);
+    else if (!nodeMatches(constraints, node) || isSpare(node)) withdraw(builder, node);
     else if (isSuspended(node)) leaveOne(builder, node);
     else {
       const slot = builder.slot(node.id);
@@ -37,6 +41,27 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
 }
 
 const isUsable = (node: Node): boolean => node.spec.Availability !== 'drain' && !isGivenUp(node);
+
+/**
+ * A proxy on a node without WireGuard cannot reach the sites on encrypted networks, so the routing mesh should send visitors to
+ * the others. It runs only while no other node can have one, and until that one runs.
+ */
+function spareProxyNodes(
+  { view, service, slots }: ServicePlanBuilder,
+  constraints: readonly Constraint[],
+): (node: Node) => boolean {
+  if (service.id !== proxyServiceOf(view)?.id) return () => false;
+  const tasksOn = ({ id }: Node): readonly Task[] => {
+    const slot = slots.get(id);
+    return slot ? wantedOf(slot) : [];
+  };
+  const better = [...view.list('node')].filter(
+    (node) => canEncrypt(node) && isUsable(node) && !isDown(node) && nodeMatches(constraints, node),
+  );
+  const isServed = better.flatMap(tasksOn).some(({ status }) => status.state === 'running');
+  const isComing = better.some((node) => !isSuspended(node));
+  return (node) => !canEncrypt(node) && (isServed || (isComing && tasksOn(node).length === 0));
+}
 
 /** Keeps what runs on a node whose attributes are unknown. */
 function leave(builder: ServicePlanBuilder, node: Node): void {

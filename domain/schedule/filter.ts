@@ -16,7 +16,7 @@ import { hostPorts } from '../model/ports.ts';
 import type { Platform, TaskSpec } from '../model/spec.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import { normalizedPlatform } from '../platform.ts';
-import { isProxyNetwork } from '../proxy/service.ts';
+import { isProxyNetwork, proxyServiceOf } from '../proxy/service.ts';
 import { drillRefusal, isDrill } from '../recovery/drill.ts';
 import { accessDenied, accessNeeded } from '../spec/access-labels.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
@@ -133,8 +133,11 @@ function volumes(task: Task, chosen: Volumes): readonly Filter[] {
   ];
 }
 
+export const canEncrypt = ({ description, mesh }: Node): boolean =>
+  description?.wireguardKey !== undefined && mesh !== undefined;
+
 /** Refuse nodes that cannot connect the task's container to its networks. */
-function networks({ spec, addresses = [] }: Task, view: View): readonly Filter[] {
+function networks({ spec, addresses = [], serviceId }: Task, view: View): readonly Filter[] {
   if (addresses.length === 0 && clusterNetworks(spec).length === 0) return [];
   const used = addresses.flatMap(({ networkId }) => view.get('network', networkId) ?? []);
   const local = localNetworks({ spec, addresses }).flatMap((id) => view.get('network', id) ?? []);
@@ -153,13 +156,9 @@ function networks({ spec, addresses = [] }: Task, view: View): readonly Filter[]
         'missing plugin on',
       ),
     );
-  if (specs.some(isEncrypted))
-    filters.push(
-      onNode(
-        ({ description, mesh }) => description?.wireguardKey !== undefined && mesh !== undefined,
-        'network encryption not available on',
-      ),
-    );
+  // the proxy's plan decides where it can do without
+  if (specs.some(isEncrypted) && serviceId !== proxyServiceOf(view)?.id)
+    filters.push(onNode(canEncrypt, 'network encryption not available on'));
   if (specs.some(({ Ingress }) => Ingress))
     filters.push(
       onNode(({ mesh }) => mesh !== undefined, 'no capacity on the ingress network for'),
