@@ -110,7 +110,9 @@ export async function drawCluster(
   return {
     identity,
     firstObjects: async () => {
-      const description = { ...(await node.describe()), tls: files.tls() };
+      // the founder is ready before its agent has registered, and must not be taken for a version without levels
+      const { featureLevel } = config;
+      const description = { ...(await node.describe()), tls: files.tls(), featureLevel };
       return firstObjects(cluster, description, managerPlace(identity, config));
     },
   };
