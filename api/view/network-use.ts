@@ -48,8 +48,8 @@ function servicesOf(rows: readonly TableRow[], nodes: readonly NodeRow[]) {
     services.map(({ id, name, virtualIp, ports }) => [
       name,
       {
-        // what Go prints for an invalid address
-        VIP: virtualIp ?? '<nil>',
+        // as Engine 29; CLI 29 cannot parse the `<nil>` of earlier engines
+        VIP: virtualIp ?? '',
         Ports: ports.map(portText),
         LocalLBIndex: 0,
         Tasks: tasksOf.get(id) ?? [],
