@@ -4,6 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import { errorText } from '../domain/errors.ts';
 import { callOver } from '../domain/operations/http-call.ts';
 import type { Call, HttpOperation } from '../domain/operations/mod.ts';
+import { engineApiMinor } from '../domain/requirements.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { firstToEnd } from '../lib/scopes.ts';
@@ -28,6 +29,7 @@ export interface DaemonRequest {
 export const socketHost = (path: string): DaemonHost => ({
   url: `unix://${path}`,
   from: 'its socket',
+  isEngine: true,
 });
 
 /** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
@@ -114,6 +116,13 @@ function send(
   });
 }
 
+/** The version that natswarm knows, or that of an older engine, as the start of a path. */
+async function versionOf(host: DaemonHost, signal: AbortSignal, end: AbortSignal): Promise<string> {
+  const ping = await sendUntil(host, { method: 'GET', path: '/_ping', signal }, end);
+  const offered = /^1\.(\d+)$/.exec(String(ping.resume().headers['api-version']))?.[1];
+  return `/v1.${Math.min(Number(offered ?? engineApiMinor), engineApiMinor)}`;
+}
+
 /** Sends one request and resolves with its whole answer. Rejects if there is none, or only a part of it. */
 export function askHost(
   host: DaemonHost,
@@ -121,7 +130,9 @@ export function askHost(
 ): Promise<{ readonly status: number; readonly body: Buffer; readonly reason?: string }> {
   const { signal = timeoutSignal(deadlineMs) } = asked;
   return whileResponsive(host, async (end) => {
-    const answer = await sendUntil(host, { ...asked, signal }, end);
+    const prefix =
+      host.isEngine && asked.path !== '/_ping' ? await versionOf(host, signal, end) : '';
+    const answer = await sendUntil(host, { ...asked, path: prefix + asked.path, signal }, end);
     const body = await buffer(answer).catch(() => {
       throw new Error('the connection to the daemon was lost during its response');
     });

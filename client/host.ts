@@ -15,6 +15,8 @@ export interface DaemonHost {
   readonly from: string;
   /** Set for docker's context. If true, it may be this machine's plain engine, and natswarm's default socket is used instead. */
   readonly isGuess?: boolean;
+  /** It may be a Docker Engine of any version, which answers a request without a version in its newest format. */
+  readonly isEngine?: true;
   readonly tls?: Tls;
   /** The local socket that leads to the daemon over SSH. */
   readonly tunnel?: string;

@@ -54,3 +54,6 @@ export function isOlder(version: string, than: string): boolean {
   const at = [0, 1, 2].find((i) => (own?.[i] ?? 0) !== (other?.[i] ?? 0));
   return at !== undefined && (own?.[at] ?? 0) < (other?.[at] ?? 0);
 }
+
+/** natswarm's own requests to an engine use this minor version of its API: Docker 28.0's. Later ones remove fields. */
+export const engineApiMinor = 48;

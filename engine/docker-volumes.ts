@@ -33,7 +33,8 @@ export const createVolume = (
   engine: EngineClient,
   Name: string,
   Labels: Labels,
-): Promise<unknown> => engine.post('/volumes/create', { Name, Labels });
+): Promise<unknown> =>
+  engine.send({ method: 'POST', path: '/volumes/create', body: { Name, Labels } });
 
 export const removeVolume = (engine: EngineClient, name: string): Promise<unknown> =>
   engine.send({ method: 'DELETE', path: `/volumes/${name}` }).catch(ifAbsent);

@@ -5,10 +5,10 @@ import Docker from 'dockerode';
 import { EngineError } from '../actors/agent/ports/executor.ts';
 import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
+import { engineApiMinor } from '../domain/requirements.ts';
 import { engineError, replyError } from './docker-errors.ts';
 
-/** The engine's API version that natswarm uses for its own calls: Docker 28.0's. */
-const apiVersion = 'v1.48';
+export const apiVersion = `v1.${engineApiMinor}`;
 
 export interface EngineRequest {
   readonly method: string;
@@ -137,13 +137,20 @@ export class EngineClient {
     return isStream === true && isGood(answer) ? answer : this.#parse(answer, signal);
   }
 
+  /** @param path without the version */
   async json(path: string, signal?: AbortSignal, method = 'GET'): Promise<unknown> {
-    return this.#parse(await this.fetch({ method, path, signal }), signal);
+    const answer = await this.fetch({ method, path: `/${apiVersion}${path}`, signal });
+    return this.#parse(answer, signal);
   }
 
-  async post(path: string, body: unknown): Promise<unknown> {
-    const headers = { 'content-type': 'application/json' };
-    return this.#parse(await this.fetch({ method: 'POST', path, headers }, JSON.stringify(body)));
+  /** Makes a client's request in the client's version: a POST if it has a body. */
+  async forward(path: string, signal?: AbortSignal, body?: unknown): Promise<unknown> {
+    const post = body !== undefined && {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+    };
+    const answer = await this.fetch({ method: 'GET', path, signal, ...post }, JSON.stringify(body));
+    return this.#parse(answer, signal);
   }
 
   async #parse(answer: IncomingMessage, signal?: AbortSignal): Promise<unknown> {

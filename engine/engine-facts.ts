@@ -34,11 +34,13 @@ export const pingHeaders = async (
 ): Promise<IncomingHttpHeaders> =>
   (await engine.fetch({ method: 'HEAD', path: '/_ping', signal })).resume().headers;
 
+/** Like a ping, this has no version: it asks which ones the engine has. */
 export const oldestApiVersion = async (
   engine: EngineClient,
   signal: AbortSignal,
 ): Promise<unknown> =>
-  ((await engine.json('/version', signal)) as { readonly MinAPIVersion?: unknown }).MinAPIVersion;
+  ((await engine.forward('/version', signal)) as { readonly MinAPIVersion?: unknown })
+    .MinAPIVersion;
 
 /** The address of a container, and that of the gateway, which alone reaches the cluster's networks. */
 export interface TaskPlace {

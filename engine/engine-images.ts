@@ -12,7 +12,7 @@ import {
 } from '../domain/images/offer.ts';
 import { withTag } from './docker-config.ts';
 import { hasStatus, ifAbsent, progressError } from './docker-errors.ts';
-import type { EngineClient } from './engine-client.ts';
+import { apiVersion, type EngineClient } from './engine-client.ts';
 
 type Engine = Pick<EngineClient, 'send'>;
 
@@ -74,7 +74,11 @@ export async function loadImage(
   archive: Readable,
   signal: AbortSignal,
 ): Promise<string> {
-  const request = engine.open({ method: 'POST', path: '/images/load?quiet=1', signal });
+  const request = engine.open({
+    method: 'POST',
+    path: `/${apiVersion}/images/load?quiet=1`,
+    signal,
+  });
   const [[response]] = await Promise.all([
     once(request, 'response') as Promise<[IncomingMessage]>,
     pipeline(archive, request),

@@ -45,7 +45,11 @@ export const disconnectContainer = (
   Container: string,
   network: string,
 ): Promise<unknown> =>
-  engine.post(`/networks/${encodeURIComponent(network)}/disconnect`, { Container, Force: true });
+  engine.send({
+    method: 'POST',
+    path: `/networks/${encodeURIComponent(network)}/disconnect`,
+    body: { Container, Force: true },
+  });
 
 /** Resolves with the names of the removed networks. */
 export async function pruneEngineNetworks(

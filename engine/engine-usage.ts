@@ -4,7 +4,7 @@ import type { DiskUsage } from '../domain/model/disks.ts';
 import type { EngineClient } from './engine-client.ts';
 import { engineRootDir } from './engine-facts.ts';
 
-/** The parts of `GET /system/df` in API version 1.44. A size of -1 is unknown. */
+/** The parts of `GET /system/df` in API version 1.48. A size of -1 is unknown. */
 interface SystemDf {
   readonly LayersSize?: number;
   readonly BuildCache?: readonly { readonly Size: number; readonly Shared: boolean }[] | null;

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { EngineClient } from '../../engine/engine-client.ts';
+import { apiVersion, EngineClient } from '../../engine/engine-client.ts';
 import { type Task, taskName } from '../../domain/model/objects.ts';
 import type { View } from '../../domain/store/view.ts';
 import { parseJson, readRequestBody } from '../http/body.ts';
@@ -67,7 +67,10 @@ export function taskInSlot(view: View, word: string): Task | undefined {
 }
 
 async function isHere(engine: EngineClient, word: string): Promise<boolean> {
-  const answer = await engine.fetch({ method: 'GET', path: `/containers/${word}/json` });
+  const answer = await engine.fetch({
+    method: 'GET',
+    path: `/${apiVersion}/containers/${word}/json`,
+  });
   answer.resume();
   return answer.statusCode === 200;
 }

@@ -44,7 +44,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   delete rest['is-task'];
   params.set('filters', JSON.stringify(rest));
   const signal = hangUp(res, deps.closing);
-  const containers = (await deps.engine.json(
+  const containers = (await deps.engine.forward(
     `${path}?${params.toString()}`,
     signal,
   )) as Container[];

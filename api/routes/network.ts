@@ -228,7 +228,7 @@ async function createByPlugin(
     ? await createInCluster(deps, caller, given).catch(unlessMissing)
     : undefined;
   if (reply !== undefined) return reply;
-  const made = (await engine.post(raw, spec)) as { readonly Id: string };
+  const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
   if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
     return { status: 201, body: made };
   await removeEngineNetwork(engine, made.Id);

@@ -58,7 +58,7 @@ async function ping(deps: Deps, { req, res }: RouteCall): Promise<undefined> {
 /** Some clients read the API version here instead of from a ping, and use it for every request. */
 async function version(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
   await meetEngine(deps);
-  const answer = await deps.engine.json(raw, hangUp(res, deps.closing));
+  const answer = await deps.engine.forward(raw, hangUp(res, deps.closing));
   return ok(cappedVersion(answer as EngineVersion, deps.identity.maxVersion));
 }
 
@@ -72,7 +72,7 @@ async function info(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
 /** In a swarm, /info works without the engine: `docker node ls` and others only need the swarm's part. */
 async function engineInfo(deps: Deps, raw: string, res: RouteCall['res']): Promise<unknown> {
   try {
-    return await deps.engine.json(raw, hangUp(res, deps.closing));
+    return await deps.engine.forward(raw, hangUp(res, deps.closing));
   } catch (error) {
     if (deps.swarm.local().state === 'inactive' || describeError(error).status !== 503) throw error;
     return { Warnings: [`WARNING: ${describeError(error).message}`] };

@@ -44,7 +44,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   // the engine's volumes do not need a leader
   const view = await deps.swarm.read().catch(errorText);
   if (typeof view !== 'string' && view.count('volume') === 0) return passThrough(deps, call);
-  const found = (await deps.engine.json(call.raw)) as { readonly Volumes?: readonly unknown[] };
+  const found = (await deps.engine.forward(call.raw)) as { readonly Volumes?: readonly unknown[] };
   if (typeof view === 'string')
     return ok({ ...found, Warnings: [`cluster volumes are not listed: ${view}`] });
   const show = isCli(call.req) ? listedForCli : volumeView;
@@ -55,7 +55,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
 async function show(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   try {
-    return ok(await deps.engine.json(call.raw));
+    return ok(await deps.engine.forward(call.raw));
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
     const view = await deps.swarm.read();
@@ -91,7 +91,7 @@ async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   const force = call.query.flag('force');
   try {
     // with `force`, a removal does not say whether there was such a volume
-    await deps.engine.json(call.raw);
+    await deps.engine.forward(call.raw);
     return passThrough(deps, call);
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;

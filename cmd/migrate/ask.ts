@@ -22,7 +22,8 @@ export const fromFlag = [
 
 /** The engine with the old swarm, which is never behind natswarm's socket by default. */
 export function oldHost(flag: string | undefined): DaemonHost {
-  const host = hostFrom(flag, { ...process.env, NATSWARM_HOST: undefined });
+  const found = hostFrom(flag, { ...process.env, NATSWARM_HOST: undefined });
+  const host: DaemonHost = { ...found, isEngine: true };
   if (host.from === '--host') return { ...host, from: '--from' };
   return host.from === 'the default' ? { ...host, url: 'unix:///run/docker.sock' } : host;
 }

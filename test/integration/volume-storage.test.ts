@@ -53,7 +53,10 @@ async function startNode(id: string): Promise<RealNode> {
     () => engine.stop(),
   );
   const shell = async (Name: string, script: string): Promise<string> =>
-    shellIn(((await client.post('/volumes/create', { Name })) as EngineVolume).Mountpoint, script);
+    shellIn(
+      ((await client.forward('/volumes/create', undefined, { Name })) as EngineVolume).Mountpoint,
+      script,
+    );
   // neither size nor time shows a change
   const write = (volume: string, text: string): Promise<string> =>
     shell(volume, `echo ${text} >file; touch -d @9 file`);
