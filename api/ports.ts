@@ -13,7 +13,7 @@ import type { PinnedImage } from '../domain/images/offer.ts';
 import type { LocalState } from '../domain/members/local-state.ts';
 import type { LogStatus } from '../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../domain/members/requests.ts';
-import type { EngineDisk } from '../domain/model/disks.ts';
+import type { EngineDisks } from '../domain/model/disks.ts';
 import type { Cluster } from '../domain/model/objects.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
@@ -82,7 +82,7 @@ export interface LocalSwarm {
   /** The volumes that each node has now. */
   inventories(wanted?: readonly string[]): Promise<Inventories>;
   /** Of the nodes that report theirs now. */
-  disks(): Promise<ReadonlyMap<string, EngineDisk>>;
+  disks(): Promise<ReadonlyMap<string, EngineDisks>>;
   /** The backups of a volume, as that node reads them from the repository. */
   snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
   /** Every committed change, in order; for /events. Subscriptions survive leave and init. */

@@ -104,9 +104,11 @@ const storageAsk = v.variant('ask', [
 export type StorageAsk = Readonly<v.InferOutput<typeof storageAsk>>;
 export const storageAskFrom = reader(storageAsk);
 
+const disk = v.object({ free: count, size: count, inodes: count, freeInodes: count });
+
 export const storageReplies = {
   list: v.object({ volumes: perVolume(v.tuple([shortText(255), v.boolean()])) }),
-  space: v.object({ free: count, size: count, inodes: count, freeInodes: count }),
+  space: v.object({ ...disk.entries, imageStore: v.exactOptional(disk) }),
   usage: v.object({ images: count, buildCache: count, logs: count, volumes: count }),
   measure: v.object({
     sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),

@@ -1,4 +1,4 @@
-import type { EngineDisk } from './model/disks.ts';
+import type { EngineDisk, EngineDisks } from './model/disks.ts';
 
 /** Each with its name, and the way to reduce it. */
 export const consumers = {
@@ -21,3 +21,6 @@ export function lackOf(
   if (free < Math.min(size / 10, 20e9) * factor) return 'disk space';
   return freeInodes < (inodes / 20) * factor ? 'inodes' : undefined;
 }
+
+export const isAnyLow = (disks: EngineDisks, wasLow: boolean): boolean =>
+  [disks, disks.imageStore].some((disk) => disk && lackOf(disk, wasLow));

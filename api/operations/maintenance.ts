@@ -4,6 +4,7 @@ import { limits } from '../../domain/limits.ts';
 import { hasBoundData } from '../../domain/maintenance/bound-data.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
 import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
+import type { EngineDisk } from '../../domain/model/disks.ts';
 import { isActive } from '../../domain/orchestrate/update-state.ts';
 import { senderIn } from '../call.ts';
 import { getNode } from '../resolve.ts';
@@ -13,15 +14,20 @@ export const maintenanceHandlers: Handlers = {
   async 'node.disks'({ swarm }) {
     const disks = await swarm.disks();
     return [...(await swarm.read()).list('node')].map(({ id, description, lowDisk }) => {
-      const disk = disks.get(id);
-      const Disk = disk && {
+      const found = disks.get(id);
+      const shown = (disk: EngineDisk) => ({
         Size: disk.size,
         Free: disk.free,
         Inodes: disk.inodes,
         FreeInodes: disk.freeInodes,
         Low: lackOf(disk, lowDisk !== undefined) !== undefined,
+      });
+      return {
+        NodeID: id,
+        Hostname: description?.hostname ?? '',
+        ...(found && { Disk: shown(found) }),
+        ...(found?.imageStore && { ImageStore: shown(found.imageStore) }),
       };
-      return { NodeID: id, Hostname: description?.hostname ?? '', ...(Disk && { Disk }) };
     });
   },
   async 'node.dependents'({ swarm }, request) {

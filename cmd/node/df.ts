@@ -1,5 +1,6 @@
 import { operationsAt } from '../../client/ask-daemon.ts';
 import { bytes, percent } from '../../dashboard/model/words.ts';
+import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { columns } from '../columns.ts';
 
@@ -8,18 +9,23 @@ export interface DfOptions {
   readonly format?: string;
 }
 
+function cellsOf(disk: ResponseOf<'node.disks'>[number]['Disk']): readonly string[] {
+  if (disk === undefined) return ['-', '-', '-', 'unknown'];
+  const { Size, Free, Inodes, FreeInodes, Low } = disk;
+  const inodes = Inodes > 0 ? percent(FreeInodes / Inodes) : '-';
+  return [bytes(Size), bytes(Free), inodes, Low ? 'low' : 'ok'];
+}
+
 /** `natswarm node df`. */
 export async function listDisks({ host, format }: DfOptions): Promise<string> {
   const nodes = await operationsAt(host)('node.disks', {});
   if (format === 'json') return JSON.stringify(nodes);
   const rows = nodes
     .toSorted((a, b) => a.Hostname.localeCompare(b.Hostname))
-    .map(({ NodeID, Hostname, Disk }) => {
+    .flatMap(({ NodeID, Hostname, Disk, ImageStore }) => {
       const name = printableLine(Hostname || NodeID);
-      if (Disk === undefined) return [name, '-', '-', '-', 'unknown'];
-      const { Size, Free, Inodes, FreeInodes, Low } = Disk;
-      const inodes = Inodes > 0 ? percent(FreeInodes / Inodes) : '-';
-      return [name, bytes(Size), bytes(Free), inodes, Low ? 'low' : 'ok'];
+      const store = ImageStore ? [[`${name} (images)`, ...cellsOf(ImageStore)]] : [];
+      return [[name, ...cellsOf(Disk)], ...store];
     });
   return columns([['NODE', 'SIZE', 'FREE', 'FREE INODES', 'STATUS'], ...rows]).join('\n');
 }

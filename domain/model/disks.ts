@@ -1,4 +1,4 @@
-/** The file system with the engine's data directory. */
+/** A file system that the engine uses. */
 export interface EngineDisk {
   /** Bytes. */
   readonly free: number;
@@ -8,13 +8,19 @@ export interface EngineDisk {
   readonly freeInodes: number;
 }
 
+/** That of the engine's data directory. */
+export interface EngineDisks extends EngineDisk {
+  /** That of the containerd image store, if it is another one. It also has the containers' own files. */
+  readonly imageStore?: EngineDisk;
+}
+
 /** Bytes, by what uses them. */
 export type DiskUsage = {
   readonly [Name in 'images' | 'buildCache' | 'logs' | 'volumes' | 'leftovers']?: number;
 };
 
-/** Recorded for a node while its disk is low. */
-export interface LowDisk extends EngineDisk {
+/** Recorded for a node while one of its disks is low. */
+export interface LowDisk extends EngineDisks {
   readonly since: number;
   readonly usage: DiskUsage;
 }

@@ -9,9 +9,17 @@ const common = {
 } as const;
 
 /** What `natswarm node df`, `reboot` and `retire` need from the swarm (docs/maintenance.md). */
+const disk = v.object({
+  Size: v.number(),
+  Free: v.number(),
+  Inodes: v.number(),
+  FreeInodes: v.number(),
+  Low: v.boolean(),
+});
+
 export const maintenanceOperations = {
   'node.disks': {
-    summary: 'the free space and inodes of each engine’s data directory',
+    summary: 'the free space and inodes of each engine’s data directory and image store',
     permission: 'read',
     effect: 'read',
     feature: [copiesLevel, 'reports of disks'],
@@ -22,15 +30,9 @@ export const maintenanceOperations = {
         NodeID: v.string(),
         Hostname: v.string(),
         /** Absent if the node is down, too old, or does not respond. */
-        Disk: v.exactOptional(
-          v.object({
-            Size: v.number(),
-            Free: v.number(),
-            Inodes: v.number(),
-            FreeInodes: v.number(),
-            Low: v.boolean(),
-          }),
-        ),
+        Disk: v.exactOptional(disk),
+        /** Only if the containerd image store is on another file system. */
+        ImageStore: v.exactOptional(disk),
       }),
     ),
   },

@@ -1,13 +1,19 @@
 import { consumers, lackOf } from '../engine-disk.ts';
-import type { DiskUsage } from '../model/disks.ts';
+import type { DiskUsage, EngineDisk, LowDisk } from '../model/disks.ts';
 import type { View } from '../store/view.ts';
 import { hostOfNode } from '../volumes/copies.ts';
 import type { Found } from './problem.ts';
 
+interface NamedDisk {
+  readonly name: string;
+  readonly disk: EngineDisk;
+  readonly usage: DiskUsage;
+}
+
 const sizeText = (bytes: number): string =>
   bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 
-function usageText(usage: DiskUsage, isAlert = false): string {
+function usageText(usage: DiskUsage, isAlert: boolean): string {
   const largest = (Object.keys(consumers) as (keyof DiskUsage)[])
     .map((key) => ({ words: consumers[key], bytes: usage[key] ?? 0 }))
     .filter(({ bytes }) => bytes >= 2 ** 20)
@@ -23,18 +29,37 @@ function usageText(usage: DiskUsage, isAlert = false): string {
     : 'Run docker system df on that node.';
 }
 
+function roomText(name: string, { free, size, inodes, freeInodes }: EngineDisk): string {
+  const files = inodes > 0 ? `, and ${freeInodes} of ${inodes} inodes` : '';
+  return `${name} has ${sizeText(free)} of ${sizeText(size)} free${files}.`;
+}
+
+/** Each disk with what can be removed from it. */
+function disksIn({ imageStore, usage, ...data }: LowDisk): readonly NamedDisk[] {
+  const name = "The engine's data directory";
+  if (imageStore === undefined) return [{ name, disk: data, usage }];
+  const { images = 0, buildCache = 0, ...rest } = usage;
+  return [
+    { name, disk: data, usage: rest },
+    { name: 'The containerd image store', disk: imageStore, usage: { images, buildCache } },
+  ];
+}
+
 export const diskProblems = (view: View): readonly Found[] =>
-  [...view.list('node')].flatMap(({ id, lowDisk: disk }) => {
-    if (disk === undefined) return [];
-    const inodes = disk.inodes > 0 ? `, and ${disk.freeInodes} of ${disk.inodes} inodes` : '';
-    const room = `The engine's data directory has ${sizeText(disk.free)} of ${sizeText(disk.size)} free${inodes}.`;
+  [...view.list('node')].flatMap(({ id, lowDisk }) => {
+    if (lowDisk === undefined) return [];
+    const low = disksIn(lowDisk).filter(({ disk }) => !lowDisk.imageStore || lackOf(disk, true));
+    const text = (isAlert: boolean): string =>
+      low
+        .map(({ name, disk, usage }) => `${roomText(name, disk)} ${usageText(usage, isAlert)}`)
+        .join(' ');
     return {
       kind: 'disk-low',
       name: hostOfNode(view, id),
-      what: `is low on ${lackOf(disk, true) ?? 'disk space'}`,
-      since: disk.since,
-      why: `${room} ${usageText(disk.usage)}`,
-      alertText: `${room} ${usageText(disk.usage, true)}`,
+      what: `is low on ${lackOf(low[0]?.disk ?? lowDisk, true) ?? 'disk space'}`,
+      since: lowDisk.since,
+      why: text(false),
+      alertText: text(true),
       ids: [id],
     };
   });

@@ -15,7 +15,7 @@ import { shortImageName } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { listContainers } from '../../engine/engine-containers.ts';
-import { engineRootDir } from '../../engine/engine-facts.ts';
+import { engineDirs } from '../../engine/engine-dirs.ts';
 import type { Report } from '../../lib/report.ts';
 import { spaceOf } from '../disk-space.ts';
 import {
@@ -138,7 +138,7 @@ export class ImageCleanup {
   /** Automatic cleanup. Resolves with the ID of the removed image, if any. After an error it removes nothing. */
   async removeOne({ cleanup: percent, keep }: CleanupAsk): Promise<readonly string[]> {
     try {
-      const { free, size } = await spaceOf(await engineRootDir(this.#engine));
+      const { free, size } = await spaceOf((await engineDirs(this.#engine)).images);
       if (100 * (1 - free / size) < percent) return [];
       for (const { name, id } of await this.removable(keep)) {
         if (this.#isNew(id)) continue;

@@ -7,7 +7,7 @@ import type {
   VolumeStorage,
 } from '../../actors/agent/ports/storage.ts';
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
-import type { DiskUsage, EngineDisk } from '../../domain/model/disks.ts';
+import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Observation } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
@@ -16,6 +16,7 @@ import { spareName } from '../../domain/volumes/copies.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
 import { listedSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
 import { directoryAt, hadData } from '../../engine/directories.ts';
+import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
@@ -24,7 +25,7 @@ import { Queue, within } from '../../lib/async.ts';
 import { systemClock, timeoutSignal } from '../../lib/clock.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
-import { spaceOf } from '../disk-space.ts';
+import { disksAt } from '../disk-space.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import {
@@ -85,7 +86,7 @@ export class LocalVolumes implements VolumeStorage {
   /** Targets of moves that no restart of this machine has interrupted. */
   readonly #intact = new Set<string>();
   readonly #forever = sharedScope().signal;
-  #root: { readonly dir: string; readonly until: number } | undefined;
+  #root: { readonly dirs: EngineDirs; readonly until: number } | undefined;
   #usage: Promise<DiskUsage> | undefined;
 
   constructor(engine: EngineClient, peers: PeerPorts) {
@@ -102,14 +103,14 @@ export class LocalVolumes implements VolumeStorage {
       .map(({ Name, Driver, Options }) => [Name, !isNodeLocal(Driver, Options)]);
   }
 
-  /** The engine is asked for its directory rarely, because that is expensive. */
-  async space(): Promise<EngineDisk> {
+  /** The engine is asked for its directories rarely, because that is expensive. */
+  async space(): Promise<EngineDisks> {
     if (this.#root === undefined || performance.now() > this.#root.until)
       this.#root = {
-        dir: await engineRootDir(this.#engine, this.#forever),
+        dirs: await engineDirs(this.#engine, this.#forever),
         until: performance.now() + 600_000,
       };
-    return spaceOf(join(this.#root.dir, 'volumes'));
+    return disksAt(this.#root.dirs);
   }
 
   usage(): Promise<DiskUsage> {

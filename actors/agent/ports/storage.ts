@@ -1,5 +1,5 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
-import type { DiskUsage, EngineDisk } from '../../../domain/model/disks.ts';
+import type { DiskUsage, EngineDisks } from '../../../domain/model/disks.ts';
 import type { Observation } from '../../../domain/model/volume-home.ts';
 import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
 import type { StepReport } from '../../../domain/volumes/transfer.ts';
@@ -18,7 +18,7 @@ export interface VolumeStorage {
   /** The named volumes, each with whether its data is outside of this node. */
   list(): Promise<readonly (readonly [name: string, isShared: boolean])[]>;
   /** Of the disk on which new volumes are created. */
-  space(): Promise<EngineDisk>;
+  space(): Promise<EngineDisks>;
   /** May take long. */
   usage(): Promise<DiskUsage>;
   /** Resolves soon, with an earlier size if necessary. The rest is current. */

@@ -13,7 +13,7 @@ import { daemonFault } from '../../../domain/errors.ts';
 import { copiesLevel, homesLevel, levelOf } from '../../../domain/format/levels.ts';
 import { limits } from '../../../domain/limits.ts';
 import { groupBy } from '../../../domain/maps.ts';
-import type { EngineDisk } from '../../../domain/model/disks.ts';
+import type { EngineDisks } from '../../../domain/model/disks.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.ts';
 import { isDown } from '../../../domain/network/table.ts';
@@ -81,8 +81,8 @@ export async function inventoriesOf(
 export async function disksOf(
   bus: StorageBus,
   view: View,
-): Promise<ReadonlyMap<string, EngineDisk>> {
-  const disks = new Map<string, EngineDisk>();
+): Promise<ReadonlyMap<string, EngineDisks>> {
+  const disks = new Map<string, EngineDisks>();
   const turns = new Queue(limits.imageNodesAskedMax);
   await Promise.allSettled(
     [...view.list('node')]

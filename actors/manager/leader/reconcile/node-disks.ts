@@ -1,5 +1,5 @@
-import { lackOf } from '../../../../domain/engine-disk.ts';
-import type { DiskUsage, EngineDisk } from '../../../../domain/model/disks.ts';
+import { isAnyLow } from '../../../../domain/engine-disk.ts';
+import type { DiskUsage, EngineDisks } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
@@ -26,10 +26,9 @@ export function nodeDisksOf(
   const { bus, view, now } = ports;
   const name = 'node-disks';
   let measuredAt = 0;
-  const look = async (id: string, disk: EngineDisk, isUsageDue: boolean) => {
+  const look = async (id: string, disk: EngineDisks, isUsageDue: boolean) => {
     const known = view.node(id)?.lowDisk;
-    if (lackOf(disk, known !== undefined) === undefined)
-      return known ? [{ id, lowDisk: undefined }] : [];
+    if (!isAnyLow(disk, known !== undefined)) return known ? [{ id, lowDisk: undefined }] : [];
     if (known && !isUsageDue) return [];
     const usage = await askStorage(bus, id, { ask: 'usage' }, usageLimitMs).catch(() => ({}));
     const since = known?.since ?? now();

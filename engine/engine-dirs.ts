@@ -1,0 +1,38 @@
+import { runProcess } from '../lib/process.ts';
+import type { EngineClient } from './engine-client.ts';
+
+interface StoreInfo {
+  readonly DockerRootDir: string;
+  readonly Driver: string;
+  readonly DriverStatus?: readonly (readonly [string, string])[] | null;
+  readonly Containerd?: { readonly Address?: string };
+}
+
+export interface EngineDirs {
+  readonly data: string;
+  /** With the containerd store, it does not follow the engine's `data-root`. */
+  readonly images: string;
+}
+
+const system = { address: '/run/containerd/containerd.sock', root: '/var/lib/containerd' } as const;
+
+export async function engineDirs(
+  engine: Pick<EngineClient, 'json'>,
+  scope?: AbortSignal,
+): Promise<EngineDirs> {
+  const info = (await engine.json('/info', scope)) as StoreInfo;
+  const { DockerRootDir: data, Driver, DriverStatus, Containerd } = info;
+  if (!DriverStatus?.some(([, value]) => value === 'io.containerd.snapshotter.v1'))
+    return { data, images: data };
+  const address = Containerd?.Address ?? system.address;
+  const usual = address === system.address ? system.root : data;
+  return { data, images: (await snapshotterRoot(address, Driver)) ?? usual };
+}
+
+/** Only containerd itself knows it: it may come from a flag, a file or an imported file. */
+async function snapshotterRoot(address: string, id: string): Promise<string | undefined> {
+  const filter = `type==io.containerd.snapshotter.v1,id==${id}`;
+  const command = ['ctr', '--address', address, 'plugins', 'list', '--detailed', filter];
+  const listed = await runProcess(command, { timeoutMs: 10_000 }).catch(() => undefined);
+  return /^\s+root\s+(\/.*?)\s*$/m.exec(listed?.stdout ?? '')?.[1];
+}
