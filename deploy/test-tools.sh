@@ -11,6 +11,7 @@ has_tool() {
     engine) [ -z "$(missing_packages)" ] && nats_path && restic_path && static_busybox ;;
     chromium) have chromium-headless-shell || have chromium ;;
     compose) { docker compose version --short || docker-compose version --short; } 2>/dev/null | grep -v '^v\?1\.' ;;
+    clients) [ -x "$TOOLS/clients/bin/docker" ] && [ -x "$TOOLS/clients/bin/docker-compose" ] ;;
     traefik) [ -x "$TOOLS/traefik/bin/traefik" ] ;;
     gitea | ttyd) [ -x "$TOOLS/$1/bin/$1" ] ;;
     nextjs) [ -d "$TOOLS/nextjs/.next/standalone/.next/static" ] && diff -r test/fixtures/next-app/app "$TOOLS/nextjs/app" ;;
@@ -31,7 +32,7 @@ has_tool() {
 }
 
 from_apt() { apt_get update && apt_get install --no-install-recommends "$@"; }
-from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "$2"; }
+from_conda() { micromamba create -y -q -p "$TOOLS/$1" -c conda-forge "${@:2}"; }
 
 # Builds the standalone server as Next.js's own Dockerfile does. The static files come last: has_tool looks for them.
 build_nextjs() {
@@ -49,6 +50,7 @@ install_tool() (
     engine) install_servers && restic_path ;;
     chromium) from_apt chromium-headless-shell ;;
     compose) from_conda compose docker-compose && ln -sf "$TOOLS/compose/bin/docker-compose" "$NATSWARM_BIN/" ;;
+    clients) from_conda clients docker-cli=29 docker-compose=5 ;;
     traefik) from_conda traefik traefik ;;
     gitea) from_conda gitea gitea=1.25.5 ;;
     ttyd) from_conda ttyd ttyd=1.7.7 ;;

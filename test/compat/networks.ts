@@ -134,6 +134,10 @@ const services: readonly Row[] = [
   docker("service inspect --format '{{json .Spec.TaskTemplate.Networks}}' with-alias"),
   idle('round', '--network back --endpoint-mode dnsrr'),
   endpoint('round'),
+  docker("network inspect --verbose --format '{{len .Services}}' back", {
+    differs: 'Engine 28 gives a service without a virtual IP one that CLI 29 cannot parse',
+    natswarm: /^exit 0\n4\n/,
+  }),
   docker('service update --detach --endpoint-mode vip round'),
   docker('service update --detach --network-add full round'),
   docker("service inspect --format '{{len .Spec.TaskTemplate.Networks}}' round"),

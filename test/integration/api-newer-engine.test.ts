@@ -1,5 +1,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
+import { askJson, socketHost } from '../../client/ask-daemon.ts';
+import { EngineClient } from '../../engine/engine-client.ts';
+import { engineUsage } from '../../engine/engine-usage.ts';
 import { ask, FakeSwarm, type Front, startFront } from '../support/api.ts';
 import { FakeEngine } from '../support/http-engine.ts';
 
@@ -60,3 +63,22 @@ test.each(['', '/v1.44', '/v1.51'])(
     expect(ping.headers['api-version']).toBe(answer.ApiVersion);
   },
 );
+
+test.each([
+  ['1.53', '/v1.48'],
+  ['1.41', '/v1.41'],
+])('natswarm’s own requests to an engine with API %s name a version', async (offered, prefix) => {
+  const [other, socket] = [new FakeEngine(), join(front.dir, `${offered}.sock`)];
+  other.handle = (_, res) => res.setHeader('Api-Version', offered).end('{"DockerRootDir":"/none"}');
+  await other.listen(socket);
+  const client = new EngineClient(socket);
+  await Promise.all([
+    engineUsage(client),
+    askJson(socketHost(socket), { method: 'GET', path: '/nodes' }),
+  ]);
+  client.close();
+  await other.stop();
+  expect(other.seen.map((line) => line.replace(/^GET |\?.*/g, '')).sort()).toEqual(
+    ['/_ping', `${prefix}/nodes`, '/v1.48/info', '/v1.48/system/df'].sort(),
+  );
+});

@@ -92,6 +92,7 @@ test.each([
 
 test.each([
   ['space', { free: -1, size: 1, inodes: 0, freeInodes: 0 }],
+  ['space', { free: 1, size: 1, inodes: 0, freeInodes: 0, imageStore: { free: '<b>' } }],
   ['space', { free: 1, size: '<b>', inodes: 0, freeInodes: 0 }],
   ['usage', { images: Number.NaN, buildCache: 0, logs: 0, volumes: 0 }],
   ['usage', { images: 0, buildCache: 0, logs: '@everyone', volumes: 0 }],

@@ -1,0 +1,53 @@
+// The first manager has a `wg` that cannot configure a device. The tests build on each other.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { until } from '../support/engine.ts';
+import type { Host } from '../support/hosts.ts';
+import { loadTraefik } from '../support/https.ts';
+import { siteApp, SiteSwarm } from '../support/sites.ts';
+import { nodeIdOf, said } from '../support/swarm-hosts.ts';
+
+let swarm: SiteSwarm;
+const docker = (...args: string[]): Promise<string> => swarm.manager.daemon.mustDocker(...args);
+const hasProxy = async ({ engine }: Host): Promise<boolean> =>
+  (await engine.mustDocker('ps', '--quiet', '--filter=name=natswarm-proxy')) !== '';
+
+const breakWg = `
+printf '#!/bin/sh\\n[ "$1" != --version ] || exit 0\\necho "fopen: Permission denied" >&2\\nexit 1\\n' >/run/wg
+chmod +x /run/wg
+mount --bind /run/wg "$(command -v wg)"`;
+
+beforeAll(async () => {
+  swarm = await SiteSwarm.create(2);
+  expect(await swarm.manager.exec(['sh', '-ec', breakWg])).toMatchObject({ code: 0 });
+  await Promise.all([swarm.start(), loadTraefik(swarm.hosts.host(2))]);
+});
+afterAll(() => swarm?.stop());
+
+test('a site on a plain network responds, and doctor names the cause', async () => {
+  await swarm.mustDeploy('plain', { services: { web: siteApp({ host: 'plain.example.org' }) } });
+  await swarm.untilStatus('plain', 'ok');
+  expect(await swarm.get('plain')).toMatchObject({ status: 200 });
+  expect(said(await swarm.manager.daemon.natswarm({}, 'doctor'))).toMatch(
+    /no WireGuard.*Permission denied/s,
+  );
+});
+
+test('a site on an encrypted network is unreachable, and is reported so', async () => {
+  const networks = { default: { driver_opts: { encrypted: '' } } };
+  const web = siteApp({ host: 'sealed.example.org' });
+  await swarm.mustDeploy('sealed', { services: { web }, networks }, '--detach');
+  await swarm.untilStatus('sealed', 'error');
+  expect(await swarm.get('plain')).toMatchObject({ status: 200 });
+});
+
+test('the proxy moves to a manager with WireGuard, and both sites respond', async () => {
+  const other = swarm.hosts.host(2);
+  await docker('node', 'promote', await nodeIdOf(other.daemon));
+  await until(async () => !(await hasProxy(swarm.manager)), 60_000, 'the first proxy to end');
+  expect(await hasProxy(other)).toBe(true);
+  for (const site of ['plain', 'sealed']) {
+    await swarm.untilStatus(site, 'ok');
+    expect(await swarm.get(site)).toMatchObject({ status: 200 });
+  }
+});

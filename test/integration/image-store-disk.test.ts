@@ -1,0 +1,45 @@
+// One manager whose containerd image store has a disk of its own, of 200 MB.
+
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { type Daemon, startDaemon } from '../support/daemon.ts';
+import { type Engine, loadImages, run, startEngine, until } from '../support/engine.ts';
+import { containerdStore } from '../support/images.ts';
+import { said } from '../support/swarm-hosts.ts';
+
+let engine: Engine;
+let daemon: Daemon;
+const onNode = (script: string) =>
+  run([...engine.enter, 'sh', '-ec', script, join(engine.dataRoot, 'containerd')]);
+const natswarm = async (...args: string[]): Promise<string> =>
+  said(await daemon.natswarm({}, ...args));
+
+beforeAll(async () => {
+  engine = await startEngine({ name: 'image-store', extraArgs: [containerdStore] });
+  await engine.terminate();
+  await onNode('mount -t tmpfs -o size=200m store "$0"');
+  await engine.start();
+  await loadImages(engine);
+  daemon = await startDaemon(engine, { enter: () => engine.enter });
+  await daemon.mustDocker('swarm', 'init', '--advertise-addr', '127.0.0.1');
+});
+afterAll(async () => {
+  await daemon?.stop();
+  await engine?.stop();
+});
+
+test('the store is reported as low, while the data directory has room', async () => {
+  const isReported = async (): Promise<boolean> =>
+    (await natswarm('doctor')).includes('The containerd image store has');
+  await onNode(
+    'head -c $(($(df -B1 --output=avail "$0" | tail -1) - 9000000)) /dev/zero >"$0/fill"',
+  );
+  await until(isReported, 60_000, 'the report');
+  expect(await natswarm('doctor')).not.toContain('data directory has');
+  expect((await natswarm('node', 'df')).split('\n').slice(1)).toEqual([
+    expect.stringMatching(/ ok$/),
+    expect.stringMatching(/ \(images\) +200 MiB .* low$/),
+  ]);
+  await onNode('rm "$0/fill"');
+  await until(async () => !(await isReported()), 60_000, 'the end of the report');
+});

@@ -1,0 +1,2 @@
+import '../support/newest-clients.ts';
+import './compose-up.test.ts';
