@@ -49,26 +49,43 @@ export function noteRoutedNames(
       );
 }
 
-/** Compose's containers are also known by their generated names, which `docker compose ps` tempts people to copy. */
+/** The names that are given to a service, or to an address, in the file. */
+const namesGivenIn = (service: ComposeService): readonly (string | undefined)[] => [
+  service['x-original-name'],
+  service.container_name,
+  service.hostname,
+  ...Object.values(service.networks ?? {}).flatMap((use) => use?.aliases ?? []),
+  ...(service.links ?? []).map((link) => link.split(':')[1]),
+  ...(service.extra_hosts ?? []).map((line) => line.split(/[=:]/)[0]),
+];
+
+/** Compose's containers are also known as PROJECT-SERVICE-NUMBER. The project may have had another name than the stack. */
 export function noteContainerNames(
   { environment, command, entrypoint, healthcheck }: ComposeService,
   services: ComposeServices,
-  project: string,
   note: Note,
 ): void {
   const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
-  const words = new Set(
+  const given = [...Object.keys(services), ...Object.values(services).flatMap(namesGivenIn)];
+  for (const word of new Set(
     texts
       .flat()
       .join(' ')
-      .match(/[\w.-]+/g),
-  );
-  for (const [name, { container_name: alias, 'x-original-name': own = name }] of Object.entries(
-    services,
-  ))
-    for (const word of [`${project}-${own}-1`, `${project}_${own}_1`])
-      if (words.has(word) && word !== alias)
-        note(word, `Compose’s container names do not resolve; use the service’s name, ${own}`);
+      .match(/(?<![\w.-]|[^/]\/)[\w.-]+/g),
+  )) {
+    const [, name, head = '', number] =
+      /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
+    if (given.some((one) => one?.toLowerCase() === name) || name === undefined) continue;
+    for (const [key, { scale, deploy, 'x-original-name': own = key }] of Object.entries(services))
+      if (
+        ['-', '_'].some((sign) => head.endsWith(sign + own.toLowerCase())) &&
+        Number(number) <= (deploy?.replicas ?? scale ?? 1)
+      )
+        note(
+          word,
+          `Compose’s container names do not resolve; to reach the service ${own}, use its name`,
+        );
+  }
 }
 
 export function noteReservation({ mem_reservation, deploy }: ComposeService, note: Note): void {
@@ -81,16 +98,24 @@ export function noteReservation({ mem_reservation, deploy }: ComposeService, not
 }
 
 export function noteSecretModes({ secrets = [] }: ComposeService, note: Note): void {
-  for (const { source } of secrets.filter(({ mode }) => mode === undefined))
+  if (secrets.some(({ mode }) => mode === undefined))
     note(
-      `secrets ${source}`,
-      'every user of the container can read it, whatever the file’s mode; to restrict it, set uid and mode',
+      'secrets',
+      'mounted with the mode 0444, so every user in the container can read them; to restrict one, set its uid and mode',
       'remark',
     );
 }
 
-/** These hold for every project. */
-export const generalRemarks: readonly string[] = [
-  'containers are named after their tasks, so names such as PROJECT-SERVICE-1 do not resolve',
-  'logs are rotated, unless the service or the engine configures logging',
-];
+/** Differences that follow from a field's absence. They apply to nearly every service, so they name none. */
+export function generalRemarks(services: ComposeServices): readonly string[] {
+  const all = Object.values(services);
+  const remarks = {
+    container_name:
+      'containers are named after their tasks, and Compose’s generated names do not resolve',
+    logging:
+      'logs are rotated, unless the engine configures logging; the swarm labels natswarm.logs.size and natswarm.logs.files set the limit',
+  };
+  return Object.entries(remarks).flatMap(([field, text]) =>
+    all.some((service) => !(field in service)) ? text : [],
+  );
+}

@@ -100,7 +100,7 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     services: mapped(services, (service, name) => {
       noteDockerSocket(service, noteOf(name));
       noteRoutedNames(service, services, noteOf(name));
-      noteContainerNames(service, services, project.name, noteOf(name));
+      noteContainerNames(service, services, noteOf(name));
       noteReservation(service, noteOf(name));
       noteSecretModes(service, noteOf(name));
       return stackService(name, services, place.projectDir, noteOf(name));

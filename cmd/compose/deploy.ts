@@ -78,7 +78,9 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
-  for (const line of options.verbose ? [...made.remarks, ...generalRemarks] : [])
+  for (const line of options.verbose
+    ? [...made.remarks, ...generalRemarks(project.services ?? {})]
+    : [])
     warn(`Note: ${line}`);
   for (const line of made.notes) warn(`Warning: ${line}`);
   for (const [name, { deploy: how, labels }] of Object.entries(project.services ?? {}))

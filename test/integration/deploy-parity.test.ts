@@ -106,7 +106,6 @@ test('only --verbose prints notes that need no action, and pre_start is a warnin
   expect(await linesOf('--verbose')).toEqual([
     expect.stringMatching(/^Note: app: network_mode bridge: /),
     expect.stringMatching(/^Note: app: container_name: /),
-    expect.stringMatching(/^Note: containers are named after their tasks/),
     expect.stringMatching(/^Note: logs are rotated/),
     warning,
   ]);

@@ -361,10 +361,22 @@ test.each<[object, string]>([
   [{ volumes: [socket] }, 'sees only the containers of its own node'],
   [{ volumes: [{ ...labelled, type: 'bind' }] }, 'chcon'],
   [{ environment: { URL: 'http://app-web-1:80' } }, 'app-web-1: Compose’s container names do not'],
+  [
+    { scale: 2, command: ['ping', 'OLD-WEB-2.old_default'] },
+    'to reach the service web, use its name',
+  ],
   [{ command: ['ping', 'app_web_1'] }, 'app_web_1: Compose’s container names do not resolve'],
 ])('%j gets one warning', async (web, text) => {
   const { warnings } = await deploy({ web });
   expect(warnings.split('\n')).toEqual([expect.stringContaining(text)]);
+});
+
+test.each<ComposeService>([
+  { command: ['app-web-1'], networks: { default: { aliases: ['app-web-1'] } } },
+  { command: ['app-web-1'], extra_hosts: ['app-web-1=192.0.2.1'] },
+  { command: ['app-web-2024', 'app-web-1-backup', 'app-web-1.example.org', '/srv/app-web-1'] },
+])('%j names no container of Compose', async (web) => {
+  expect((await deploy({ web })).warnings).toBe('');
 });
 
 test('an option of a bridge that the overlay network lacks gets a warning', async () => {
@@ -384,7 +396,7 @@ test.each<[ComposeService, string, Swarm]>([
   [{ volumes: [socket], deploy: { mode: 'global' } }, 'its own node', {}],
   [{ mem_reservation: '64m' }, 'memory reservation: only decides', {}],
   [{ deploy: { resources: { reservations: { memory: '64m' } } } }, 'memory reservation', {}],
-  [{ secrets: [{ source: 'key' }] }, 'secrets key: every user of the container can read it', {}],
+  [{ secrets: [{ source: 'key' }] }, 'secrets: mounted with the mode 0444', {}],
   [{ container_name: 'app-web-1', command: ['ping', 'app-web-1'] }, 'network alias', {}],
 ])('%j needs no action, so it gets only a remark', async (web, text, swarm) => {
   expect(await deploy({ web }, swarm)).toMatchObject({
