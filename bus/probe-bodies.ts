@@ -7,6 +7,13 @@ import { refusalBody } from './wire-fault.ts';
 const probeAsk = v.object({
   taskId: name(limits.descriptionNameMax),
   url: shortText(limits.probeUrlLengthMax),
+  /** Asks as the proxy would for this route, and any response has the status 0. Nodes of earlier versions send a plain GET. */
+  route: v.exactOptional(
+    v.object({
+      scheme: v.picklist(['http', 'https', 'h2c']),
+      host: v.pipe(v.string(), v.regex(/^[\w*.-]{0,253}$/)),
+    }),
+  ),
 });
 export type ProbeAsk = Readonly<v.InferOutput<typeof probeAsk>>;
 export const probeAskFrom = reader(probeAsk);

@@ -2,11 +2,13 @@ import { get, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
+import type { ProbeAsk } from '../bus/probe-bodies.ts';
 import { Fault } from '../domain/errors.ts';
 import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
 import type { ProbeUrl } from '../domain/spec/probe-url.ts';
 import { timeoutSignal } from '../lib/clock.ts';
+import { responds } from './proxy/task-probe.ts';
 import { connectFrom, connectToTask } from './task-network.ts';
 
 /**
@@ -17,6 +19,7 @@ export async function probeTask(
   engineSocket: string,
   taskId: string,
   { url, ownPort }: ProbeUrl,
+  route?: ProbeAsk['route'],
 ): Promise<ProbeAnswer> {
   const signal = timeoutSignal(limits.probeMs);
   const { protocol, hostname, port, host, pathname, search } = new URL(
@@ -33,6 +36,11 @@ export async function probeTask(
             signal,
           )
         : await connectToTask(engineSocket, taskId, ownPort, signal);
+    if (route !== undefined) {
+      const asked = responds(plain, { ...route, path: pathname }, false, signal);
+      if (await asked.finally(() => plain.destroy())) return { status: 0, text: '' };
+      throw new Error('no response');
+    }
     const socket = isTls ? connectTls({ socket: plain, servername: hostname }) : plain;
     return await answerOn(socket, { host, path: pathname + search }, signal);
   } catch (error) {

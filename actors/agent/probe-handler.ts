@@ -1,5 +1,5 @@
 import type { BusMessage } from '../../bus/ports.ts';
-import { portsAskFrom, probeAskFrom } from '../../bus/probe-bodies.ts';
+import { portsAskFrom, type ProbeAsk, probeAskFrom } from '../../bus/probe-bodies.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
@@ -12,7 +12,11 @@ export interface ProbeAnswer {
 }
 
 /** Requests an HTTP address from the network of a task of this node. Ends by itself after some seconds. */
-export type Probe = (taskId: string, url: ProbeUrl) => Promise<ProbeAnswer>;
+export type Probe = (
+  taskId: string,
+  url: ProbeUrl,
+  route?: ProbeAsk['route'],
+) => Promise<ProbeAnswer>;
 
 /** Answers managers that check an address during an update, or ports before they are published. */
 export class ProbeHandler {
@@ -41,7 +45,7 @@ export class ProbeHandler {
         );
       this.#running += 1;
       try {
-        const { status } = await this.#probe(ask.taskId, url);
+        const { status } = await this.#probe(ask.taskId, url, ask.route);
         return { status };
       } finally {
         this.#running -= 1;

@@ -128,7 +128,7 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
     }),
     connectTo: (to) =>
       to && 'volume' in to ? storage.open(to) : connectHere(config.engineSocket, to),
-    probe: (taskId, url) => probeTask(config.engineSocket, taskId, url),
+    probe: (...asked) => probeTask(config.engineSocket, ...asked),
     connect: (identity, servers, report, signal) =>
       openBus(
         {

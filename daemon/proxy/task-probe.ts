@@ -8,12 +8,14 @@ import { timeoutSignal } from '../../lib/clock.ts';
 import { inScope } from '../../lib/scopes.ts';
 import { handshake, headRequest, http2Preface, malformed, responseTo } from './exchange.ts';
 
+type Request = Omit<ResponseProbe, 'port'>;
+
 const limitMs = { connection: 3_000, response: 60_000 } as const;
 
 /** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
 function respondsInHttp2(
   socket: Socket,
-  { scheme, host, path }: ResponseProbe,
+  { scheme, host, path }: Request,
   signal: AbortSignal,
 ): Promise<boolean> {
   const origin = `${scheme === 'https' ? 'https' : 'http'}://${host}`;
@@ -31,9 +33,9 @@ function respondsInHttp2(
 }
 
 /** In the protocol that the proxy would use. */
-async function responds(
+export async function responds(
   plain: Socket,
-  probe: ResponseProbe,
+  probe: Request,
   isMalformed: boolean,
   signal: AbortSignal,
 ): Promise<boolean> {

@@ -20,6 +20,8 @@ export interface PortResponse {
   readonly state: (typeof responseStates)[number];
   /** The application is silent, but its server has refused a malformed request. */
   readonly isServerUp?: boolean;
+  /** Its node cannot connect, but it has responded to a proxy. Only the leader sets this. */
+  readonly isReached?: true;
 }
 
 /** A request to which a task should respond, with any status. */

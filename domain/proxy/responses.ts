@@ -1,6 +1,6 @@
 /** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
 import type { Service, Task } from '../model/objects.ts';
-import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
+import type { PortResponse, ResponseProbe, TaskSockets } from '../model/sockets.ts';
 import { isListening, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
@@ -40,16 +40,51 @@ export function silenceOf(
   return isServerUp && !hasResponded(route) ? 'ignored' : state;
 }
 
+const isProof = (response: PortResponse | undefined): boolean =>
+  response?.state === 'given' || response?.isReached === true;
+
 /** A starting task gets no requests until it responds, if its predecessors did. Nodes of earlier versions do not report that. */
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   task.status.state !== 'running' &&
   task.sockets?.responses !== undefined &&
   hasResponded(route) &&
   isListening(route, task) &&
-  (responseOf(route, task) === undefined || silenceOf(route, task) !== undefined);
+  !isProof(responseOf(route, task));
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
-  `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+  responseOf(route, task)?.state === 'unknown'
+    ? `${task.serviceName} listens on port ${portOf(route, task)}, but does not accept connections, or does not respond to the proxy`
+    : `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+
+/**
+ * The probes that a proxy should repeat. A task to which its own node cannot connect may have a firewall that admits only the
+ * proxy, or it may hang with a full queue of connections.
+ */
+export const doubtfulProbes = (service: Service, task: Task): readonly ResponseProbe[] =>
+  probesOf(service, task).filter(({ port }) =>
+    servedBy(service).some(
+      (route) =>
+        portOf(route, task) === port &&
+        responseOf(route, task)?.state === 'unknown' &&
+        isUnproven(route, task),
+    ),
+  );
+
+/** Marks these ports, and those that were marked before. */
+export function withReached(
+  sockets: TaskSockets,
+  before: TaskSockets | undefined,
+  ports: readonly number[],
+): TaskSockets {
+  const known = (before?.responses ?? []).flatMap(({ port, isReached }) => (isReached ? port : []));
+  const responses = sockets.responses?.map(
+    (one): PortResponse =>
+      one.state === 'unknown' && [...known, ...ports].includes(one.port)
+        ? { ...one, isReached: true }
+        : one,
+  );
+  return responses ? { ...sockets, responses } : sockets;
+}
 
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>

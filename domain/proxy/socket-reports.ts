@@ -9,7 +9,14 @@ import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
-import { isUnproven, probesOf, respondingRoutesOf, servedBy, silenceText } from './responses.ts';
+import {
+  isUnproven,
+  probesOf,
+  respondingRoutesOf,
+  servedBy,
+  silenceText,
+  withReached,
+} from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
 
 export interface SocketsVerdict {
@@ -40,16 +47,21 @@ function lessonsOf(service: Service, task: Task): readonly Change[] {
   return Object.keys(fields).length > 0 ? [patchOf('service', service.id, fields)] : [];
 }
 
-/** Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there. */
+/**
+ * Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there.
+ * @param reached the ports that have responded to a proxy
+ */
 export function socketsChanged(
   view: View,
   nodeId: string,
   taskId: string,
-  sockets: TaskSockets,
+  reported: TaskSockets,
+  reached: readonly number[] = [],
 ): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
   const before = taskOn(view, nodeId, taskId);
   const service = view.service(before.serviceId);
   if (service === undefined) throw new Fault('NotFound', `task ${taskId} has no service`);
+  const sockets = withReached(reported, before.sockets, reached);
   const task = { ...before, sockets };
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));

@@ -232,6 +232,37 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   await remove(...sites, 'first', 'never', 'sockets');
 });
 
+test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {
+  const sites = { guarded: { NAME: 'next' }, blocked: { SERVER: 'mute' } };
+  const names = Object.keys(sites);
+  await Promise.all(names.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
+  // the nodes send their requests from the gateway's address
+  const gateway = await swarm.manager.mustDocker(
+    'network',
+    'inspect',
+    '--format={{(index .IPAM.Config 0).Gateway}}',
+    'natswarm-proxy',
+  );
+  const rule = `table ip guard { chain out { type filter hook output priority 0; ip saddr ${gateway} tcp dport 3000 drop; }; }`;
+  const nft = (command: string) =>
+    Promise.all(swarm.hosts.all.map((host) => host.exec(['nft', command])));
+  expect(await nft(rule)).toMatchObject([{ code: 0 }, { code: 0 }]);
+  const [guarded, blocked] = await Promise.all(
+    Object.entries(sites).map(([site, environment]) =>
+      swarm.deploy(site, project(site, environment, startFirst), '--timeout=60s'),
+    ),
+  );
+  expect(guarded).toMatchObject({ code: 0 });
+  expect(blocked).toEqual({
+    code: 1,
+    output: expect.stringContaining('does not respond to the proxy'),
+  });
+  expect(await visit(swarm.at('guarded'))).toMatch(/^200 next/);
+  expect(await visit(swarm.at('blocked'))).toMatch(/^200 web/);
+  await nft('delete table ip guard');
+  await remove(...names);
+});
+
 test('with HTTP/2 behind the proxy, responses arrive whole, also when they were held, and no other protocol takes over', async () => {
   const h2c = (environment: object, fields = {}) =>
     project('grpc', { SERVER: 'h2c', ...environment }, fields, { scheme: 'h2c' });

@@ -13,13 +13,16 @@ import { type AttachAsk, attachmentFor } from '../../../../domain/assign/attachm
 import { reportsWait } from '../../../../domain/disk-room.ts';
 import { daemonFault, Fault } from '../../../../domain/errors.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
+import type { TaskSockets } from '../../../../domain/model/sockets.ts';
 import { heldNames } from '../../../../domain/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/network/serving.ts';
-import { isHere, isInUse, networksOfNode } from '../../../../domain/network/table.ts';
+import { isHere, isInUse, networksOfNode, taskOn } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import { drainTermsOf } from '../../../../domain/proxy/drain.ts';
-import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
+import { withReached } from '../../../../domain/proxy/responses.ts';
+import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
+import type { View } from '../../../../domain/store/view.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import { background } from '../../../../lib/report.ts';
@@ -27,6 +30,7 @@ import { asyncChild } from '../../../../supervisors/run.ts';
 import { until } from '../../replica/replica.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import type { TermPorts } from '../ports.ts';
+import { reachedByProxy } from './proxy-probes.ts';
 import { TableFeed } from './table-feed.ts';
 
 export type NetworkFeedPorts = AdmissionPorts & Pick<TermPorts, 'room' | 'term'>;
@@ -139,14 +143,20 @@ class NetworkFeed {
     const draining = drainAskFrom(body);
     if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
     const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
-    if ('sockets' in ask)
-      return (
-        await committer.propose((view) => socketsChanged(view, nodeId, ask.taskId, ask.sockets))
-      ).result;
+    if ('sockets' in ask) return this.#onSockets(nodeId, ask.taskId, ask.sockets);
     const { result: networks } = await committer.propose((view) =>
       servingChanged(view, nodeId, ask.taskId, ask.serving),
     );
     await Promise.all(networks.map((id) => this.#feedOf(id).settled()));
+  }
+
+  async #onSockets(nodeId: string, taskId: string, sockets: TaskSockets): Promise<SocketsVerdict> {
+    const { bus, committer, replica } = this.#ports;
+    const known = taskOn(replica.store, nodeId, taskId);
+    const task = { ...known, sockets: withReached(sockets, known.sockets, []) };
+    const reached = await reachedByProxy(bus, replica.store, task);
+    const decide = (view: View) => socketsChanged(view, nodeId, taskId, sockets, reached);
+    return (await committer.propose(decide)).result;
   }
 
   async #onAttach({ subject, body }: BusMessage): Promise<object> {

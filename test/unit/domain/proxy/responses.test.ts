@@ -1,8 +1,11 @@
 import { expect, test } from '@jest/globals';
+import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
-import type { Task } from '../../../../domain/model/objects.ts';
-import type { PortResponse } from '../../../../domain/model/sockets.ts';
+import type { Service, Task } from '../../../../domain/model/objects.ts';
+import type { PortResponse, TaskSockets } from '../../../../domain/model/sockets.ts';
+import { doubtfulProbes } from '../../../../domain/proxy/responses.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
+import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { listen, publish, serve, withProxy } from './world.ts';
@@ -37,13 +40,30 @@ test.each<[Response | undefined, boolean]>([
   [{ state: 'awaited' }, true],
   [{ state: 'overdue', isServerUp: true }, true],
   [{ state: 'given' }, false],
-  [{ state: 'unknown' }, false],
+  [{ state: 'unknown' }, true],
 ])('after a version that responds, a new task with %j waits: %s', (response, mustWait) => {
   const world = running({ state: 'given' });
   addNewVersion(world);
   const probes = [{ port: 80, scheme: 'http', host: 'a.example', path: '/app' }];
   expect(respond(world, response)).toEqual({ isReady: true, mustWait, probes });
   expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(mustWait ? 1 : 2);
+});
+
+test('a task to which its node cannot connect waits until it has responded to a proxy', () => {
+  const world = running({ state: 'given' });
+  addNewVersion(world);
+  const doubtful = () => doubtfulProbes(world.store.service('web') as Service, newest(world));
+  respond(world, { state: 'unknown' });
+  expect(doubtful()).toMatchObject([{ port: 80 }]);
+  const { id, nodeId, sockets } = newest(world);
+  world.apply(socketsChanged(world.store, nodeId, id, sockets as TaskSockets, [80]).changes);
+  expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
+  expect(doubtful()).toEqual([]);
+});
+
+test('a probe whose host could add a header is refused', () => {
+  const route = { scheme: 'http', host: 'a.example\r\nX: y' };
+  expect(probeAskFrom({ taskId: 't', url: 'http://10.0.0.1/', route })).toBeUndefined();
 });
 
 test('nothing waits for a node of an earlier version, nor after a version that has never responded', () => {
