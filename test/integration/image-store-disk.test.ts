@@ -9,15 +9,18 @@ import { said } from '../support/swarm-hosts.ts';
 
 let engine: Engine;
 let daemon: Daemon;
-const onNode = (script: string) =>
-  run([...engine.enter, 'sh', '-ec', script, join(engine.dataRoot, 'containerd')]);
+async function onNode(script: string): Promise<void> {
+  const usual = join(engine.dataRoot, 'containerd');
+  expect(await run([...engine.enter, 'sh', '-ec', script, usual])).toMatchObject({ code: 0 });
+}
 const natswarm = async (...args: string[]): Promise<string> =>
   said(await daemon.natswarm({}, ...args));
 
 beforeAll(async () => {
   engine = await startEngine({ name: 'image-store', extraArgs: [containerdStore] });
   await engine.terminate();
-  await onNode('mount -t tmpfs -o size=200m store "$0"');
+  // the engine hides mounts below its data directory
+  await onNode('mkdir /run/store; mount -t tmpfs -o size=200m store /run/store; rm -r "$0"; ln -s /run/store "$0"');
   await engine.start();
   await loadImages(engine);
   daemon = await startDaemon(engine, { enter: () => engine.enter });
@@ -31,15 +34,13 @@ afterAll(async () => {
 test('the store is reported as low, while the data directory has room', async () => {
   const isReported = async (): Promise<boolean> =>
     (await natswarm('doctor')).includes('The containerd image store has');
-  await onNode(
-    'head -c $(($(df -B1 --output=avail "$0" | tail -1) - 9000000)) /dev/zero >"$0/fill"',
-  );
+  await onNode('head -c $(($(df -B1 --output=avail /run/store | tail -1) - 9000000)) /dev/zero >/run/store/fill');
   await until(isReported, 60_000, 'the report');
   expect(await natswarm('doctor')).not.toContain('data directory has');
   expect((await natswarm('node', 'df')).split('\n').slice(1)).toEqual([
     expect.stringMatching(/ ok$/),
     expect.stringMatching(/ \(images\) +200 MiB .* low$/),
   ]);
-  await onNode('rm "$0/fill"');
+  await onNode('rm /run/store/fill');
   await until(async () => !(await isReported()), 60_000, 'the end of the report');
 });
