@@ -47,7 +47,7 @@ import {
 } from './membership/membership.machine.ts';
 import { OwnIdentity } from './membership/own-identity.ts';
 import { hasArrived, hasManagerFailed, type NodeStatus } from './membership/status.ts';
-import { NodeSteps, startPatienceMs } from './membership/steps.ts';
+import { firstSessionMs, NodeSteps, startPatienceMs } from './membership/steps.ts';
 import { dockerTexts, leaveWarning } from './membership/swarm-texts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { NodePorts } from './ports.ts';
@@ -227,7 +227,10 @@ export class SwarmNode {
   }
 
   async init(request: InitRequest): Promise<string> {
-    return String(await this.#change({ kind: 'init', request }));
+    const nodeId = String(await this.#change({ kind: 'init', request }));
+    // a script's next command asks this node about its ports and images. The swarm exists even if its engine is slow
+    await this.#until(({ hasSession }) => hasSession, firstSessionMs).catch(() => undefined);
+    return nodeId;
   }
   async join(request: JoinRequest): Promise<void> {
     const deadline = this.#ports.clock.now() + joinPatienceMs;

@@ -20,6 +20,9 @@ import { dockerTexts } from './swarm-texts.ts';
 /** How long to wait for a manager that starts; at init this includes the server's start, ms. */
 export const startPatienceMs = 20_000;
 
+/** How long `init` waits for its own agent to register, ms. */
+export const firstSessionMs = 3_000;
+
 export interface NodeStepsOptions {
   readonly ports: NodePorts;
   readonly own: OwnIdentity;
