@@ -17,6 +17,8 @@ const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.PO
  * callout already.
  */
 const settling = {
+  // a join waits for it
+  newManager: { quietMs: 0, latestMs: 0 },
   urgent: { quietMs: 250, latestMs: 750 },
   moreRoots: { quietMs: 600, latestMs: 1_200 },
   fewerRoots: { quietMs: 5_000, latestMs: 10_000 },
@@ -38,6 +40,7 @@ export class ServerReloads {
   readonly #options: ServerReloadsOptions;
   /** The certificates with which the server runs. */
   #tls: BusTls;
+  #routes: number;
   #timer: number | undefined;
   #quietMs = never.quietMs;
   /** On the clock. */
@@ -47,13 +50,17 @@ export class ServerReloads {
   constructor(options: ServerReloadsOptions) {
     this.#options = options;
     this.#tls = options.tls();
+    this.#routes = options.cluster().routes.length;
   }
 
   certificatesChanged(): void {
     this.#ask(settling[kindOf(this.#tls, this.#options.tls())]);
   }
   peersChanged(): void {
-    this.#ask(settling.urgent);
+    const { routes } = this.#options.cluster();
+    const isMore = routes.length > this.#routes;
+    this.#routes = routes.length;
+    this.#ask(isMore ? settling.newManager : settling.urgent);
   }
 
   /** Drops requests whose reload has not begun. */

@@ -1,6 +1,6 @@
 import { Fault } from '../../../domain/errors.ts';
 import { bestInformedFirst, placedManagers } from '../../../domain/members/form.ts';
-import { backoffMs } from '../../../lib/async.ts';
+import { pollMs } from '../../../lib/async.ts';
 import { pause, tick } from '../../../lib/clock.ts';
 import type { Report } from '../../../lib/report.ts';
 import type { Manager } from '../../manager/manager.ts';
@@ -86,7 +86,7 @@ export class LogFollower {
   async fetchState(scope: AbortSignal): Promise<void> {
     const { files, client, clock } = this.#own.ports;
     const { nodeId, generation } = this.#own.membership;
-    for (let failures = 1; ; failures++) {
+    for (const began = clock.now(); ; ) {
       scope.throwIfAborted();
       for (const { addr } of otherManagers(files, nodeId))
         try {
@@ -97,7 +97,11 @@ export class LogFollower {
         } catch (error) {
           this.#report('state_not_fetched', { from: addr, error: String(error) });
         }
-      await pause(clock, backoffMs({ firstMs: 50, maxMs: pauseMs.seeking }, failures), scope);
+      await pause(
+        clock,
+        pollMs({ firstMs: 50, maxMs: pauseMs.seeking }, clock.now() - began),
+        scope,
+      );
     }
   }
 

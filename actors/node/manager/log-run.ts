@@ -55,11 +55,12 @@ export class LogRun {
   async #open(scope: AbortSignal): Promise<void> {
     const { ports, identity, isFounding } = this.#own;
     const { form, founding, joining } = identity;
+    // the others admit this manager's key while its server starts
+    if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const links = await ports.connect(identity, this.#report, scope);
     this.#links = links;
     if (form === 'several' && founding !== undefined)
       background(this.#watchJoiners(links, scope), this.#report, 'joiners_not_watched');
-    if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
     // a manager that gave the generation up begins again in another one
