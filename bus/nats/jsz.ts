@@ -1,4 +1,5 @@
 import type { PeerInfo } from '@nats-io/jetstream';
+import type { Msg } from 'nats';
 import { accounts } from './config.ts';
 import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
@@ -38,22 +39,25 @@ export interface ServerReport {
 export const metaGroup = '_meta_';
 
 /**
- * Requests the state of JetStream from all servers. Ends after `serversMax` responses, or with those that have arrived after
- * `patienceMs`. Rejects with `BusError`.
+ * Requests the state of JetStream from all servers. Ends after `serversMax` responses, when they are enough, or with those that have
+ * arrived after `patienceMs`. Rejects with `BusError`.
  * @param system link of the system account
  */
 export async function askServers(
   system: NatsLink,
   serversMax: number,
   patienceMs: number,
+  isEnough?: (reports: readonly ServerReport[]) => boolean,
 ): Promise<readonly ServerReport[]> {
+  const reportsIn = (all: readonly Msg[]) => all.map((answer) => reportOf(answer.json()));
   const answers = await system.requestMany(
     '$SYS.REQ.SERVER.PING.JSZ',
     Buffer.from(JSON.stringify({ account: accounts.log, streams: true, raft: true })),
     serversMax,
     patienceMs,
+    isEnough && ((all) => isEnough(reportsIn(all))),
   );
-  return answers.map((answer) => reportOf(answer.json()));
+  return reportsIn(answers);
 }
 
 interface Jsz {

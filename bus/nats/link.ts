@@ -84,12 +84,15 @@ export class NatsLink {
     data: Uint8Array,
     answersMax: number,
     timeoutMs: number,
+    isEnough: (answers: readonly Msg[]) => boolean = () => false,
   ): Promise<readonly Msg[]> {
     const answers: Msg[] = [];
     try {
       const options = { strategy: 'count', maxMessages: answersMax, maxWait: timeoutMs } as const;
-      for await (const answer of await this.connection().requestMany(subject, data, options))
+      for await (const answer of await this.connection().requestMany(subject, data, options)) {
         answers.push(answer);
+        if (isEnough(answers)) break;
+      }
     } catch (error) {
       const cause = toBusError(error);
       if (cause.code !== 'no-responder') throw cause;

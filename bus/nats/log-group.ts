@@ -100,6 +100,7 @@ function surveyOf(health: ClusterHealth): LogSurvey {
     nodeId: nodeOf(name),
     online,
     copy: copyOn(health, name, peer),
+    hasAllRecords: hasAllRecords(health, name, peer),
   });
   return {
     replicas: health.replicas,
@@ -124,6 +125,20 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
   const has = replica.current && !replica.offline && replica.lag <= behindMax;
   const hasAll = own !== undefined && leading !== undefined && leading.last - own.last <= behindMax;
   return has && hasAll ? 'current' : 'behind';
+}
+
+function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {
+  const [own, leading] = [name, health.streamLeader].map((one) =>
+    health.copies.find(({ server }) => server === one),
+  );
+  const isMember = health.streamReplicas.some((one) => one.peer === peer && !one.offline);
+  return (
+    isMember &&
+    !health.isMigrating &&
+    own !== undefined &&
+    own.last === leading?.last &&
+    own.messages === leading.messages
+  );
 }
 
 /** The same without the servers that do not respond, and with as many fewer copies. */

@@ -47,7 +47,7 @@ const patienceMs = 1_000;
 const changePatienceMs = 5_000;
 
 /**
- * Returns the health of the managers' servers and of the log's replicas. Takes a second while fewer than `servers` respond.
+ * Returns the health of the managers' servers and of the log's replicas. Takes a second while a member does not respond.
  * Rejects with `BusError` when the links are down.
  * @param log link of the account `log`
  * @param system link of the system account
@@ -59,7 +59,7 @@ export async function clusterHealth(
 ): Promise<ClusterHealth> {
   const [info, reports] = await Promise.all([
     streamInfo(log),
-    askServers(system, servers, patienceMs),
+    askServers(system, servers, patienceMs, hasAllMembers),
   ]);
   const group = info?.cluster as StreamGroup | undefined;
   const leaders = reports.filter((report) => leads(report, metaGroup));
@@ -76,6 +76,13 @@ export async function clusterHealth(
     copies: reports.flatMap(copyOf),
     answered: reports.map(({ server }) => server),
   };
+}
+
+/** The server of a joining manager is counted before it has routes. Waiting for it would delay its own replica. */
+function hasAllMembers(reports: readonly ServerReport[]): boolean {
+  const meta = reports.find((report) => leads(report, metaGroup))?.meta;
+  const answered = new Set(reports.map(({ server }) => server));
+  return meta?.replicas?.every(({ name }) => answered.has(name)) === true;
 }
 
 /** Its leader responds; without one nothing is known. */

@@ -19,6 +19,8 @@ export interface LogServer {
   readonly online: boolean;
   /** Its copy of the log; `behind` while it is incomplete. */
   readonly copy: 'none' | 'behind' | 'current';
+  /** Its replica has every record. JetStream calls a new one current only after the next record, or two heartbeats. */
+  readonly hasAllRecords?: boolean;
 }
 export interface LogSurvey {
   /** The configured number of copies. */
@@ -168,7 +170,7 @@ const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
 export function lacksCopy(survey: LogSurvey, nodeId: string): string {
   const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
   if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
-  if (own.copy === 'current') return '';
+  if (own.copy === 'current' || own.hasAllRecords === true) return '';
   const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
   if (own.copy === 'none' && copies >= replicasMax) return '';
   return own.copy === 'behind'

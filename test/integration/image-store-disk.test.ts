@@ -20,7 +20,9 @@ beforeAll(async () => {
   engine = await startEngine({ name: 'image-store', extraArgs: [containerdStore] });
   await engine.terminate();
   // the engine hides mounts below its data directory
-  await onNode('mkdir /run/store; mount -t tmpfs -o size=200m store /run/store; rm -r "$0"; ln -s /run/store "$0"');
+  await onNode(
+    'mkdir /run/store; mount -t tmpfs -o size=200m store /run/store; rm -r "$0"; ln -s /run/store "$0"',
+  );
   await engine.start();
   await loadImages(engine);
   daemon = await startDaemon(engine, { enter: () => engine.enter });
@@ -34,7 +36,9 @@ afterAll(async () => {
 test('the store is reported as low, while the data directory has room', async () => {
   const isReported = async (): Promise<boolean> =>
     (await natswarm('doctor')).includes('The containerd image store has');
-  await onNode('head -c $(($(df -B1 --output=avail /run/store | tail -1) - 9000000)) /dev/zero >/run/store/fill');
+  await onNode(
+    'head -c $(($(df -B1 --output=avail /run/store | tail -1) - 9000000)) /dev/zero >/run/store/fill',
+  );
   await until(isReported, 60_000, 'the report');
   expect(await natswarm('doctor')).not.toContain('data directory has');
   expect((await natswarm('node', 'df')).split('\n').slice(1)).toEqual([
