@@ -77,7 +77,8 @@ const hostFirewall = new HostFirewall(run);
 
 async function change(verb: '-I' | '-D', opening: Opening): Promise<void> {
   const program = opening.startsWith('ipv6-') ? 'ip6tables' : 'iptables';
-  for (const rule of rulesOf(opening)) await run([program, '--wait', verb, ...rule.split(' ')]);
+  const lines = rulesOf(opening).map((rule) => `${verb} ${rule}\n`);
+  await run([`${program}-restore`, '--wait', '--noflush'], `*filter\n${lines.join('')}COMMIT\n`);
 }
 
 /**

@@ -4,7 +4,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   [/nft ENOENT/, 'install nftables'],
   [/conntrack ENOENT/, 'install conntrack: connections to lost tasks hang without it'],
   [/(?:ip|bridge|ss) ENOENT/, 'install iproute2'],
-  [/iptables ENOENT/, 'install iptables, as the engine needs it'],
+  [/iptables(?:-restore)? ENOENT/, 'install iptables, as the engine needs it'],
   [
     /inet firewalld[^]*not permitted|not permitted[^]*inet firewalld/,
     'firewalld does not let other programs change its rules: firewall-cmd --permanent --zone=trusted --add-interface=ns-+ --add-interface=nsw0, and firewall-cmd --reload',

@@ -41,7 +41,7 @@ export class Rules {
    * time: for the kernel, clients that kept sending are still connected to this machine itself.
    */
   async update(shape: Shape): Promise<readonly string[]> {
-    const there = this.#there;
+    const [there, wasEmpty] = [this.#there, this.#isEmpty];
     const text = loadText(shape);
     this.invalidate();
     if (there?.text === text && there.chains.size <= there.chainsMax) {
@@ -57,7 +57,7 @@ export class Rules {
     const chains = new Set<string>();
     const all = changesFrom(new Map(), this.elements.takeAll());
     // in one transaction, so that every packet passes all rules
-    const removal = removalText(await this.#machine.tables());
+    const removal = wasEmpty ? '' : removalText(await this.#machine.tables());
     await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
     this.#there = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
     return [];

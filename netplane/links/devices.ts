@@ -119,8 +119,12 @@ export class Devices {
         found = { ...found, links: await machine.links() };
       const before = found.links;
       const isMore = await this.#makeMissing(here, found, unsealed);
-      if (here.length > 0 && (isMore || isUnverified || this.#isFirst)) await this.#acceptPackets();
-      if (isLess || isMore) found = await this.#lookAgain();
+      // the first run is at the join, so that no task waits for the rules that all networks share
+      const needsRules = this.#isFirst || (here.length > 0 && (isMore || isUnverified));
+      [found] = await Promise.all([
+        isLess || isMore ? this.#lookAgain() : found,
+        needsRules && this.#acceptPackets(),
+      ]);
       await this.#settle(here, found, before);
       this.#isFirst = false;
       problems.resolve('devices');
