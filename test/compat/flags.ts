@@ -55,6 +55,8 @@ const all: readonly Row[] = [
     differs: 'natswarm warns about start-first updates of a service that writes to a local volume',
     natswarm:
       /^exit 0\n<id>\n--- stderr\nwith start-first, two tasks of full write to volume vol-\{\{\.Task\.Slot\}\} during an update\. Use stop-first for a database\nimage natswarm-sleep:1 could not be accessed (?:.+\n){3}versions of the image\.$/,
+    withCli29:
+      /^exit 0\n<id>\n--- stderr\nimage natswarm-sleep:1 could not be accessed (?:.+\n){4}\n?with start-first, two tasks of full write to volume .* for a database$/,
   }),
   docker('service inspect full', { settled: true }),
   docker('service inspect --pretty full'),
@@ -100,7 +102,8 @@ const networks: readonly Row[] = [
   docker('service create --detach --quiet --name on-host --network host natswarm-sleep:1'),
   docker('service create --detach --quiet --name on-bridge --network bridge natswarm-sleep:1'),
   docker("service ls --format '{{.Name}} {{.Replicas}}'", { settled: true }),
-  docker('service inspect --pretty on-host'),
+  // CLI 29 prints a network's ID, and that of an engine's network is its name here
+  docker('service inspect --pretty on-host', { withCli29: /^exit 0\n[^]*\nNetworks: host ?\n/ }),
   docker("service inspect --format '{{json .Endpoint}}' on-bridge", {
     differs: 'Swarm has objects of its own for the networks of the engine; here their names do',
     natswarm: /{"Spec":{"Mode":"vip"},"VirtualIPs":\[{"NetworkID":"bridge"}\]}/,

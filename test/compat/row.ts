@@ -14,6 +14,8 @@ export interface Circumstances {
   readonly differs?: string;
   /** Pattern for natswarm's output where it differs. */
   readonly natswarm?: RegExp;
+  /** The pattern instead, if CLI 29 prints the row otherwise than CLI 28. */
+  readonly withCli29?: RegExp;
   /** Wait until every service runs what it should before this row. */
   readonly settled?: boolean;
   /** Ask until the output matches on both sides: for what comes about by itself. */

@@ -6,7 +6,14 @@ import type { Row } from '../compat/row.ts';
 import { table } from '../compat/table.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { startNetworkPlugin } from '../support/network-plugin.ts';
-import { dockerCli, type Engine, loadImages, startEngine, until } from '../support/engine.ts';
+import {
+  dockerCli,
+  type Engine,
+  loadImages,
+  run as runProgram,
+  startEngine,
+  until,
+} from '../support/engine.ts';
 
 /** One side of the comparison: dockerd's own swarm mode, or natswarm in front of another dockerd. */
 interface Side {
@@ -15,6 +22,9 @@ interface Side {
   /** What rows said to keep, by name. */
   readonly kept: Map<string, string>;
 }
+
+/** It prints inspected objects as the daemon has sent them, with the keys in the daemon's order. */
+const isCli29 = /^Docker version v?29\./.test((await runProgram(['docker', '--version'])).stdout);
 
 let swarmEngine: Engine;
 let engine: Engine;
@@ -56,9 +66,10 @@ test.each(table.map((row, n) => [`${n} ${title(row)}`, row] as const))(
   async (_title, row) => {
     if (row.settled === true) await Promise.all([settle(swarm), settle(natswarm)]);
     // what is not compared is not waited for
-    const their = row.natswarm === undefined ? outcome : run;
+    const pattern = (isCli29 && row.withCli29) || row.natswarm;
+    const their = pattern === undefined ? outcome : run;
     const [theirs, ours] = await Promise.all([their(swarm, row), outcome(natswarm, row)]);
-    if (row.natswarm !== undefined) expect(ours).toMatch(row.natswarm);
+    if (pattern !== undefined) expect(ours).toMatch(pattern);
     else expect(ours).toBe(theirs);
   },
 );
@@ -93,7 +104,8 @@ async function run(side: Side, row: Row): Promise<string> {
     const args = row.cli.map(filled);
     const { code, stdout, stderr } = await dockerCli(side.socket, side.cliDir, args, limit);
     const end = `--- stderr\n${shown(stderr)}`;
-    if (row.keep === undefined) return `exit ${code}\n${shown(stdout)}\n${end}`;
+    if (row.keep === undefined)
+      return `exit ${code}\n${shown(isCli29 ? inOrder(stdout) : stdout)}\n${end}`;
     side.kept.set(row.keep, stdout.trim());
     return `exit ${code}\n${end}`;
   }
