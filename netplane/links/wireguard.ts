@@ -134,7 +134,10 @@ export class Tunnel {
     const config = configOf(peers, this.#privateKey, port);
     await run(['unshare', '--mount', 'sh', '-ec', configureScript, 'wg', device], config).catch(
       (cause: Error) => {
-        throw new Error(`wg cannot configure a device (${cause.message})`, { cause });
+        throw new Error(
+          `wg cannot configure a device (${cause.message.replace('unshare: ', '')})`,
+          { cause },
+        );
       },
     );
   }

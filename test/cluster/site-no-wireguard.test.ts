@@ -28,9 +28,7 @@ test('a site on a plain network responds, and doctor names the cause', async () 
   await swarm.mustDeploy('plain', { services: { web: siteApp({ host: 'plain.example.org' }) } });
   await swarm.untilStatus('plain', 'ok');
   expect(await swarm.get('plain')).toMatchObject({ status: 200 });
-  expect(said(await swarm.manager.daemon.natswarm({}, 'doctor'))).toMatch(
-    /no WireGuard.*Permission denied/s,
-  );
+  expect(said(await swarm.manager.doctor())).toMatch(/no WireGuard.*Permission denied/s);
 });
 
 test('a site on an encrypted network is unreachable, and is reported so', async () => {

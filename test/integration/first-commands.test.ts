@@ -30,5 +30,5 @@ test('the founder is not taken for an older natswarm before its agent has regist
     }),
   ]);
   expect(level.body).toEqual({ Level: newestLevel, CommonLevel: newestLevel });
-  expect(created.body).toEqual({ ID: expect.any(String) });
+  expect(created.body).toEqual({ ID: expect.any(String), Warnings: null });
 });

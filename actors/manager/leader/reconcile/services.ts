@@ -2,6 +2,7 @@ import { isGlobal } from '../../../../domain/model/mode.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
+import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { isTerminal } from '../../../../domain/task-state.ts';
@@ -32,8 +33,8 @@ export const services: ObjectReconciler = {
 };
 
 /**
- * The services whose plan may change with a task. From its acceptance by a node to its end that is only the case for updates, which
- * wait until it runs, and for displaced tasks. A task that gets no node or address may block others.
+ * The services whose plan may change with a task. From its acceptance by a node to its end that is only the case for updates and
+ * the proxy, which wait until it runs, and for displaced tasks. A task that gets no node or address may block others.
  */
 function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;
@@ -46,7 +47,9 @@ function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
     before.displaced !== after.displaced ||
     (before.status.err === undefined && after.status.err !== undefined) ||
     isTerminal(after.status.state) ||
-    (after.status.state === 'running' && view.service(serviceId)?.updateStatus !== undefined);
+    (after.status.state === 'running' &&
+      (view.service(serviceId)?.updateStatus !== undefined ||
+        serviceId === proxyServiceOf(view)?.id));
   return matters ? [serviceId, ...sidecarsOf(view, task.serviceName).map(({ id }) => id)] : [];
 }
 type TaskChange = Extract<Applied, { kind: 'task' }>;
