@@ -1,5 +1,6 @@
 import type { Labels } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
+import { envLines, envValue, unquoted } from './env-file.ts';
 import { invalid } from './faults.ts';
 
 /** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
@@ -17,16 +18,13 @@ const settingName =
 const certificate =
   /-----BEGIN CERTIFICATE-----[\s\w+/=\\]*?-----END CERTIFICATE-----(\\n|\s*(?=-----|["']))?/g;
 
-/** As a shell reads it: a comment begins with `#` after a space, outside of quotes. */
-function valueIn(text: string): string {
-  const quoted = /^\s*(["'])(.*?)\1(\s+#.*)?$/.exec(text);
-  return quoted?.[2] ?? (text.replace(/\s+#.*$/, '').trim() || text.trim());
-}
+/** A repository may have been created with a password that looks like a comment. */
+const valueIn = (raw: string): string => (/^\s+#/.test(raw) ? raw.trim() : envValue(raw));
 
-const literalIn = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
+const literalIn = (raw: string): string => unquoted(raw.trim());
 
-function lineProblem(name: string, line: string): string {
-  if (line.includes('\0')) return 'is not UTF-8: save the file as UTF-8';
+function lineProblem(name: string, raw: string): string {
+  if (raw.includes('\0')) return 'is not UTF-8: save the file as UTF-8';
   // anything else could be a part of a password
   if (/^(TZ|[A-Z][A-Z0-9]*(_[A-Z]+)+)$/.test(name))
     return `sets ${name}, which natswarm does not pass to restic`;
@@ -35,16 +33,12 @@ function lineProblem(name: string, line: string): string {
 
 function variablesIn(text: string, read: (value: string) => string): Labels {
   // the line breaks stay, so that errors have the right line number
-  const lines = text
-    .replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, ''))
-    .split(/\r*\n|\r/);
+  const lines = envLines(text.replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, '')));
   const env: Record<string, string> = {};
-  for (const [i, line] of lines.entries()) {
-    if (/^\s*(#|["']?\s*$)/.test(line)) continue;
-    const [, name = '', value = ''] = /^(?:export )?(\w+) ?=([^\0]*)$/.exec(line.trim()) ?? [];
-    if (!settingName.test(name))
-      throw invalid(`line ${i + 1} of the secret ${lineProblem(name, line)}`);
-    env[name] = read(value);
+  for (const { number, name = '', raw } of lines) {
+    if (!settingName.test(name) || raw.includes('\0'))
+      throw invalid(`line ${number} of the secret ${lineProblem(name, raw)}`);
+    env[name] = read(raw);
   }
   return env;
 }

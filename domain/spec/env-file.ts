@@ -1,0 +1,28 @@
+/** The syntax of secrets with `NAME=VALUE` lines: those of backups and of alert targets. Nothing is expanded. */
+
+export interface EnvLine {
+  /** The first line is 1. */
+  readonly number: number;
+  /** Absent if the line is not an assignment. */
+  readonly name: string | undefined;
+  /** The text after `=`, or the whole line. It still has its quotes and its comment. */
+  readonly raw: string;
+}
+
+/** Skips blank lines and comments, and the lone quote that closes a multi-line certificate. `trim` also removes a BOM. */
+export const envLines = (text: string): readonly EnvLine[] =>
+  text.split(/\r*\n|\r/).flatMap((whole, i) => {
+    const line = whole.trim();
+    if (/^(#|["']?$)/.test(line)) return [];
+    const [, name, raw = line] = /^(?:export )?(\w+) ?=(.*)$/s.exec(line) ?? [];
+    return { number: i + 1, name, raw };
+  });
+
+/** As a shell reads it: a comment begins with `#` after a space, outside of quotes. */
+export function envValue(raw: string): string {
+  const quoted = /^\s*(["'])(.*?)\1(\s+#.*)?$/.exec(raw);
+  return quoted?.[2] ?? raw.replace(/\s+#.*$/, '').trim();
+}
+
+/** Earlier releases only removed the quotes, and took a comment for a part of the value. */
+export const unquoted = (raw: string): string => raw.replace(/^(["'])(.*)\1$/, '$2');
