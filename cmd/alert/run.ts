@@ -17,8 +17,13 @@ export interface AlertOptions {
 const testLimitS = 90;
 const ago = (time: string): string => `${duration(Math.max(0, Date.now() - Date.parse(time)))} ago`;
 
+function warn(warnings: readonly string[] = []): void {
+  for (const warning of warnings) process.stderr.write(`Warning: ${printableLine(warning)}\n`);
+}
+
 export async function add(id: string, { host, secret, type }: AlertOptions): Promise<string> {
-  const { Type } = await operationsAt(host)('alert.add', { id, secret, type });
+  const { Type, Warnings } = await operationsAt(host)('alert.add', { id, secret, type });
+  warn(Warnings);
   return `Added the ${Type} target ${id}. Try it with "natswarm alert test ${id}".`;
 }
 
@@ -32,9 +37,11 @@ export async function test(id: string, { host }: AlertOptions): Promise<string> 
   const look = async () => {
     const target = (await call('alert.list', {})).Targets.find(({ ID }) => ID === id);
     if (target === undefined) throw new Error(`target ${id} was removed meanwhile`);
-    return target.Test?.Done ? target.Test : undefined;
+    return target.Test?.Done ? target : undefined;
   };
-  const { Error: error } = await waitFor(`the response of ${id}`, look, testLimitS);
+  const { Test, Warnings } = await waitFor(`the response of ${id}`, look, testLimitS);
+  warn(Warnings);
+  const error = Test?.Error;
   if (error !== undefined) throw new Error(`${id} has not accepted the test: ${error}`);
   return `${id} has accepted the test message.`;
 }
@@ -57,6 +64,10 @@ export async function list({ host, format }: AlertOptions): Promise<string> {
   });
   return [
     ...columns([['NAME', 'TYPE', 'SECRET', 'LAST MESSAGE', 'STATUS'], ...rows]),
+    ...section(
+      'Warnings:',
+      Targets.flatMap(({ ID, Warnings = [] }) => Warnings.map((one) => `${ID}: ${one}`)),
+    ),
     ...section(
       'Open alerts:',
       columns(Alerts.map(({ Title, Since, Next }) => [Title, ago(Since), Next])),

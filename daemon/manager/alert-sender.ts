@@ -1,5 +1,7 @@
 import { createHmac } from 'node:crypto';
+import { hostname } from 'node:os';
 import { createTransport } from 'nodemailer';
+import MimeNode from 'nodemailer/lib/mime-node';
 import type { Delivery } from '../../domain/alerts/delivery.ts';
 import {
   bodyOf,
@@ -10,23 +12,41 @@ import {
   subjectOf,
   webhookBody,
 } from '../../domain/alerts/formats.ts';
+import { connectionError, ehloName, errorInBody } from '../../domain/alerts/protocols.ts';
+import { recipientId, type Refusal, refusalText } from '../../domain/alerts/recipients.ts';
 import type { Destination } from '../../domain/alerts/target.ts';
+import { compact } from '../../domain/spec/compact.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 
 const limitMs = 10_000;
+/** More than any response that `errorInBody` knows. */
+const bodyBytesMax = 64;
+
+/** The fields of the errors of fetch and nodemailer. */
+interface SendError {
+  readonly name: string;
+  readonly code?: string;
+  /** The code of Node.js, which nodemailer replaces with its own. */
+  readonly originalCode?: string;
+  readonly cause?: { readonly code?: string };
+  readonly responseCode?: number;
+  readonly rejectedErrors?: readonly RecipientError[];
+}
+
+interface RecipientError {
+  readonly recipient?: string | undefined;
+  readonly responseCode?: number | undefined;
+}
 
 /** Never rejects. An error has only codes, because messages and responses may quote the URL. */
 export function sendAlert(to: Destination, message: Envelope): Promise<Delivery> {
   return (to.type === 'smtp' ? mail(to, message) : post(to, message)).catch((error: unknown) => {
-    const { name, code, responseCode, cause } = error as {
-      name: string;
-      code?: unknown;
-      responseCode?: number;
-      cause?: { code?: string };
-    };
+    const { name, code, originalCode, cause, responseCode, rejectedErrors } = error as SendError;
     if (name === 'TimeoutError') return { error: `no response within ${limitMs / 1_000} s` };
-    const codes = [cause?.code ?? code, responseCode].filter(Boolean).join(' ');
-    return { error: `the connection or the login has failed${codes && ` (${codes})`}` };
+    const refused = refusalsIn(to, rejectedErrors);
+    if (refused.length > 0) return { error: refusalText(refused), refused };
+    const isRelay = to.type === 'smtp' && !hasLogin(new URL(to.url));
+    return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, isRelay) };
   });
 }
 
@@ -52,13 +72,26 @@ function contentFor({ type }: Destination, message: Envelope, url: URL): object 
   return ntfyBody(message, pathname.slice(url.pathname.length));
 }
 
-function loginOf({
-  username,
-  password,
-}: URL): { readonly user: string; readonly pass: string } | undefined {
-  return username || password
-    ? { user: decodeURIComponent(username), pass: decodeURIComponent(password) }
+const hasLogin = ({ username, password }: URL): boolean => username !== '' || password !== '';
+
+function loginOf(url: URL): { readonly user: string; readonly pass: string } | undefined {
+  return hasLogin(url)
+    ? { user: decodeURIComponent(url.username), pass: decodeURIComponent(url.password) }
     : undefined;
+}
+
+/** Never rejects, because the status has already said that the message has arrived. */
+async function beginningOf({ body }: Response): Promise<string> {
+  let bytes = Buffer.alloc(0);
+  try {
+    for await (const chunk of body ?? []) {
+      bytes = Buffer.concat([bytes, chunk as Uint8Array]);
+      if (bytes.length > bodyBytesMax) break;
+    }
+  } catch {
+    // what has arrived is judged
+  }
+  return bytes.toString();
 }
 
 async function post(to: Destination, message: Envelope): Promise<Delivery> {
@@ -80,21 +113,42 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
     redirect: 'manual',
     signal: timeoutSignal(limitMs),
   });
+  if (response.ok) return compact({ error: errorInBody(await beginningOf(response)) });
   await response.body?.cancel();
-  if (response.ok) return {};
   const after = response.headers.get('retry-after') ?? '';
   const retryAfterMs = Number(after) * 1_000 || Date.parse(after) - Date.now() || 0;
   return { error: `it has responded with HTTP status ${response.status}`, retryAfterMs };
 }
 
-/** A password is only sent over TLS. */
-async function mail({ url: text, from, to }: Destination, message: Envelope): Promise<Delivery> {
-  const url = new URL(text);
+/** nodemailer reports an address as it has sent it, for example with its domain in lower case or in Punycode. */
+function refusalsIn(
+  { to }: Destination,
+  errors: readonly RecipientError[] = [],
+): readonly Refusal[] {
+  return to.flatMap((address, i) => {
+    const [sent] = new MimeNode().setEnvelope({ to: address }).getEnvelope().to;
+    const error = errors.find(({ recipient }) => recipient === sent);
+    return error
+      ? { id: recipientId(address), position: i + 1, code: error.responseCode ?? 0 }
+      : [];
+  });
+}
+
+/** A password is only sent over TLS, and only to a server with a valid certificate. */
+async function mail(destination: Destination, message: Envelope): Promise<Delivery> {
+  const { from, to } = destination;
+  const recipients = to.filter((one) => message.recipients?.includes(recipientId(one)) ?? true);
+  // the deferred recipients were removed from the secret
+  if (recipients.length === 0) return {};
+  const url = new URL(destination.url);
   const [secure, auth] = [url.protocol === 'smtps:', loginOf(url)];
   const transport = createTransport({
     host: url.hostname.replace(/^\[(.*)\]$/, '$1'),
     port: Number(url.port) || (secure ? 465 : 587),
     secure,
+    name: ehloName(hostname(), from),
+    ...(!auth &&
+      url.searchParams.get('tls') === 'unverified' && { tls: { rejectUnauthorized: false } }),
     ...(auth && { auth, requireTLS: true }),
     connectionTimeout: limitMs,
     greetingTimeout: limitMs,
@@ -102,15 +156,15 @@ async function mail({ url: text, from, to }: Destination, message: Envelope): Pr
     dnsTimeout: limitMs,
   });
   const headers = { 'Auto-Submitted': 'auto-generated' };
-  const { rejected } = await transport.sendMail({
+  const { rejectedErrors } = await transport.sendMail({
     from,
     to: [...to],
+    envelope: { from, to: recipients },
     subject: subjectOf(message),
     text: bodyOf(message, 20_000),
     headers,
   });
-  // a retry would repeat the message for the other recipients
-  return rejected.length > 0 && message.status === 'test'
-    ? { error: `the server has rejected ${rejected.length} of the recipients` }
-    : {};
+  const refused = refusalsIn(destination, rejectedErrors);
+  if (refused.length === 0) return {};
+  return message.status === 'test' ? { error: refusalText(refused) } : { refused };
 }

@@ -1,7 +1,8 @@
 import { limits } from '../limits.ts';
-import type { Alert, AlertState, AlertTarget } from '../model/alerting.ts';
+import type { Alert, AlertState, AlertTarget, DeferredMessage } from '../model/alerting.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { compact } from '../spec/compact.ts';
+import { isTemporary, type Refusal, refusalText } from './recipients.ts';
 
 /** Decides what a target is sent next, and records the result. */
 
@@ -10,6 +11,8 @@ export interface Message {
   readonly id: string;
   readonly status: 'firing' | 'resolved' | 'test' | 'heartbeat';
   readonly alerts: readonly Alert[];
+  /** In the retry of a deferred mail: the only recipients that get it. */
+  readonly recipients?: readonly number[];
 }
 
 export interface Delivery {
@@ -17,6 +20,8 @@ export interface Delivery {
   readonly error?: string;
   /** As the target has requested. */
   readonly retryAfterMs?: number;
+  /** Recipients of a mail. Without `error`, all others have received it. */
+  readonly refused?: readonly Refusal[];
 }
 
 /** The pauses between the attempts to send one message, ms. After the last attempt, the target waits for the next message or test. */
@@ -25,6 +30,8 @@ export const attemptsMax = retryMs.length + 1;
 export const heartbeatMs = 60_000;
 /** So that each is shown whole, or nearly so, within the smallest size limit of all services. */
 const alertsPerMessage = 5;
+/** Enough for all open alerts. The oldest deferred message is dropped first. */
+export const deferredMax = limits.alertsOpenMax / alertsPerMessage;
 
 const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
   some.filter(({ id }) => !others.some((other) => other.id === id));
@@ -48,6 +55,14 @@ function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undef
 const occasionOf = (message: Message, open: readonly Alert[]): string =>
   `${message.id} ${open.at(-1)?.id}`;
 
+/** Leaves out the alerts whose resolution was sent meanwhile, because they would arrive after it. */
+const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMessage[] =>
+  deferred.flatMap((one) => {
+    const ended = beside(one.alerts, told).filter((alert) => !isEvent(alert));
+    const alerts = one.status === 'firing' ? beside(one.alerts, ended) : one.alerts;
+    return alerts.length > 0 ? { ...one, alerts } : [];
+  });
+
 /** @param isBeatDue a heartbeat's time has come */
 export function messageFor(
   target: AlertTarget,
@@ -59,11 +74,44 @@ export function messageFor(
   if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
   if (type === 'heartbeat')
     return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
-  const message = newsFor(target, open);
-  if (message === undefined || failure === undefined) return message;
+  const news = newsFor(target, open);
+  // news comes first, so that one recipient's full mailbox does not delay the others
+  if (news === undefined) return deferredOf(target).find(({ retryAt }) => now >= retryAt);
+  if (failure === undefined) return news;
   const isExhausted =
-    failure.messageId === occasionOf(message, open) && failure.attempts >= attemptsMax;
-  return isExhausted || now < failure.retryAt ? undefined : message;
+    failure.messageId === occasionOf(news, open) && failure.attempts >= attemptsMax;
+  return isExhausted || now < failure.retryAt ? undefined : news;
+}
+
+/** Records which recipients still lack a mail, after an attempt that others have accepted, or after a retry. */
+function withRecipients(
+  target: AlertTarget,
+  { id, status, alerts, recipients: asked }: Message,
+  { error, refused = [] }: Delivery,
+  now: number,
+): AlertTarget {
+  const temporary = refused.filter(isTemporary);
+  const permanent = refused.filter((one) => !isTemporary(one));
+  const hasFailedForAll = error !== undefined && refused.length === 0;
+  const recipients = hasFailedForAll ? (asked ?? []) : temporary.map((one) => one.id);
+  const cause = hasFailedForAll ? error : refusalText(temporary);
+  const before = deferredOf(target);
+  const attempts = (before.find((one) => one.id === id)?.attempts ?? 0) + 1;
+  const deferred = before.filter((one) => one.id !== id);
+  // a retry says nothing about the recipients that it has left out
+  let undelivered = asked ? target.undelivered : undefined;
+  if (permanent.length > 0) undelivered = refusalText(permanent);
+  if (recipients.length > 0 && (status === 'firing' || status === 'resolved')) {
+    const retryAt = now + (retryMs[attempts - 1] ?? 0);
+    if (attempts < attemptsMax)
+      deferred.push({ id, status, alerts, recipients, error: cause, attempts, retryAt });
+    else undelivered = cause;
+  }
+  return compact({
+    ...target,
+    deferred: deferred.length > 0 ? deferred.slice(-deferredMax) : undefined,
+    undelivered,
+  });
 }
 
 function delivered(
@@ -73,6 +121,7 @@ function delivered(
   result: Delivery,
   now: number,
 ): AlertTarget {
+  if (message.recipients) return withRecipients(target, message, result, now);
   const { status, alerts } = message;
   const { told, failure } = target;
   const error = result.error?.slice(0, limits.statusTextLengthMax);
@@ -85,7 +134,8 @@ function delivered(
     const known = [...beside(told, ended), ...(status === 'firing' ? alerts : [])];
     // only the first of a series of heartbeats is written to the state
     const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
-    return compact({ ...target, test, told: known, sentAt, failure: undefined });
+    const accepted = compact({ ...target, test, told: known, sentAt, failure: undefined });
+    return withRecipients(accepted, message, result, now);
   }
   if (status === 'heartbeat' && failure?.error === error) return target;
   const messageId = occasionOf(message, open);

@@ -1,6 +1,7 @@
 import { dataText } from '../model/dependency.ts';
 import { alertingOf, type AlertTarget, type TargetType } from '../model/alerting.ts';
 import { daemonFault } from '../errors.ts';
+import { envLines, envValue, unquoted } from '../spec/env-file.ts';
 import { invalid } from '../spec/faults.ts';
 import type { View } from '../store/view.ts';
 
@@ -18,21 +19,38 @@ export interface Destination {
 
 const isAddress = (text: string): boolean => /^[^\s@<>,;"]+@[^\s@<>,;"]+$/.test(text);
 
-function variablesIn(text: string): ReadonlyMap<string, string> {
+type Variables = ReadonlyMap<string, string>;
+/** What decides how a target reads its secret. */
+type Reader = Pick<AlertTarget, 'type' | 'syntax'>;
+
+/** As 0.1 read a value. */
+const literalValue = (raw: string): string => unquoted(raw.replace(/^ /, ''));
+
+function variablesIn(text: string, read: (raw: string) => string): Variables {
   const variables = new Map<string, string>();
-  for (const [i, line] of text
-    .split(/\r?\n/)
-    .map((one) => one.trim())
-    .entries()) {
-    if (line === '' || line.startsWith('#')) continue;
-    const [, name = 'URL', value = line] = /^(?:export )?(\w+) ?= ?(.*)$/.exec(line) ?? [];
+  for (const { number, name = 'URL', raw } of envLines(text)) {
     if (!/^(?:URL|SIGNING_KEY|TOKEN|FROM|TO)$/.test(name) || variables.has(name))
       throw invalid(
-        `line ${i + 1} of the secret must set one of URL, SIGNING_KEY, TOKEN, FROM and TO, each once`,
+        `line ${number} of the secret must set one of URL, SIGNING_KEY, TOKEN, FROM and TO, each once`,
       );
-    variables.set(name, value.replace(/^(["'])(.*)\1$/, '$2'));
+    variables.set(name, read(raw));
   }
   return variables;
+}
+
+/** `#`, `/` and `?` end the host, so a part of the login before them becomes the host. An HTTP path or query may contain `@`. */
+const hasCutLogin = (url: string): boolean =>
+  /^smtps?:\/\/[^#/?]*[#/?].*@/i.test(url) || /^https?:\/\/[^#/?]*#.*@/i.test(url);
+const encodeLogin =
+  'the login in the URL has special characters. Percent-encode them: # is %23, / is %2F, ? is %3F, % is %25';
+
+function isDecodable(text: string): boolean {
+  try {
+    decodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function typeOf({ protocol, hostname }: URL): TargetType {
@@ -42,13 +60,12 @@ function typeOf({ protocol, hostname }: URL): TargetType {
   return hostname.startsWith('ntfy.') ? 'ntfy' : 'webhook';
 }
 
-/** @param given by default, the URL decides */
-export function destinationIn(text: string, given?: TargetType): Destination {
-  const variables = variablesIn(text);
+function destinationFrom(variables: Variables, given?: TargetType): Destination {
   const get = (name: string): string => variables.get(name) ?? '';
   if (!URL.canParse(get('URL')) || /\s/.test(get('URL')))
     throw invalid('the secret must be a URL, or have a line URL=…');
   const url = new URL(get('URL'));
+  if (!isDecodable(`${url.username}:${url.password}`)) throw invalid(encodeLogin);
   const type = given ?? typeOf(url);
   const protocol = type === 'smtp' ? 'smtp' : 'http';
   if (![`${protocol}:`, `${protocol}s:`].includes(url.protocol) || url.hostname === '')
@@ -68,10 +85,69 @@ export function destinationIn(text: string, given?: TargetType): Destination {
   return { type, url: url.href, signingKey: get('SIGNING_KEY'), token: get('TOKEN'), from, to };
 }
 
-export function destinationOf(view: View, secret: string, type?: TargetType): Destination {
+/** @param given by default, the URL decides */
+export function destinationIn(text: string, given?: TargetType): Destination {
+  const variables = variablesIn(text, envValue);
+  const url = variables.get('URL') ?? '';
+  const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
+  if (hasCutLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
+  return destinationFrom(variables, given);
+}
+
+/** The variables as 0.1 read them, if it added the target and could use this text. Its receiver may depend on that reading. */
+function earlierReading(text: string, { type, syntax }: Reader): Variables | undefined {
+  if (syntax !== undefined) return undefined;
+  try {
+    const variables = variablesIn(text, literalValue);
+    destinationFrom(variables, type);
+    return variables;
+  } catch {
+    return undefined;
+  }
+}
+
+export function destinationFor(text: string, target: Reader): Destination {
+  const earlier = earlierReading(text, target);
+  return earlier ? destinationFrom(earlier, target.type) : destinationIn(text, target.type);
+}
+
+export function secretText(view: View, secret: string): string {
   const [found] = view.where('secret', 'name', secret.toLowerCase());
   if (found === undefined) throw daemonFault('NotFound', `secret ${secret} not found`);
-  return destinationIn(dataText(found.spec.Data), type);
+  return dataText(found.spec.Data);
+}
+
+/** Names the variables that 0.1 reads differently, and how this target reads them. */
+function commentWarnings(text: string, isLiteral: boolean): readonly string[] {
+  return envLines(text)
+    .filter(({ raw }) => envValue(raw) !== literalValue(raw))
+    .map(({ name = 'URL' }) =>
+      isLiteral
+        ? `a comment or extra space is read as a part of ${name}, because natswarm 0.1 added this target. Delete it from the secret, or quote the whole value to keep it`
+        : `a comment or extra space beside ${name} is ignored, but a manager of 0.1 reads it as a part of the value. Put comments on their own lines`,
+    );
+}
+
+const loginWarnings = (url = ''): readonly string[] => (hasCutLogin(url) ? [encodeLogin] : []);
+
+/** Where a target of 0.1 probably misreads its secret. */
+export function targetWarnings(view: View, target: AlertTarget): readonly string[] {
+  const [found] = view.where('secret', 'name', target.secret.toLowerCase());
+  const text = dataText(found?.spec.Data ?? '');
+  const earlier = earlierReading(text, target);
+  return earlier ? [...commentWarnings(text, true), ...loginWarnings(earlier.get('URL'))] : [];
+}
+
+/** Returns warnings for whoever adds a target or updates its secret. Throws if the target cannot use the text. */
+export function checkSecret(text: string, target: Reader): readonly string[] {
+  const { type, url, signingKey } = destinationFor(text, target);
+  const isLiteral = earlierReading(text, target) !== undefined;
+  const warnings = [...commentWarnings(text, isLiteral), ...loginWarnings(url)];
+  if (type === 'webhook' && !signingKey.startsWith('whsec_'))
+    warnings.push(
+      'SIGNING_KEY does not begin with whsec_, so Standard Webhooks libraries reject the signature by default. See docs/alerts.md#webhook-signatures',
+    );
+  return warnings;
 }
 
 /** The targets that read this secret. */

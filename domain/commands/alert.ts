@@ -1,4 +1,4 @@
-import { destinationOf } from '../alerts/target.ts';
+import { checkSecret, destinationIn, secretText } from '../alerts/target.ts';
 import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type Alerting, alertingId, alertingOf, type AlertTarget } from '../model/alerting.ts';
@@ -34,8 +34,17 @@ export const alertAdd: Command = command(
       throw daemonFault('AlreadyExists', `alert target ${name} already exists`);
     if (targets.length >= limits.alertTargetsMax)
       throw invalid(`a swarm has at most ${limits.alertTargetsMax} alert targets`);
-    const target = { name, secret, type: destinationOf(view, secret, type).type, told: [] };
-    return stored(view, { targets: [...targets, target] }, { id: name, type: target.type });
+    const text = secretText(view, secret);
+    const target: AlertTarget = {
+      name,
+      secret,
+      type: destinationIn(text, type).type,
+      syntax: 'env-file',
+      told: [],
+    };
+    const warnings = checkSecret(text, target);
+    const result = { id: name, type: target.type, ...(warnings.length > 0 && { warnings }) };
+    return stored(view, { targets: [...targets, target] }, result);
   },
 );
 

@@ -1,4 +1,4 @@
-import { destinationIn, targetsUsing } from '../alerts/target.ts';
+import { checkSecret, targetsUsing } from '../alerts/target.ts';
 import { versionsLevel } from '../format/levels.ts';
 import { dataText, type Dependency, type DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
@@ -60,10 +60,7 @@ export const renewOf = (kind: DependencyKind, cause: 'rotation' | 'deploy' = 'ro
       const updates = users.map((service) =>
         withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
       );
-      if (kind === 'secret' && restore === '')
-        for (const { type } of targetsUsing(view, Name)) destinationIn(dataText(Data), type);
-      const warnings =
-        kind === 'secret' && restore === '' ? recoveryWarnings(view, known, Data) : {};
+      const warnings = kind === 'secret' && restore === '' ? secretWarnings(view, known, Data) : {};
       const withdraws = kind === 'secret' && cause === 'rotation' && id !== known.id;
       const old = versions.filter((version) => version.id !== id);
       const held = withdraws ? [] : heldByReleases(view, old);
@@ -87,8 +84,8 @@ function heldByReleases(view: View, versions: readonly Dependency[]): readonly D
   return versions.filter(({ id, isWithdrawn }) => ids.has(id) && !isWithdrawn);
 }
 
-/** Throws if the secret is that of recovery, and its new content would end the backups. */
-function recoveryWarnings(
+/** Throws if the secret is that of recovery or of an alert target, and its new content would end the backups or the alerts. */
+function secretWarnings(
   view: View,
   { id, spec }: Dependency,
   data: string,
@@ -99,6 +96,7 @@ function recoveryWarnings(
       backupPlanOf(TaskTemplate) && TaskTemplate.ContainerSpec.Secrets?.[0]?.SecretID === id,
   );
   const warnings = [
+    ...new Set(targetsUsing(view, spec.Name).flatMap((one) => checkSecret(dataText(data), one))),
     recovery && fileWarning(recovery, dataText(data)),
     (recovery ?? isOfJob) && passwordWarning(dataText(spec.Data), dataText(data)),
   ].filter((text) => typeof text === 'string');

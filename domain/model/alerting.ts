@@ -39,12 +39,29 @@ export interface AlertTarget {
   readonly type: TargetType;
   /** The name of the secret with its URL. */
   readonly secret: string;
+  /** Absent if 0.1 added the target. Its secret then keeps the meaning that it had: a comment is a part of the value before it. */
+  readonly syntax?: 'env-file' | undefined;
   /** The alerts that it has received, and whose resolution it has not. */
   readonly told: readonly Alert[];
   readonly sentAt?: number;
   readonly failure?: DeliveryFailure | undefined;
+  /** Mail that is in `told`, but that some recipients still lack. A leader of 0.1 keeps it without sending it. */
+  readonly deferred?: readonly DeferredMessage[] | undefined;
+  /** Why a recipient will not get a message. The next message that all recipients accept clears it. */
+  readonly undelivered?: string | undefined;
   /** It awaits its result while `isDone` is false. */
   readonly test?: { readonly id: string; readonly isDone: boolean; readonly error?: string };
+}
+
+export interface DeferredMessage {
+  readonly id: string;
+  readonly status: 'firing' | 'resolved';
+  readonly alerts: readonly Alert[];
+  /** The `recipientId` of each recipient that lacks it. */
+  readonly recipients: readonly number[];
+  readonly error: string;
+  readonly attempts: number;
+  readonly retryAt: number;
 }
 
 export interface DeliveryFailure {

@@ -4,6 +4,7 @@ import { targetTypes } from '../model/alerting.ts';
 import { changed, type Definitions, needs, takes, text, whole } from './definition.ts';
 
 const optionalText = v.exactOptional(v.string());
+const warnings = v.exactOptional(v.array(v.string()));
 const common = { permission: 'admin', effect: 'change', feature: [copiesLevel, 'alerts'] } as const;
 const id = needs(text, 'name of the target');
 
@@ -25,6 +26,8 @@ export const alertOperations = {
           LastSentAt: optionalText,
           /** Why the latest attempt has failed. */
           Error: optionalText,
+          /** About the secret. */
+          Warnings: warnings,
           Test: v.exactOptional(
             v.object({ ID: v.string(), Done: v.boolean(), Error: optionalText }),
           ),
@@ -57,7 +60,7 @@ export const alertOperations = {
         'by default, the URL decides',
       ),
     },
-    response: v.object({ ID: v.string(), Type: v.picklist(targetTypes) }),
+    response: v.object({ ID: v.string(), Type: v.picklist(targetTypes), Warnings: warnings }),
   },
   'alert.remove': {
     ...common,

@@ -40,6 +40,7 @@ const kinds = {
   'not-backed-up': { severity: 'warning', next: 'natswarm recovery status' },
   'proxy-outdated': { severity: 'warning', next: 'natswarm doctor' },
   'volume-notice': { severity: 'warning', next: 'natswarm volume ls' },
+  'alert-warning': { severity: 'notice', next: 'natswarm alert ls' },
   'volume-warning': { severity: 'notice', next: 'natswarm volume ls' },
 } as const satisfies Readonly<Record<string, Kind>>;
 

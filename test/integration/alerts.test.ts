@@ -83,6 +83,14 @@ test('a webhook is signed', () => {
   );
 });
 
+test('alert add warns about a comment after a value, and about a key without whsec_', async () => {
+  await node.secret('noted', `URL=http://127.0.0.1:8001/200/noted\nSIGNING_KEY="${key}" # note`);
+  const { code, stderr } = await natswarm('alert', 'add', 'noted', '--secret=noted');
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/comment.*SIGNING_KEY[^]*whsec_/)]);
+  expect(stderr).not.toContain(key);
+  await natswarm('alert', 'rm', 'noted');
+});
+
 test('a failing target shows in ls and doctor, without its URL', async () => {
   await node.secret('busy', 'http://127.0.0.1:8001/429/hunter2');
   await natswarm('alert', 'add', 'busy', '--secret=busy', '--type=slack');

@@ -57,12 +57,13 @@ export class OwnAlerts {
     const { targets: stored, silencedUntil = 0 } = alertingOf(view) as Alerting;
     const [found, now] = [await this.#problems(), wallNow()];
     const open = this.#tracker.next(view, found, this.#state.open, now, now < silencedUntil);
-    const targets = stored.map(({ name, type, secret }) => ({
+    const targets = stored.map(({ name, type, secret, syntax }) => ({
       told: [],
       ...this.#state.targets.find((one) => one.name === name),
       name,
       type,
       secret,
+      syntax,
     }));
     const results = await sendDue(this.#ports, view, { open, targets }, now);
     this.#state = { open, targets: withResults({ open, targets }, results, wallNow()) };

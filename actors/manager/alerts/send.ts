@@ -5,8 +5,9 @@ import {
   type Sent,
 } from '../../../domain/alerts/delivery.ts';
 import type { Envelope } from '../../../domain/alerts/formats.ts';
+import { refusalText } from '../../../domain/alerts/recipients.ts';
 import { endingOf } from '../../../domain/alerts/relations.ts';
-import { destinationOf } from '../../../domain/alerts/target.ts';
+import { destinationFor, secretText } from '../../../domain/alerts/target.ts';
 import { errorText } from '../../../domain/errors.ts';
 import { alertingOf, type AlertState, type AlertTarget } from '../../../domain/model/alerting.ts';
 import { isRestoring } from '../../../domain/model/recovery.ts';
@@ -37,14 +38,17 @@ export function sendDue(
     );
     return { ...message, alerts, swarm, at: now };
   };
-  const send = async ({ name, secret, type }: AlertTarget, message: Message): Promise<Sent> => {
+  const send = async (target: AlertTarget, message: Message): Promise<Sent> => {
+    const { name, secret } = target;
     const attempt = async (): Promise<Delivery> =>
-      sendAlert?.(destinationOf(view, secret, type), envelopeOf(message)) ?? {
+      sendAlert?.(destinationFor(secretText(view, secret), target), envelopeOf(message)) ?? {
         error: 'this manager cannot send alerts',
       };
-    const result = await attempt().catch((error: unknown) => ({ error: errorText(error) }));
-    if (result.error !== undefined)
-      report('alert_not_sent', { target: name, error: result.error }, 'warn');
+    const result: Delivery = await attempt().catch((error: unknown) => ({
+      error: errorText(error),
+    }));
+    const error = result.error ?? (result.refused && refusalText(result.refused));
+    if (error !== undefined) report('alert_not_sent', { target: name, error }, 'warn');
     return { name, message, result };
   };
   return Promise.all(
