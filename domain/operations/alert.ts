@@ -24,7 +24,7 @@ export const alertOperations = {
           Type: v.picklist(targetTypes),
           Secret: v.string(),
           LastSentAt: optionalText,
-          /** Why the latest attempt has failed. */
+          /** Why the latest attempt has failed, or why some recipients lack a mail. */
           Error: optionalText,
           /** About the secret. */
           Warnings: warnings,

@@ -148,9 +148,11 @@ describe('webhooks', () => {
 
   async function requestWith(key: string): Promise<[string, Record<string, string>]> {
     let seen: [string, Record<string, string>] = ['', {}];
-    const server = createServer(async (request, response) => {
-      seen = [await text(request), request.headers as Record<string, string>];
-      response.end();
+    const server = createServer((request, response) => {
+      void text(request).then((body) => {
+        seen = [body, request.headers as Record<string, string>];
+        response.end();
+      });
     });
     expect(await sendTest(`URL=http://${await listen(server)}\nSIGNING_KEY=${key}`)).toEqual({});
     return seen;
