@@ -4,6 +4,7 @@ import { targetTypes } from '../model/alerting.ts';
 import { changed, type Definitions, needs, takes, text, whole } from './definition.ts';
 
 const optionalText = v.exactOptional(v.string());
+const warnings = v.exactOptional(v.array(v.string()));
 const common = { permission: 'admin', effect: 'change', feature: [copiesLevel, 'alerts'] } as const;
 const id = needs(text, 'name of the target');
 
@@ -23,8 +24,10 @@ export const alertOperations = {
           Type: v.picklist(targetTypes),
           Secret: v.string(),
           LastSentAt: optionalText,
-          /** Why the latest attempt has failed. */
+          /** Why the latest attempt has failed, or why some recipients lack a mail. */
           Error: optionalText,
+          /** About the secret. */
+          Warnings: warnings,
           Test: v.exactOptional(
             v.object({ ID: v.string(), Done: v.boolean(), Error: optionalText }),
           ),
@@ -57,7 +60,7 @@ export const alertOperations = {
         'by default, the URL decides',
       ),
     },
-    response: v.object({ ID: v.string(), Type: v.picklist(targetTypes) }),
+    response: v.object({ ID: v.string(), Type: v.picklist(targetTypes), Warnings: warnings }),
   },
   'alert.remove': {
     ...common,
