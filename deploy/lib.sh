@@ -9,6 +9,8 @@ NATSWARM_BIN=${NATSWARM_BIN:-/usr/local/lib/natswarm/bin}
 OWN_VERSION=0.2.0
 OWN_LEVEL=24
 NODE_MIN=20
+# The oldest release that still gets security fixes.
+NODE_SUPPORTED=22
 DOCKER_MIN=28
 NATS_MIN=2.15.1
 RESTIC_MIN=0.19.1
@@ -270,8 +272,12 @@ with_no_service_start() {
 
 # ------------------------------------------------------------------------------------- install
 
-# put_binary FILE NAME: moves it into our own folder in one step, so that a running process keeps its file.
-put_binary() { install -D -m 755 "$1" "$NATSWARM_BIN/.$2.new" && mv -f "$NATSWARM_BIN/.$2.new" "$NATSWARM_BIN/$2"; }
+# put MODE FILE: replaces the file with its input in one step, so that a running process keeps the old one. It does not use install(1),
+# because that of uutils (Ubuntu 25.10 and later) cannot copy a pipe over the .new file of an interrupted run.
+put() { (umask 022 && mkdir -p "$(dirname "$2")" && rm -f "$2.new" && cat >"$2.new") && chmod "$1" "$2.new" && mv -f "$2.new" "$2"; }
+
+# put_binary FILE NAME
+put_binary() { put 755 "$NATSWARM_BIN/$2" <"$1"; }
 
 # unpack_binary PACKAGE[/SUITE] NAME: takes one binary out of a package, into our own folder, without installing the package:
 #   nats-server cannot be configured on Debian 12 (its post-install script fails), and its
@@ -357,24 +363,43 @@ lts_node() {
   printf '%s\n' "$dir/bin/node"
 }
 
-# Puts a Node.js on the PATH: an installed one, apt's if it is new enough, or else the upstream release.
-install_node() {
-  PATH=$NATSWARM_BIN:$PATH
-  ! at_least "$(version_of node --version)" "$NODE_MIN" || return 0
-  step 'installing Node.js'
-  apt_get update
-  # an older one is left to the programs that use it
-  if ! have node && at_least "$(apt_candidate nodejs)" "$NODE_MIN"; then
+have_node() { at_least "$(version_of node --version)" "$1"; }
+
+# node_from_apt MINIMUM: a Node.js that is already there is left to the programs that use it.
+node_from_apt() {
+  ! have node && apt_get update && at_least "$(apt_candidate nodejs)" "$1" &&
     apt_get install --no-install-recommends --no-remove nodejs ca-certificates
-  else (
-    [ -s /etc/ssl/certs/ca-certificates.crt ] || apt_get install --no-install-recommends ca-certificates
-    work=$(mktemp -d) cpu=$(dpkg --print-architecture)
-    trap 'rm -rf "$work"' EXIT
-    unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-${cpu/amd64/x64}.tar.gz" "$work" ||
-      die "could not download Node.js from $NODE_RELEASES; install Node.js >= $NODE_MIN yourself, then run this again"
-    put_binary "$work/bin/node" node
-  ) fi
+}
+
+# A release that does not run on this system must not replace a Node.js that does.
+node_from_upstream() (
+  [ -s /etc/ssl/certs/ca-certificates.crt ] || { apt_get update && apt_get install --no-install-recommends ca-certificates; }
+  work=$(mktemp -d) cpu=$(dpkg --print-architecture)
+  # it is tried in its final directory, because /tmp may be mounted with noexec
+  trap 'rm -rf "$work" "$NATSWARM_BIN/node.trial"' EXIT
+  unpack_release "$NODE_RELEASES/latest-v$NODE_LTS.x" SHASUMS256.txt "node-v[0-9.]+-linux-${cpu/amd64/x64}.tar.gz" "$work" &&
+    put_binary "$work/bin/node" node.trial && "$NATSWARM_BIN/node.trial" --version && mv -f "$NATSWARM_BIN"/node{.trial,}
+)
+
+# Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release. If there is none, an older one still works.
+install_node() {
+  local failure="could not download Node.js $NODE_LTS from $NODE_RELEASES"
+  PATH=$NATSWARM_BIN:$PATH
+  ! have_node "$NODE_SUPPORTED" || return 0
+  step 'installing Node.js'
+  if ! node_from_apt "$NODE_SUPPORTED" && ! node_from_upstream; then
+    have_node "$NODE_MIN" || node_from_apt "$NODE_MIN" || die "$failure; install Node.js >= $NODE_SUPPORTED yourself, then run this again"
+    say "warning: $failure, so natswarm uses Node.js $(version_of node --version), which gets no more security fixes from its maintainers"
+  fi
   hash -r
+}
+
+# needrestart restarts services after an upgrade of a library, without asking if the upgrade is unattended.
+needrestart_settings() {
+  cat <<'END'
+# With autolock, a restart locks a manager, and unattended upgrades would restart all of them on the same day.
+$nrconf{override_rc}{qr(^natswarm\.service$)} = 0;
+END
 }
 
 # Brings the machine to: Docker Engine, docker CLI, nats-server, restic and the small tools.

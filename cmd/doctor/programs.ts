@@ -26,7 +26,7 @@ export async function programFindings(
     run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
   const server = programFinding(of.natsServer, await saidBy(natsServer, '--version'));
   return [
-    programFinding(of.node, process.version),
+    nodeFinding(process.version),
     programFinding(of.engine, engine ?? (await saidBy('dockerd', '--version'))),
     server.verdict === 'bad' && isWorker ? { ...server, verdict: 'warning' } : server,
     programFinding(of.nftables, await saidBy('nft', '--version')),
@@ -35,6 +35,22 @@ export async function programFindings(
     resticFinding(await saidBy(bundledProgram('restic'), 'version')),
     rsyncFinding(await saidBy('rsync', '--version')),
   ];
+}
+
+/** The oldest release of Node.js that still gets security fixes. */
+export const supportedNode = '22';
+
+/** A release whose support has ended still works, so it is only a warning. */
+export function nodeFinding(output: string): Finding {
+  const finding = programFinding(requirements.node, output);
+  const version = versionIn(output) ?? '';
+  if (finding.verdict !== 'ok' || !isOlder(version, supportedNode)) return finding;
+  return {
+    ...finding,
+    verdict: 'warning',
+    said: `${version} works, but gets no more security fixes from its maintainers`,
+    todo: `run "natswarm node upgrade --reinstall", or install Node.js ${supportedNode} or newer and run deploy/install again`,
+  };
 }
 
 /** At most a warning: a node without volume backups does not need restic, and older versions work. */

@@ -19,6 +19,7 @@ afterAll(async () => {
 const must = (command: string): Promise<string> => machine.must(...command.split(' '));
 const onEngine = 'docker --host unix:///run/docker.sock';
 const onSwarm = 'docker --host unix:///run/natswarm.sock';
+const restartSettings = 'find /etc -path /etc/needrestart/conf.d/natswarm*.conf';
 const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trunc`);
 
 (canRunSystemd ? test : test.skip)(
@@ -33,7 +34,9 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
       await own.must('dpkg', '--install', '--force-depends', deb.trim());
       await own.must('systemctl', 'start', 'docker', 'natswarm');
       await own.must('natswarm', 'install', '--take-socket', '--yes');
+      expect(await own.must(...restartSettings.split(' '))).toContain('natswarm');
       await own.must('dpkg', '--purge', 'natswarm');
+      expect(await own.must(...restartSettings.split(' '))).toBe('');
       expect(await own.run('docker', 'ps')).toMatchObject({ code: 0 });
     } finally {
       await own.stop();
@@ -46,7 +49,13 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
   'a service runs, and its container outlives natswarm',
   async () => {
     const install = join(projectRoot, 'deploy/install');
+    // an interrupted run has left a file, over which the install of uutils cannot copy a pipe
+    const uutils = '[ "$3" = /dev/stdin ] && [ -e "$4" ] && exit 1; exec /usr/bin/install "$@"';
+    await machine.write('/usr/local/bin/install', `#!/bin/sh\n${uutils}\n`);
+    await must('chmod +x /usr/local/bin/install');
+    await must('touch /usr/local/bin/natswarm.new');
     expect(await must(install)).toMatch(/waiting for natswarm \.* ok/);
+    expect(await must(restartSettings)).toContain('natswarm');
     await must(`${onSwarm} swarm init --advertise-addr 127.0.0.1`);
     await must(`${join(projectRoot, 'deploy/test-image')} /run/docker.sock ${SLEEP}`);
     await must(`${onSwarm} service create --no-resolve-image --detach --name web ${SLEEP}`);
@@ -70,6 +79,7 @@ const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trun
     expect(said).toContain('1 container of the swarm: docker rm');
     expect(said).toContain('/var/lib/natswarm');
     expect(await containers()).toBe(container);
+    expect(await must(restartSettings)).toBe('');
     expect((await machine.run('systemctl', 'cat', 'natswarm.service')).code).not.toBe(0);
 
     // once more, from the clone: the command is gone

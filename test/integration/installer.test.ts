@@ -42,7 +42,12 @@ function put(path: string, text: string): void {
 const printing = (text: string): string => `#!/bin/sh\necho ${text}\n`;
 
 /** An archive whose packages contain programs that print their version. */
-async function archive(name: string, docker: string, postinst = 'true'): Promise<void> {
+async function archive(
+  name: string,
+  docker: string,
+  node = '20.19.2',
+  postinst = 'true',
+): Promise<void> {
   const packages = {
     'docker.io': ['dockerd', 'docker'],
     'wireguard-tools': ['wg'],
@@ -53,6 +58,8 @@ async function archive(name: string, docker: string, postinst = 'true'): Promise
   for (const [Package, programs] of Object.entries(packages))
     await pack(name, Package, docker, programs, postinst);
   await pack(name, 'restic', '0.14.0');
+  await pack(name, 'nodejs', node, ['node']);
+  await pack(name, 'ca-certificates', '1', []);
   await publish(name, '.', ['jammy', 'noble', 'bookworm', 'trixie']);
 }
 
@@ -122,14 +129,26 @@ async function release(name: string, damage = ''): Promise<void> {
   }
 }
 
+async function nodeRelease(name: string, program: string, damage = ''): Promise<void> {
+  const tarball = `www/${name}/latest-v24.x/node-v24.1.0-linux-x64.tar.gz`;
+  put('node/bin/node', program);
+  put(tarball, '');
+  await must(['tar', '-czf', join(dir, tarball), '-C', dir, 'node']);
+  put(`${dirname(tarball)}/SHASUMS256.txt`, `${sha256(tarball, damage)}  ${basename(tarball)}\n`);
+}
+
 beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   await archive('current', '28.2.2');
   await addForky('current');
-  await archive('outdated', '24.0.7');
-  await archive('broken', '28.2.2', 'false');
+  await archive('outdated', '24.0.7', '18.19.0');
+  await archive('future', '28.2.2', '22.1.0');
+  await archive('broken', '28.2.2', undefined, 'false');
   await release('releases');
   await release('tampered', 'x');
+  await nodeRelease('releases', printing('v24.1.0'));
+  await nodeRelease('tampered', printing('v24.1.0'), 'x');
+  await nodeRelease('unusable', '#!/missing/loader\n');
 });
 afterAll(() => {
   server.close();
@@ -138,11 +157,18 @@ afterAll(() => {
 
 async function install(
   system: string,
-  { packages = 'current', releases = 'releases', files = {}, before = ':' } = {},
+  {
+    packages = 'current',
+    releases = 'releases',
+    files = {},
+    before = ':',
+    command = 'install_servers',
+  } = {},
 ) {
   const [id, codename, arch] = system.split(' ');
   const root = join(dir, 'root');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const mirror = `${url}/${releases}`;
   rmSync(root, { recursive: true, force: true });
   await copyDebian(root);
   const all = {
@@ -166,9 +192,9 @@ async function install(
         '-c',
         `PATH=/usr/local/bin:$PATH; ${script}`,
       ],
-      { env: { NATS_RELEASES: `${url}/${releases}`, RESTIC_RELEASES: `${url}/${releases}` } },
+      { env: { NATS_RELEASES: mirror, RESTIC_RELEASES: mirror, NODE_RELEASES: mirror } },
     );
-  const result = await inside(`. /root/lib.sh; ${before}; install_servers`);
+  const result = await inside(`. /root/lib.sh; ${before}; ${command}`);
   expect(await inside('apt-get update')).toMatchObject({ code: 0 });
   return {
     ...result,
@@ -304,5 +330,34 @@ test.each([
     code: 1,
     stderr: expect.stringContaining(error),
     added: [],
+  });
+});
+
+test.each([
+  { installed: '', packages: 'current', releases: 'releases', used: '24.1.0' },
+  { installed: '', packages: 'future', releases: 'releases', used: '22.1.0' },
+  { installed: '', packages: 'current', releases: 'missing', used: '20.19.2' },
+  { installed: '22.0.0', packages: 'current', releases: 'releases', used: '22.0.0' },
+  { installed: '20.1.0', packages: 'future', releases: 'releases', used: '24.1.0' },
+  { installed: '20.1.0', packages: 'current', releases: 'missing', used: '20.1.0' },
+  { installed: '20.1.0', packages: 'current', releases: 'tampered', used: '20.1.0' },
+  { installed: '20.1.0', packages: 'current', releases: 'unusable', used: '20.1.0' },
+])(
+  'a server with Node.js "$installed", $packages packages and the mirror "$releases" uses Node.js $used',
+  async ({ installed, used, ...sources }) => {
+    const files = installed ? { 'usr/bin/node': printing(installed) } : {};
+    const command = 'install_node; node';
+    const { code, stdout } = await install('debian trixie amd64', { ...sources, files, command });
+    expect(code).toBe(0);
+    expect(stdout.trim().split('\n').at(-1)).toContain(used);
+    expect(stdout.includes('warning: could not download Node.js')).toBe(used.startsWith('20'));
+  },
+);
+
+test('the installation fails if no source has a Node.js that works', async () => {
+  const sources = { packages: 'outdated', releases: 'missing', command: 'install_node' };
+  expect(await install('debian bookworm amd64', sources)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('could not download Node.js'),
   });
 });

@@ -2,7 +2,13 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from '../../cmd/doctor/finding.ts';
-import { restic, resticFinding, rsyncFinding } from '../../cmd/doctor/programs.ts';
+import {
+  nodeFinding,
+  restic,
+  resticFinding,
+  rsyncFinding,
+  supportedNode,
+} from '../../cmd/doctor/programs.ts';
 import { requirements } from '../../domain/requirements.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run } from '../support/engine.ts';
@@ -30,6 +36,7 @@ test('the manual, the installer and natswarm itself want the same versions', () 
   const { node, engine, natsServer } = requirements;
   const installer = [
     ['NODE_MIN', node],
+    ['NODE_SUPPORTED', { oldest: supportedNode }],
     ['DOCKER_MIN', engine],
     ['NATS_MIN', natsServer],
     ['RESTIC_MIN', restic],
@@ -39,13 +46,15 @@ test('the manual, the installer and natswarm itself want the same versions', () 
 });
 
 test.each([
+  [nodeFinding('v22.0.0'), 'ok', '22.0.0'],
+  [nodeFinding('v20.19.2'), 'warning', '20.19.2 works'],
   [resticFinding('restic 0.19.1 compiled with go1.26.4 on linux/amd64'), 'ok', '0.19.1'],
   [resticFinding('restic 0.14.0 compiled with go1.19.8 on linux/amd64'), 'warning', '0.14.0'],
   [resticFinding(undefined), 'warning', 'volume backup'],
   [rsyncFinding('rsync  version 3.2.7  protocol version 32'), 'ok', '3.2.7'],
   [rsyncFinding(undefined), 'warning', 'volume move'],
 ])(
-  'a missing or old restic or rsync is only a warning, with a remedy: %#',
+  'a missing or old restic or rsync, or an old Node.js, is only a warning, with a remedy: %#',
   (finding, verdict, text) => {
     expect(finding).toMatchObject({ verdict, said: expect.stringContaining(text) });
     expect(finding.todo !== undefined).toBe(verdict === 'warning');
