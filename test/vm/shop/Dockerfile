@@ -1,0 +1,2 @@
+FROM natswarm-web:1
+ADD files.tar /
