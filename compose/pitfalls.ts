@@ -49,24 +49,39 @@ export function noteRoutedNames(
       );
 }
 
-/** The names that are given to a service, or to an address, in the file. */
-const namesGivenIn = (service: ComposeService): readonly (string | undefined)[] => [
-  service['x-original-name'],
-  service.container_name,
-  service.hostname,
-  ...Object.values(service.networks ?? {}).flatMap((use) => use?.aliases ?? []),
-  ...(service.links ?? []).map((link) => link.split(':')[1]),
-  ...(service.extra_hosts ?? []).map((line) => line.split(/[=:]/)[0]),
-];
+/** The names that the file makes resolvable for a service. */
+function namesKnownTo(
+  service: ComposeService,
+  services: ComposeServices,
+): readonly (string | undefined)[] {
+  const networksOf = ({ networks = { default: null } }: ComposeService) => networks;
+  const ofPeers = Object.entries(services).flatMap(([name, peer]) =>
+    Object.entries(networksOf(peer))
+      .filter(([network]) => network in networksOf(service))
+      .flatMap(([, use]) => [
+        name,
+        peer['x-original-name'],
+        peer.container_name,
+        peer.hostname,
+        ...(use?.aliases ?? []),
+      ]),
+  );
+  return [
+    ...ofPeers,
+    ...(service.links ?? []).map((link) => link.split(':')[1]),
+    ...(service.extra_hosts ?? []).map((line) => line.split(/[=:]/)[0]),
+  ];
+}
 
 /** Compose's containers are also known as PROJECT-SERVICE-NUMBER. The project may have had another name than the stack. */
 export function noteContainerNames(
-  { environment, command, entrypoint, healthcheck }: ComposeService,
+  service: ComposeService,
   services: ComposeServices,
   note: Note,
 ): void {
+  const { environment, command, entrypoint, healthcheck } = service;
   const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
-  const given = [...Object.keys(services), ...Object.values(services).flatMap(namesGivenIn)];
+  const given = namesKnownTo(service, services);
   for (const word of new Set(
     texts
       .flat()
@@ -83,7 +98,7 @@ export function noteContainerNames(
       )
         note(
           word,
-          `Compose’s container names do not resolve; to reach the service ${own}, use its name`,
+          `if this means a container of ${own}, use the name ${own}; Compose’s container names do not resolve`,
         );
   }
 }

@@ -360,12 +360,9 @@ test.each<[object, string]>([
   [{ ...routed, networks: { default: { aliases: ['git.example'] } } }, 'aliases git.example: '],
   [{ volumes: [socket] }, 'sees only the containers of its own node'],
   [{ volumes: [{ ...labelled, type: 'bind' }] }, 'chcon'],
-  [{ environment: { URL: 'http://app-web-1:80' } }, 'app-web-1: Compose’s container names do not'],
-  [
-    { scale: 2, command: ['ping', 'OLD-WEB-2.old_default'] },
-    'to reach the service web, use its name',
-  ],
-  [{ command: ['ping', 'app_web_1'] }, 'app_web_1: Compose’s container names do not resolve'],
+  [{ environment: { URL: 'http://app-web-1:80' } }, 'app-web-1: if this means a container of web'],
+  [{ scale: 2, command: ['ping', 'OLD-WEB-2.old_default'] }, 'use the name web;'],
+  [{ command: ['ping', 'app_web_1'] }, 'app_web_1: if this means a container of web'],
 ])('%j gets one warning', async (web, text) => {
   const { warnings } = await deploy({ web });
   expect(warnings.split('\n')).toEqual([expect.stringContaining(text)]);
@@ -377,6 +374,15 @@ test.each<ComposeService>([
   { command: ['app-web-2024', 'app-web-1-backup', 'app-web-1.example.org', '/srv/app-web-1'] },
 ])('%j names no container of Compose', async (web) => {
   expect((await deploy({ web })).warnings).toBe('');
+});
+
+test.each<ComposeService>([
+  { extra_hosts: ['app-db-1=192.0.2.1'] },
+  { networks: { default: null, back: { aliases: ['app-db-1'] } } },
+])('%j of another service does not make that name resolve', async (db) => {
+  expect((await deploy({ db, web: { command: ['app-db-1'] } })).warnings).toContain(
+    'web: app-db-1: ',
+  );
 });
 
 test('an option of a bridge that the overlay network lacks gets a warning', async () => {
