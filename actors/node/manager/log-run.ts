@@ -55,12 +55,12 @@ export class LogRun {
   async #open(scope: AbortSignal): Promise<void> {
     const { ports, identity, isFounding } = this.#own;
     const { form, founding, joining } = identity;
-    // the others admit this manager's key while its server starts
-    if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const links = await ports.connect(identity, this.#report, scope);
     this.#links = links;
     if (form === 'several' && founding !== undefined)
       background(this.#watchJoiners(links, scope), this.#report, 'joiners_not_watched');
+    // only now: a single manager stops its log for a joiner as soon as any program listens at the joiner's address
+    if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
     // a manager that gave the generation up begins again in another one
