@@ -1,12 +1,25 @@
 import { planLevel } from '../../../../domain/members/plan-level.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
+/** A released manager still reads the log for a moment. A higher level would stop it before it has become a worker. */
+const afterReleaseMs = 5_000;
+
 /** Raises the cluster's feature level to what all of its managers support. */
-export const featureLevelOf = (ports: ReconcilerPorts): ClusterReconciler => ({
-  name: 'feature-level',
-  observe: (applied) =>
-    applied.some(
-      ({ kind, before, after }) => kind === 'node' && before?.manager !== after?.manager,
-    ),
-  plan: () => commitPlan(ports, { part: 'feature-level' }, planLevel),
-});
+export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
+  let notBefore = 0;
+  return {
+    name: 'feature-level',
+    observe(applied) {
+      const places = applied.flatMap((one) =>
+        one.kind === 'node' && one.before?.manager !== one.after?.manager ? one : [],
+      );
+      if (places.some(({ after }) => after && !after.manager))
+        notBefore = ports.now() + afterReleaseMs;
+      return places.length > 0;
+    },
+    plan: () =>
+      commitPlan(ports, { part: 'feature-level' }, (view, ctx) =>
+        ports.now() < notBefore ? { changes: [], wakeAt: notBefore } : planLevel(view, ctx),
+      ),
+  };
+}
