@@ -125,7 +125,8 @@ export async function nodeFindings(
   let own: string | undefined;
   let ownAddr: string | undefined;
   let dataPort = 0;
-  const encrypted = new Set<string>();
+  /** The nodes on encrypted networks, and whether each has WireGuard. */
+  const encrypted = new Map<string, boolean>();
   for (const table of tables.all()) {
     ownAddr ??= table.get('node', self)?.addr;
     if (table.network?.isIngress === true && !table.isWithout('service'))
@@ -133,16 +134,20 @@ export async function nodeFindings(
     dataPort = table.network?.dataPort ?? dataPort;
     for (const node of table.all('node')) {
       if (node.id !== self) nodes.set(node.id, { ...nodes.get(node.id), ...node });
-      if (table.network?.isEncrypted === true) encrypted.add(node.id);
+      if (table.network?.isEncrypted === true)
+        encrypted.set(node.id, node.wireguardKey !== undefined);
     }
   }
   const all = [...nodes.values()].map(async ({ id, addr, mesh }) => {
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr)) return [apart(addr, ownAddr)];
     const checks = [size(addr), images(addr, imagePort)];
     if (mesh && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
-    if (mesh && encrypted.has(id) && encrypted.has(self))
-      checks.push(udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index)));
-    return Promise.all(checks);
+    // this node's own lack of WireGuard has a finding of its own
+    if (!mesh || !encrypted.has(id) || !encrypted.get(self)) return Promise.all(checks);
+    const sealed = encrypted.get(id)
+      ? udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
+      : withoutWireguard(addr);
+    return Promise.all([...checks, sealed]);
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
@@ -160,6 +165,14 @@ async function images(addr: string, port: number): Promise<Finding> {
   const said = 'no response: locally built images cannot be transferred from that node';
   return { ...check, verdict: 'warning', said, todo };
 }
+
+const withoutWireguard = (addr: string): Finding => ({
+  id: 'encrypted-networks',
+  of: `encryption to ${addr}`,
+  verdict: 'warning',
+  said: 'that node has no WireGuard, so its proxy cannot reach sites on encrypted networks',
+  todo: 'run natswarm doctor on that node',
+});
 
 const apart = (addr: string, own: string): Finding => ({
   id: 'address-family',

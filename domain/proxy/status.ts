@@ -5,6 +5,7 @@ import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { ApiDomain, SiteCheck } from '../model/proxy.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
+import { canEncrypt } from '../schedule/filter.ts';
 import { compact } from '../spec/compact.ts';
 import { isAsleep } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
@@ -16,7 +17,7 @@ import { servingProxies } from './checks.ts';
 import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
 import { isUnproven, silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
-import { proxyServiceOf } from './service.ts';
+import { proxyNetworkNamed, proxyNetworkNames, proxyServiceOf } from './service.ts';
 import { hostsByName, isGuarded, sitesOf } from './sites.ts';
 import { usersOf } from './users.ts';
 
@@ -54,13 +55,19 @@ interface Proxy {
   readonly nodeName: string;
   /** Its node or a manager is of an earlier version, which has neither checks nor the options of routes. */
   readonly isOld: boolean;
+  readonly canEncrypt: boolean;
 }
 
 export function domainsOf(view: View, now: number): readonly ApiDomain[] {
   const proxies = servingProxies(view).map(({ id, nodeId }): Proxy => {
     const node = view.node(nodeId) as Node;
     const level = Math.min(levelOf(node.description), levelOf(view.cluster()));
-    return { taskId: id, nodeName: nodeNameOf(node, 'hostname'), isOld: level < copiesLevel };
+    return {
+      taskId: id,
+      nodeName: nodeNameOf(node, 'hostname'),
+      isOld: level < copiesLevel,
+      canEncrypt: canEncrypt(node),
+    };
   });
   const front = frontState(view, proxies, now);
   const all = routesOf(view);
@@ -80,7 +87,9 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
     ];
     const shown = routes.map((route) => {
       const own = routeState(view, host, route, now);
-      const observed = seen.map((proxy) => observedState(proxy, route, routes));
+      const observed = seen.map((proxy) =>
+        observedState(proxy, route, routes, isSealed(view, route)),
+      );
       const unreached = observed.filter((_, i) => seen[i]?.check?.path === route.path);
       const fault = worstOf([own, ...unreached]);
       return { route, fault, whole: worstOf([fault, ...shared, ...observed]) };
@@ -162,10 +171,21 @@ function overlapState(
     : ok;
 }
 
+function isSealed(view: View, { service }: Route): boolean {
+  const id = proxyNetworkNamed(view, proxyNetworkNames.private)?.id;
+  return service.spec.TaskTemplate.Networks?.some(({ Target }) => Target === id) === true;
+}
+
 function observedState(
-  { nodeName, isOld, check }: Proxy & { readonly check: SiteCheck | undefined },
+  {
+    nodeName,
+    isOld,
+    check,
+    canEncrypt: hasTunnel,
+  }: Proxy & { readonly check: SiteCheck | undefined },
   route: Route,
   ofSite: readonly Route[],
+  needsTunnel: boolean,
 ): State {
   const proxy = `the proxy on ${nodeName}`;
   if (isOld && isGuarded(route, ofSite))
@@ -177,6 +197,10 @@ function observedState(
   if (check === undefined) return pending(`${proxy} has not checked it yet`);
   if (check.error === undefined) return ok;
   if (check.isUnknown) return { status: 'unchecked', reason: `${proxy} ${check.error}` };
+  if (check.path === route.path && needsTunnel && !hasTunnel)
+    return failing(
+      `${proxy} cannot reach an encrypted network, because its node has no WireGuard; run "natswarm doctor" there`,
+    );
   if (check.path === undefined || check.path === route.path)
     return failing(`${proxy} ${check.error}`);
   // a check ends at its first fault

@@ -35,7 +35,11 @@ test('a site on an encrypted network is unreachable, and is reported so', async 
   const networks = { default: { driver_opts: { encrypted: '' } } };
   const web = siteApp({ host: 'sealed.example.org' });
   await swarm.mustDeploy('sealed', { services: { web }, networks }, '--detach');
-  await swarm.untilStatus('sealed', 'error');
+  const isNamed = async (): Promise<boolean> =>
+    (await swarm.domain('sealed'))?.Error?.includes('its node has no WireGuard') === true;
+  await until(isNamed, 60_000, 'the cause');
+  for (const host of swarm.hosts.all)
+    expect(said(await host.doctor())).not.toContain('allow UDP port');
   expect(await swarm.get('plain')).toMatchObject({ status: 200 });
 });
 
