@@ -26,6 +26,9 @@ const certificateProblems: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'is for another host. Use a name from the certificate in the URL',
 };
 
+const silenceAdvice =
+  '. Check the port and the firewall. A mail server that expects TLS from the start needs smtps://';
+
 /**
  * @param code of Node.js or nodemailer
  * @param reply the SMTP reply code
@@ -41,8 +44,10 @@ export function connectionError(
   if (problem !== undefined) return `the server's TLS certificate ${problem}${bypass}`;
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
     return "the server does not use TLS on this port. Check the URL's scheme and port";
+  if (code === 'ETLS' && reply !== undefined)
+    return `the server does not offer STARTTLS (${reply}), and a password is only sent over TLS. Use a port with TLS, or smtps:// for port 465`;
   const codes = [code, reply].filter(Boolean).join(' ');
-  return `the connection or the login has failed${codes && ` (${codes})`}`;
+  return `the connection or the login has failed${codes && ` (${codes})`}${code === 'ETIMEDOUT' ? silenceAdvice : ''}`;
 }
 
 /** Healthchecks.io reports these with the status 200, so only the body tells them from a success. */

@@ -26,4 +26,4 @@ export function refusalText(refused: readonly Refusal[]): string {
 
 /** Why some recipients lack a message that others have received. */
 export const recipientError = ({ deferred, undelivered }: AlertTarget): string | undefined =>
-  deferred?.at(-1)?.error ?? undelivered;
+  [deferred?.at(-1)?.error, undelivered].filter(Boolean).join('; ') || undefined;

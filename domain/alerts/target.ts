@@ -147,6 +147,15 @@ export function checkSecret(text: string, target: Reader): readonly string[] {
     warnings.push(
       'SIGNING_KEY does not begin with whsec_, so Standard Webhooks libraries reject the signature by default. See docs/alerts.md#webhook-signatures',
     );
+  if (/^whsec_(?![A-Za-z0-9+/]+={0,2}$)/.test(signingKey))
+    warnings.push(
+      'SIGNING_KEY is not valid base64 after whsec_, so receivers will compute another signature',
+    );
+  for (const { name = 'URL', raw } of envLines(text))
+    if (/^(["'])(?!.*\1)/.test(raw.trim()))
+      warnings.push(
+        `the quote at the start of ${name} is not closed, so it is read as a part of the value`,
+      );
   return warnings;
 }
 

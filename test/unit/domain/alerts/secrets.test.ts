@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { ehloName } from '../../../../domain/alerts/protocols.ts';
-import { type Destination, destinationIn } from '../../../../domain/alerts/target.ts';
+import { checkSecret, type Destination, destinationIn } from '../../../../domain/alerts/target.ts';
 import { resticSettings } from '../../../../domain/spec/restic-settings.ts';
 import { AlertedSwarm } from '../../../support/alerted-swarm.ts';
 
@@ -23,6 +23,13 @@ test.each([
     url: 'https://example.org/hook',
   });
   expect(resticSettings(backups, 'data').readings[0]['RESTIC_PASSWORD']).toBe(value);
+});
+
+test.each([
+  ['whsec_not-base64-!!!!!!!!', 'not valid base64'],
+  [`"${key}`, 'is not closed'],
+])('the signing key %s gets a warning', (value, text) => {
+  expect(checkSecret(hook(value), { type: 'webhook', syntax: 'env-file' }).join()).toContain(text);
 });
 
 test('a comment in place of a signing key is not the key', () => {
