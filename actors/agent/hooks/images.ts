@@ -112,7 +112,9 @@ export class ImagesHook implements TaskHook {
       const now = clock.now();
       if (scope.aborted || now - notedAt < noteEveryMs) return;
       notedAt = now;
-      note(task.id, `fetching ${image} from ${from.join(', ')}, ${percent} %`);
+      // no node sends yet while the source prepares its archive
+      const senders = from.length > 0 ? ` from ${from.join(', ')}` : '';
+      note(task.id, `fetching ${image}${senders}, ${percent} %`);
     };
     try {
       await this.#images.fetch(image, sources, onProgress, scope);

@@ -57,6 +57,14 @@ test('the task shows how far the image has come, not more often than users read'
   expect(notes).toEqual(['t1: fetching app:1 from two, 40 %']);
 });
 
+test('the progress names no sender until a node sends', async () => {
+  const { notes } = await run(
+    () => ({ ok: true, sources: [source] }),
+    async (_, __, onProgress) => onProgress({ from: [], percent: 0 }),
+  );
+  expect(notes).toEqual(['t1: fetching app:1, 0 %']);
+});
+
 test('a search without a response is not taken for an image that no node has', async () => {
   const never: ImageExchange['fetch'] = () => Promise.reject(new Error('not to be called'));
   expect((await run(() => ({ ok: true, sources: [] }), never)).result).toBe('');
