@@ -46,7 +46,12 @@ import {
   provideMembership,
 } from './membership/membership.machine.ts';
 import { OwnIdentity } from './membership/own-identity.ts';
-import { hasArrived, hasManagerFailed, type NodeStatus } from './membership/status.ts';
+import {
+  arrivalComplaint,
+  hasArrived,
+  hasManagerFailed,
+  type NodeStatus,
+} from './membership/status.ts';
 import { firstSessionMs, NodeSteps, startPatienceMs } from './membership/steps.ts';
 import { dockerTexts, leaveWarning } from './membership/swarm-texts.ts';
 import { NodeParts } from './node-parts.ts';
@@ -198,23 +203,15 @@ export class SwarmNode {
 
   /** A warning for the user; '' for none. */
   #complaint(status: NodeStatus): string {
-    const [failure = ''] = Object.values(status.failures);
+    const buses = () => this.#ports.disk.managers().map(({ bus }) => bus);
     return (
       this.#parts.held(status) ||
       status.joinError ||
-      failure ||
+      Object.values(status.failures)[0] ||
       this.#parts.certificateComplaint() ||
-      this.#arrivalComplaint(status) ||
+      arrivalComplaint(status, this.#parts.agent?.isConnected() === true, buses) ||
       this.#ports.complaint()
     );
-  }
-
-  #arrivalComplaint({ waitsFor, isArriving, engine }: NodeStatus): string {
-    if (waitsFor !== '') return `the manager is being prepared: ${waitsFor}`;
-    if (!isArriving) return '';
-    if (this.#parts.agent?.isConnected() === true) return engine;
-    const buses = this.#ports.disk.managers().map(({ bus }) => bus);
-    return `no bus of a manager can be reached yet: ${buses.join(', ')}`;
   }
 
   /** Resolves when the change is done. They are made one at a time. */

@@ -125,7 +125,8 @@ export const consumerOperations = {
   },
   'actor.hold': {
     ...own,
-    summary: 'acquire or renew the lease that lets one copy of a program run a client actor; `Held` is false while another copy has it',
+    summary:
+      'acquire or renew the lease that lets one copy of a program run a client actor; `Held` is false while another copy has it',
     request: { id, holder, leaseMs },
     response: hold,
   },

@@ -174,7 +174,8 @@ export const volumeOperations = {
   },
   'volume.backup': {
     ...change('backup'),
-    summary: 'create or change the backup job of a volume, keeping the settings that the request omits; unless the request has a `schedule`, also run the job now',
+    summary:
+      'create or change the backup job of a volume, keeping the settings that the request omits; unless the request has a `schedule`, also run the job now',
     effect: 'change',
     isRoot: true,
     request: {

@@ -58,6 +58,17 @@ export const initialStatus: NodeStatus = {
 export const hasArrived = (status: NodeStatus): boolean =>
   status.hasSession && (status.isWorker || (status.hasPlace && status.isRunning));
 
+/** What a joining node is waiting for; '' for nothing. */
+export function arrivalComplaint(
+  { waitsFor, isArriving, engine }: NodeStatus,
+  isConnected: boolean,
+  buses: () => readonly string[],
+): string {
+  if (waitsFor !== '') return `the manager is being prepared: ${waitsFor}`;
+  if (!isArriving) return '';
+  return isConnected ? engine : `no bus of a manager can be reached yet: ${buses().join(', ')}`;
+}
+
 export const hasManagerFailed = ({ failures }: NodeStatus): boolean =>
   failures['bus-server'] !== undefined || failures.manager !== undefined;
 
