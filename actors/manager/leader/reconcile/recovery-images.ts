@@ -73,7 +73,8 @@ export class RecoveryImages {
         } catch (error) {
           errors.push(`${name}: ${errorText(error)}`);
         }
-      const isUnknown = need.pins.length > 0 && silent.length > 0;
+      // Even an image without a pin may be local: its node may also have been silent when the service was created.
+      const isUnknown = silent.length > 0;
       if (builds.length + earlier.length === 0 && (need.isMissed || isUnknown))
         errors.push(
           `${name}: ${isUnknown ? `${listed(silent)} did not respond` : 'no node has the pinned build'}`,
