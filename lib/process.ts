@@ -110,6 +110,8 @@ export const runProcess = async (
 ): Promise<Outcome> =>
   outcomeOf(startProcess(command, { stderrMax: 1_000_000, ...options }), input);
 
-/** Explains a failure: the error output, or else how the process ended. */
-export const failureOf = ({ code, signal, stderr, isTimedOut }: Exit): string =>
-  stderr || (isTimedOut ? 'timed out' : (signal ?? `exit code ${code}`));
+/** Explains a failure: the error output, or else how the process ended. A timeout is always named, because the output may be only a warning. */
+export function failureOf({ code, signal, stderr, isTimedOut }: Exit): string {
+  if (isTimedOut) return stderr ? `timed out: ${stderr}` : 'timed out';
+  return stderr || (signal ?? `exit code ${code}`);
+}

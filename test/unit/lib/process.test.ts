@@ -40,6 +40,7 @@ test('the deadline holds although a child of the program keeps its pipes open', 
   const outcome = await runProcess(sh('while echo; do sleep 0.1; done & wait'), { timeoutMs: 50 });
   expect(outcome).toMatchObject({ signal: 'SIGKILL', isTimedOut: true });
   expect(failureOf(outcome)).toBe('timed out');
+  expect(failureOf({ ...outcome, stderr: 'a warning' })).toBe('timed out: a warning');
 });
 
 test('a streaming program ends with its scope, and none starts afterwards', async () => {
