@@ -99,7 +99,7 @@ END
 # One disk serves all machines: each writes to an overlay of its own, and finds its addresses by its MAC addresses.
 make_disks() {
   local root=$work/root node n
-  cp -a "$("$here/root.sh" "${TMPDIR:-/tmp}")" "$root"
+  cp -a "$work/debian/server" "$root"
   install -D -m 600 "$work/key.pub" "$root/root/.ssh/authorized_keys"
   install -m 644 "$here/wg.apparmor" "$root/etc/apparmor.d/wg"
   node=$(lts_node)
@@ -127,12 +127,14 @@ make_disks() {
 # vm1 and vm2 share a private network, and vm3 replaces both. vm2 has the containerd store on a second disk.
 boot() {
   local n=$1 peer=$(($1 == 1 ? 2 : 1)) disks=(disk) forwards='' drives=() one
+  local usr=$work/debian/qemu/usr lib=$work/debian/qemu/usr/lib/x86_64-linux-gnu
   local kernel="root=/dev/vda rw console=ttyS0 net.ifnames=0 quiet mitigations=off systemd.hostname=vm$n"
   [ "$n" != 2 ] || disks+=(second-disk) kernel+=' systemd.mount-extra=/dev/vdb:/var/lib/containerd:ext4'
   for one in "${disks[@]}"; do drives+=(-drive "file=$work/$one,format=raw,if=virtio,snapshot=on"); done
   for one in ssh:22 http:80 https:443; do forwards+=",hostfwd=tcp:127.0.0.1:${port[${one%:*}$n]}-10.0.2.1$n:${one#*:}"; done
   for one in web:5000 restic:8000 acme:14000; do forwards+=",guestfwd=tcp:$OUTSIDE:${one#*:}-cmd:$(static_busybox) nc 127.0.0.1 ${port[${one%:*}]}"; done
-  spawn "vm$n" env TMPDIR="$work" nice -n 10 qemu-system-x86_64 -accel tcg -m 3072 -display none -monitor none -serial stdio \
+  spawn "vm$n" env TMPDIR="$work" QEMU_MODULE_DIR="$lib/qemu" nice -n 10 "$lib/ld-linux-x86-64.so.2" --library-path "$lib" \
+    "$usr/bin/qemu-system-x86_64" -L "$usr/share/qemu" -L "$usr/share/seabios" -accel tcg -m 3072 -display none -monitor none -serial stdio \
     -kernel "$work/kernel" -initrd "$work/initrd" -append "$kernel" "${drives[@]}" -device virtio-rng \
     -netdev "user,id=public,restrict=on$forwards" -device "virtio-net,netdev=public,mac=52:54:00:00:00:0$n" \
     -netdev "socket,id=private,udp=127.0.0.1:${port[lan$peer]},localaddr=127.0.0.1:${port[lan$n]}" \
@@ -146,11 +148,12 @@ enable_firewall() {
 }
 
 step_up() {
-  local tool
+  local tool debian
+  debian=$("$here/root.sh" "${TMPDIR:-/tmp}")
   for tool in compose traefik pebble openssl rest-server sqlite3 engine; do has_tool "$tool" || install_tool "$tool"; done
-  have strip && have dpkg-shlibdeps && have curl || from_apt dpkg-dev curl
+  have strip && have dpkg-shlibdeps && have curl && have ssh || from_apt dpkg-dev curl openssh-client
   choose_ports
-  "$here/root.sh" "${TMPDIR:-/tmp}" >/dev/null
+  ln -s "$debian" "$work/debian"
   set_up_workstation
   make_disks
   boot 1

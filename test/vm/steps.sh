@@ -76,6 +76,7 @@ step_backup() {
   printf 'RESTIC_REPOSITORY=rest:http://%s:8000/\nRESTIC_PASSWORD=secret\n' "$OUTSIDE" | docker secret create restic -
   natswarm recovery enable --secret restic --output "$work/recovery.json"
   prints 'container pause' on 2 'docker events --since 1h --until 0s --filter event=pause'
+  prints '^3 local images +ok' natswarm recovery status
   natswarm volume verify shop_data
   prints 'shop_data +pause +ok .* check passed' natswarm recovery status
   RESTIC_PASSWORD=secret restic -q --no-cache --no-lock -r "$work/restic/shop_data" restore latest --tag complete --target "$work/snapshot"
@@ -110,7 +111,7 @@ step_oom() {
   victim=$(containers 2 greedy)
   on 2 docker exec -d "$victim" touch /tmp/grow
   eventually prints "oom-kill:constraint=CONSTRAINT_MEMCG.*docker-$victim.scope" on 2 dmesg
-  eventually prints '^Failed .*\(137\)' docker service ps greedy --no-trunc --format '{{.CurrentState}} {{.Error}}'
+  eventually prints '^Failed .*out of memory' docker service ps greedy --no-trunc --format '{{.CurrentState}} {{.Error}}'
   eventually prints . on 2 "docker ps -q --no-trunc -f name=greedy | grep -v $victim"
   docker service rm greedy
 }
