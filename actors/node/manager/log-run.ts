@@ -59,6 +59,7 @@ export class LogRun {
     this.#links = links;
     if (form === 'several' && founding !== undefined)
       background(this.#watchJoiners(links, scope), this.#report, 'joiners_not_watched');
+    // only now: a single manager stops its log for a joiner as soon as any program listens at the joiner's address
     if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
