@@ -34,4 +34,6 @@ networks:
 volumes:
   data:
     labels:
+      # the default suits real machines
+      natswarm.backup.max-downtime: 5m
       natswarm.backup.check: sqlite3 /data/db 'select name from orders' | grep -x first
