@@ -35,6 +35,9 @@ export const socketHost = (path: string): DaemonHost => ({
 /** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
 const pingMs = { every: 2_000, limit: 8_000 } as const;
 
+/** The daemon has not answered a ping in time. It may only be busy. */
+export class Unresponsive extends Error {}
+
 /** Runs work that may rightly take long, and aborts it when the daemon no longer responds at all. */
 export async function whileResponsive<T>(
   host: DaemonHost,
@@ -52,7 +55,7 @@ export async function whileResponsive<T>(
         (response) => response.destroy(),
         () => undefined,
       );
-      if (limit.aborted) throw unreachable(host, 'request timed out');
+      if (limit.aborted) throw new Unresponsive(unreachable(host, 'request timed out').message);
     }
   };
   try {

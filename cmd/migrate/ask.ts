@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../../domain/errors.ts';
-import { askJson } from '../../client/ask-daemon.ts';
+import { askJson, Unresponsive } from '../../client/ask-daemon.ts';
 import { type DaemonHost, defaultHost, hostFrom } from '../../client/host.ts';
 
 /** Sends one request to Docker's API and resolves with its JSON. Rejects with an `HttpError`. */
@@ -64,7 +64,10 @@ export async function during<T>(what: string, work: Promise<T>): Promise<T> {
 
 export class WaitTimeout extends Error {}
 
-/** Repeats a check until it has a result. Rejects with a `WaitTimeout` after `limitS` seconds. */
+/**
+ * Repeats a check until it has a result. Rejects with a `WaitTimeout` after `limitS` seconds. Within that limit, a daemon
+ * may be too busy to respond, as it is right after its server has booted.
+ */
 export function waitFor<T>(
   what: string,
   look: () => Promise<T | undefined>,
@@ -73,7 +76,11 @@ export function waitFor<T>(
   const end = performance.now() + limitS * 1_000;
   const untilFound = async (): Promise<T> => {
     for (;;) {
-      const found = await look();
+      const found = await look().catch((error: unknown) => {
+        if (error instanceof Unresponsive && Number.isFinite(end) && performance.now() < end)
+          return undefined;
+        throw error;
+      });
       if (found !== undefined) return found;
       if (performance.now() > end) throw new WaitTimeout(`waited ${limitS} s for ${what}`);
       await sleep(lookEveryMs);
