@@ -29,8 +29,9 @@ export interface DaemonRequest {
 export const socketHost = (path: string): DaemonHost => ({
   url: `unix://${path}`,
   from: 'its socket',
-  isEngine: true,
 });
+
+export const engineHost = (path: string): DaemonHost => ({ ...socketHost(path), isEngine: true });
 
 /** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
 const pingMs = { every: 2_000, limit: 8_000 } as const;

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { sync as writeFile } from 'write-file-atomic';
 import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
-import { askJson, socketHost } from '../../client/ask-daemon.ts';
+import { askJson, engineHost } from '../../client/ask-daemon.ts';
 import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
@@ -45,7 +45,7 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
     const signal = timeoutSignal(limitsMs.answer);
     for (;;)
       try {
-        return await askJson(socketHost(socket), { method: 'GET', path, signal });
+        return await askJson(engineHost(socket), { method: 'GET', path, signal });
       } catch (error) {
         if (signal.aborted)
           throw new Error(

@@ -4,7 +4,7 @@ import process from 'node:process';
 import type { Command } from 'commander';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
-import { askHost, askJson, socketHost } from '../../client/ask-daemon.ts';
+import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
 import { reporting } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { systemctl } from './service-manager.ts';
@@ -87,13 +87,13 @@ async function removeService(): Promise<void> {
 }
 
 const answers = (socketPath: string): Promise<boolean> =>
-  askHost(socketHost(socketPath), { method: 'GET', path: '/_ping' }).then(
+  askHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
     () => true,
     () => false,
   );
 
 const get = <T>(socketPath: string, path: string): Promise<T> =>
-  askJson(socketHost(socketPath), { method: 'GET', path });
+  askJson(engineHost(socketPath), { method: 'GET', path });
 
 /** Undefined if no engine answers. Tasks of the engine's own swarm mode have the same labels, but are not natswarm's. */
 async function tasks(engine: string): Promise<readonly string[] | undefined> {
@@ -112,7 +112,7 @@ async function removeContainers(engine: string): Promise<void> {
     );
   for (const id of ids) {
     const path = `/containers/${id}?force=true&v=true`;
-    const { status, body } = await askHost(socketHost(engine), { method: 'DELETE', path });
+    const { status, body } = await askHost(engineHost(engine), { method: 'DELETE', path });
     if (status >= 400 && status !== 404) throw new Error(`container ${id}: ${String(body)}`);
     say(`removed container ${id.slice(0, 12)}`);
   }

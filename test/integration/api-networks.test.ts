@@ -281,7 +281,7 @@ test('pruning leaves what is in use, and the bridges that stand for the clusterâ
     await call('POST', `/networks/prune?filters=${filtered({ until: { '1h': true } })}`),
   ).toEqual([200, { NetworksDeleted: ['back', 'own'] }]);
   expect(asked[0]?.line).toBe(
-    'POST /networks/prune?filters={"until":["1h"],"label!":["natswarm.network"]}',
+    'POST /v1.48/networks/prune?filters={"until":["1h"],"label!":["natswarm.network"]}',
   );
   swarm.answer = () => {
     throw new Fault('FailedPrecondition', 'network x is in use by task y');
@@ -373,7 +373,7 @@ test('a container that is on the network already: one that runs stays there, ano
   await call('POST', '/networks/open/connect', { Container: 'still', EndpointConfig });
   expect(swarm.commands).toMatchObject([{ body: { names: ['still', 'db', 'c2'] } }]);
   expect(asked).toMatchObject([
-    { line: 'POST /networks/open/disconnect', body: { Container: 'c2', Force: true } },
+    { line: 'POST /v1.48/networks/open/disconnect?', body: { Container: 'c2', Force: true } },
     { line: 'POST /v1.51/networks/open/connect', body: { container: 'still' } },
   ]);
 });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { askJson, socketHost } from '../../client/ask-daemon.ts';
+import { askJson, engineHost } from '../../client/ask-daemon.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
 import { ask, FakeSwarm, type Front, startFront } from '../support/api.ts';
@@ -74,7 +74,7 @@ test.each([
   const client = new EngineClient(socket);
   await Promise.all([
     engineUsage(client),
-    askJson(socketHost(socket), { method: 'GET', path: '/nodes' }),
+    askJson(engineHost(socket), { method: 'GET', path: '/nodes' }),
   ]);
   client.close();
   await other.stop();

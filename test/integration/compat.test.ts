@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { execFileSync } from 'node:child_process';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import { join } from 'node:path';
 import { inOrder, normalise } from '../compat/normalise.ts';
@@ -6,14 +7,7 @@ import type { Row } from '../compat/row.ts';
 import { table } from '../compat/table.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { startNetworkPlugin } from '../support/network-plugin.ts';
-import {
-  dockerCli,
-  type Engine,
-  loadImages,
-  run as runProgram,
-  startEngine,
-  until,
-} from '../support/engine.ts';
+import { dockerCli, type Engine, loadImages, startEngine, until } from '../support/engine.ts';
 
 /** One side of the comparison: dockerd's own swarm mode, or natswarm in front of another dockerd. */
 interface Side {
@@ -24,7 +18,9 @@ interface Side {
 }
 
 /** It prints inspected objects as the daemon has sent them, with the keys in the daemon's order. */
-const isCli29 = /^Docker version v?29\./.test((await runProgram(['docker', '--version'])).stdout);
+const isCli29 = /^Docker version v?29\./.test(
+  execFileSync('docker', ['--version'], { env: process.env, encoding: 'utf8' }),
+);
 
 let swarmEngine: Engine;
 let engine: Engine;

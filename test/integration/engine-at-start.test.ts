@@ -25,7 +25,7 @@ test('a daemon asks again until its engine tells what it must know', async () =>
     const refusal = refusals.shift();
     if (refusal === 0) return res.destroy();
     if (refusal !== undefined) return res.writeHead(refusal).end('{"Swarm": busy');
-    const body = url === '/info' ? { Swarm: { LocalNodeState: 'active' } } : [];
+    const body = url === '/v1.48/info' ? { Swarm: { LocalNodeState: 'active' } } : [];
     return res.end(JSON.stringify(body));
   };
   const { signal } = new AbortController();

@@ -23,7 +23,7 @@ beforeAll(async () => {
   const networksOf = (url: string) =>
     url.includes('inside') ? {} : { own: { IPAddress: '127.0.0.1', NetworkID: 'own' } };
   engine = createServer(({ url = '' }, answer) => {
-    const body = url.startsWith('/containers/json')
+    const body = url.startsWith('/v1.48/containers/json')
       ? [{ Id: 'c1', NetworkSettings: { Networks: networksOf(url) } }]
       : {
           Config: {},

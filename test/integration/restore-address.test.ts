@@ -12,7 +12,7 @@ test('a bridge of the engine is no address of the host that a backup is restored
   const engine = new FakeEngine();
   engine.handle = (req, res) => {
     const networks = [{ IPAM: { Config: [{ Subnet: '172.17.0.0/16' }] } }];
-    res.end(JSON.stringify(req.url === '/networks' ? networks : {}));
+    res.end(JSON.stringify(req.url === '/v1.48/networks' ? networks : {}));
   };
   const engineSocket = join(dir, 'engine.sock');
   await engine.listen(engineSocket);
