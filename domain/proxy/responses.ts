@@ -62,11 +62,8 @@ export const silenceText = (route: ServiceRoute, task: Task): string =>
  */
 export const doubtfulProbes = (service: Service, task: Task): readonly ResponseProbe[] =>
   probesOf(service, task).filter(({ port }) =>
-    servedBy(service).some(
-      (route) =>
-        portOf(route, task) === port &&
-        responseOf(route, task)?.state === 'unknown' &&
-        isUnproven(route, task),
+    task.sockets?.responses?.some(
+      (one) => one.port === port && one.state === 'unknown' && !one.isReached,
     ),
   );
 
@@ -89,5 +86,5 @@ export function withReached(
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>
   servedBy(service)
-    .filter((route) => hasResponded(route) || responseOf(route, task)?.state === 'given')
+    .filter((route) => hasResponded(route) || isProof(responseOf(route, task)))
     .map(({ name }) => name);

@@ -259,8 +259,15 @@ test('a version that its node cannot reach replaces the old one only if it respo
   });
   expect(await visit(swarm.at('guarded'))).toMatch(/^200 next/);
   expect(await visit(swarm.at('blocked'))).toMatch(/^200 web/);
+  // the same holds for a service that its node has never reached
+  await swarm.mustDeploy('always', project('always', {}, startFirst));
+  await swarm.untilStatus('always', 'ok');
+  await untilLogged('always', 'HEAD /');
+  const hung = project('always', { SERVER: 'mute' }, startFirst);
+  expect(await swarm.deploy('always', hung, '--timeout=40s')).toMatchObject({ code: 1 });
+  expect(await visit(swarm.at('always'))).toMatch(/^200 web/);
   await nft('delete table ip guard');
-  await remove(...names);
+  await remove(...names, 'always');
 });
 
 test('with HTTP/2 behind the proxy, responses arrive whole, also when they were held, and no other protocol takes over', async () => {

@@ -8,7 +8,7 @@ import { proxyAddressOf } from '../../../../domain/proxy/listeners.ts';
 import { doubtfulProbes } from '../../../../domain/proxy/responses.ts';
 import type { View } from '../../../../domain/store/view.ts';
 
-/** The ports of a starting task that respond to a proxy, among those to which its own node cannot connect. Never rejects. */
+/** The ports of a task that respond to a proxy, among those to which its own node cannot connect. Never rejects. */
 export async function reachedByProxy(
   bus: Pick<Bus, 'request'>,
   view: View,
