@@ -29,13 +29,14 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
 
 /**
  * `ignored`: its server is up, and no version has ever responded to the probe. That may be its design, as with a server for
- * WebSockets only.
+ * WebSockets only. It also applies to a task that has not responded to a proxy, which waits for only a few seconds.
  */
 export function silenceOf(
   route: ServiceRoute,
   task: Task,
 ): 'awaited' | 'overdue' | 'ignored' | undefined {
-  const { state, isServerUp } = responseOf(route, task) ?? {};
+  const { state, isServerUp, isReached } = responseOf(route, task) ?? {};
+  if (state === 'unknown' && !isReached) return 'ignored';
   if (state !== 'awaited' && state !== 'overdue') return undefined;
   return isServerUp && !hasResponded(route) ? 'ignored' : state;
 }
@@ -53,7 +54,7 @@ export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
   responseOf(route, task)?.state === 'unknown'
-    ? `${task.serviceName} listens on port ${portOf(route, task)}, but does not accept connections, or does not respond to the proxy`
+    ? `${task.serviceName} listens on port ${portOf(route, task)}, but its node cannot connect to it, and it does not respond to the proxy`
     : `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
 
 /**

@@ -266,8 +266,12 @@ test('a version that its node cannot reach replaces the old one only if it respo
   const hung = project('always', { SERVER: 'mute' }, startFirst);
   expect(await swarm.deploy('always', hung, '--timeout=40s')).toMatchObject({ code: 1 });
   expect(await visit(swarm.at('always'))).toMatch(/^200 web/);
+  await swarm.mustDeploy('silent', project('silent', { SERVER: 'mute' }));
+  expect((await swarm.untilStatus('silent', 'unchecked')).Reason).toContain(
+    'does not respond to the proxy',
+  );
   await nft('delete table ip guard');
-  await remove(...names, 'always');
+  await remove(...names, 'always', 'silent');
 });
 
 test('with HTTP/2 behind the proxy, responses arrive whole, also when they were held, and no other protocol takes over', async () => {

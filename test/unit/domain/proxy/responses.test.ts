@@ -3,7 +3,7 @@ import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse, TaskSockets } from '../../../../domain/model/sockets.ts';
-import { doubtfulProbes } from '../../../../domain/proxy/responses.ts';
+import { doubtfulProbes, servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
@@ -59,6 +59,12 @@ test('a task to which its node cannot connect waits until it has responded to a 
   world.apply(socketsChanged(world.store, nodeId, id, sockets as TaskSockets, [80]).changes);
   expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
   expect(doubtful()).toEqual([]);
+});
+
+test('a site is not ok while its task has responded neither to its node nor to a proxy', () => {
+  const world = running({ state: 'unknown' });
+  const [route] = servedBy(world.store.service('web') as Service);
+  expect(route && silenceOf(route, newest(world))).toBe('ignored');
 });
 
 test('a probe whose host could add a header is refused', () => {
