@@ -83,10 +83,14 @@ export async function siteReport(api: StackApi, limitMs: number): Promise<readon
 }
 
 function linesOf(domain: ApiDomain): readonly string[] {
-  const { ID, Routes, Error: error, Pending } = domain;
-  return Routes.map(({ Service, Path, RedirectTo, Status = error || Pending ? 'error' : 'ok' }) =>
-    ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
-      ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
-      : `Warning: ${ID}: ${reasonOf(domain)}`,
+  const { ID, Routes, Error: error, Pending, Reason } = domain;
+  const lines = Routes.map(
+    ({ Service, Path, RedirectTo, Status = error || Pending ? 'error' : 'ok' }) =>
+      ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
+        ? `${Service}: https://${ID}${Path}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
+        : `Warning: ${ID}: ${reasonOf(domain)}`,
   );
+  // its URL alone would claim that it responds
+  const isDoubtful = domain.Status === 'unchecked' && Reason !== undefined;
+  return isDoubtful ? [...lines, `Warning: ${ID} is unchecked: ${Reason}`] : lines;
 }

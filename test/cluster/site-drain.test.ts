@@ -266,7 +266,9 @@ test('a version that its node cannot reach replaces the old one only if it respo
   const hung = project('always', { SERVER: 'mute' }, startFirst);
   expect(await swarm.deploy('always', hung, '--timeout=40s')).toMatchObject({ code: 1 });
   expect(await visit(swarm.at('always'))).toMatch(/^200 web/);
-  await swarm.mustDeploy('silent', project('silent', { SERVER: 'mute' }));
+  expect(await swarm.mustDeploy('silent', project('silent', { SERVER: 'mute' }))).toContain(
+    'Warning: silent.example.org is unchecked',
+  );
   expect((await swarm.untilStatus('silent', 'unchecked')).Reason).toContain(
     'does not respond to the proxy',
   );
