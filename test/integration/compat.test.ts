@@ -101,7 +101,7 @@ async function run(side: Side, row: Row): Promise<string> {
     const { code, stdout, stderr } = await dockerCli(side.socket, side.cliDir, args, limit);
     const end = `--- stderr\n${shown(stderr)}`;
     if (row.keep === undefined)
-      return `exit ${code}\n${shown(isCli29 ? inOrder(stdout) : stdout)}\n${end}`;
+      return `exit ${code}\n${shown(isCli29 && !row.natswarm ? inOrder(stdout) : stdout)}\n${end}`;
     side.kept.set(row.keep, stdout.trim());
     return `exit ${code}\n${end}`;
   }
