@@ -219,7 +219,8 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   const users = auth === undefined ? [] : usersOf(view, service.spec, auth);
   if (typeof users === 'string') return failing(`${host}${path} refuses all requests: ${users}`);
   const { ready, unready, coming } = tasksOf(view, route);
-  if (ready.length > 0) return responseState(route, ready);
+  // the worst task decides, because it gets its share of the requests
+  if (ready.length > 0) return worstOf(ready.map((task) => responseState(route, task)));
   if (isAsleep(service.spec)) return { status: 'sleeping' };
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));
@@ -233,15 +234,14 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   return { ...failing(reason), mayPass: !(deaf && isOnLoopback(route, deaf)) };
 }
 
-/** One silent task is enough for an error, because it gets its share of the requests. */
-function responseState(route: Route, ready: readonly Task[]): State {
-  const silences = ready.map((task) => silenceOf(route, task));
-  const overdue = ready[silences.indexOf('overdue')];
+function responseState(route: Route, task: Task): State {
+  const silence = silenceOf(route, task);
+  if (silence === undefined) return ok;
+  const reason = silenceText(route, task);
+  if (silence === 'awaited') return pending(reason);
+  if (silence === 'ignored') return { status: 'unchecked', reason };
   const logs = `see "docker service logs ${route.service.spec.Name}"`;
-  if (overdue) return { ...failing(`${silenceText(route, overdue)}; ${logs}`), mayPass: true };
-  if (silences.includes(undefined)) return ok;
-  const reason = silenceText(route, ready[0] as Task);
-  return silences.includes('awaited') ? pending(reason) : { status: 'unchecked', reason };
+  return { ...failing(`${reason}; ${logs}`), mayPass: true };
 }
 
 function certificateState(view: View, host: string, routes: readonly Route[], now: number): State {
