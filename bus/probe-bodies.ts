@@ -7,18 +7,22 @@ import { refusalBody } from './wire-fault.ts';
 const probeAsk = v.object({
   taskId: name(limits.descriptionNameMax),
   url: shortText(limits.probeUrlLengthMax),
-  /** Asks as the proxy would for this route, and any response has the status 0. Nodes of earlier versions send a plain GET. */
+  /** Asks as the proxy would for this route, and the reply has `isSilent` instead of a status. Nodes of earlier versions send a plain GET. */
   route: v.exactOptional(
     v.object({
       scheme: v.picklist(['http', 'https', 'h2c']),
       host: v.pipe(v.string(), v.regex(/^[\w*.-]{0,253}$/)),
+      isMalformed: v.boolean(),
     }),
   ),
 });
 export type ProbeAsk = Readonly<v.InferOutput<typeof probeAsk>>;
 export const probeAskFrom = reader(probeAsk);
 
-const probeReply = v.union([v.object({ ok: v.literal(true), status: count }), refusalBody]);
+const probeReply = v.union([
+  v.object({ ok: v.literal(true), status: count, isSilent: v.exactOptional(v.boolean()) }),
+  refusalBody,
+]);
 export const probeReplyFrom = reader(probeReply);
 
 export const portKeyText = v.pipe(v.string(), v.regex(/^(?:tcp|udp|sctp)\/\d{1,5}$/));

@@ -93,3 +93,10 @@ export const drainReplyFrom = reader(
     refusalBody,
   ]),
 );
+
+/** Has a proxy send the probe of a task's port. It shares the subject of `ServeAsk`; leaders of earlier versions name no probes. */
+const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boolean() });
+export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
+export const relayRequestFrom = reader(relayRequest);
+
+export const relayReplyFrom = reader(v.object({ ok: v.literal(true), isSilent: v.boolean() }));

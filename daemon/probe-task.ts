@@ -8,7 +8,7 @@ import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
 import type { ProbeUrl } from '../domain/spec/probe-url.ts';
 import { timeoutSignal } from '../lib/clock.ts';
-import { responds } from './proxy/task-probe.ts';
+import { respondsToProxy } from './proxy/task-probe.ts';
 import { connectFrom, connectToTask } from './task-network.ts';
 
 /**
@@ -21,10 +21,16 @@ export async function probeTask(
   { url, ownPort }: ProbeUrl,
   route?: ProbeAsk['route'],
 ): Promise<ProbeAnswer> {
-  const signal = timeoutSignal(limits.probeMs);
   const { protocol, hostname, port, host, pathname, search } = new URL(
     url.replace('://:', '://localhost:'),
   );
+  if (route !== undefined) {
+    const { isMalformed, ...request } = route;
+    const probe = { ...request, port: Number(port) || 80, path: pathname };
+    const isResponse = await respondsToProxy(engineSocket, taskId, hostname, probe, isMalformed);
+    return { status: 0, text: '', isSilent: !isResponse };
+  }
+  const signal = timeoutSignal(limits.probeMs);
   const isTls = protocol === 'https:';
   try {
     const plain =
@@ -36,11 +42,6 @@ export async function probeTask(
             signal,
           )
         : await connectToTask(engineSocket, taskId, ownPort, signal);
-    if (route !== undefined) {
-      const asked = responds(plain, { ...route, path: pathname }, false, signal);
-      if (await asked.finally(() => plain.destroy())) return { status: 0, text: '' };
-      throw new Error('no response');
-    }
     const socket = isTls ? connectTls({ socket: plain, servername: hostname }) : plain;
     return await answerOn(socket, { host, path: pathname + search }, signal);
   } catch (error) {

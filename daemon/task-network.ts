@@ -92,8 +92,10 @@ export async function connectFrom(
   { host, port }: HostPort,
   signal: AbortSignal,
 ): Promise<Socket> {
-  const sandbox = await taskSandbox(engineSocket, taskId);
-  if (sandbox === undefined) throw new Error(`task ${taskId} has no container here`);
+  const sandbox = await taskSandbox(engineSocket, taskId).catch((error: unknown) => {
+    throw new DialerError(errorText(error));
+  });
+  if (sandbox === undefined) throw new DialerError(`task ${taskId} has no container here`);
   const nameservers = nameserversIn(await readFile(sandbox.resolvConf, 'utf8').catch(() => ''));
   const end = new AbortController();
   const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), nameservers);

@@ -189,6 +189,8 @@ export const limits = {
   probeErrorLengthMax: 200,
   probeMs: 5_000,
   probeBytesMax: MiB,
+  /** Time for a routed task to respond to its node or to a proxy. */
+  routeProbeMs: 60_000,
   /** Pairs of a hostname and a path in the HTTPS proxy. */
   routesMax: 2_000,
   /** Certificates that are kept without a route. */

@@ -9,9 +9,11 @@ import type { HostListeners } from './ports/networks.ts';
 export interface ProbeAnswer {
   readonly status: number;
   readonly text: string;
+  /** Only for the request of a route. */
+  readonly isSilent?: boolean;
 }
 
-/** Requests an HTTP address from the network of a task of this node. Ends by itself after some seconds. */
+/** Requests an HTTP address from the network of a task of this node. Ends by itself within a minute. */
 export type Probe = (
   taskId: string,
   url: ProbeUrl,
@@ -22,7 +24,8 @@ export type Probe = (
 export class ProbeHandler {
   readonly #probe: Probe;
   readonly #host: HostListeners | undefined;
-  #running = 0;
+  /** Counted apart, so that tasks that hang behind the proxy cannot fail the checks of an update. */
+  readonly #running = { urls: 0, routes: 0 };
 
   constructor(probe: Probe, host?: HostListeners) {
     this.#probe = probe;
@@ -38,17 +41,18 @@ export class ProbeHandler {
       const url = ask && probeUrlIn(ask.url);
       if (ask === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
-      if (this.#running >= limits.probesMax)
+      const kind = ask.route ? 'routes' : 'urls';
+      if (this.#running[kind] >= limits.probesMax)
         throw new Fault(
           'ResourceExhausted',
           'the node has reached its limit of concurrent URL checks',
         );
-      this.#running += 1;
+      this.#running[kind] += 1;
       try {
-        const { status } = await this.#probe(ask.taskId, url, ask.route);
-        return { status };
+        const { text: _, ...outcome } = await this.#probe(ask.taskId, url, ask.route);
+        return outcome;
       } finally {
-        this.#running -= 1;
+        this.#running[kind] -= 1;
       }
     });
   }

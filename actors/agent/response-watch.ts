@@ -1,3 +1,4 @@
+import { entryIn } from '../../domain/maps.ts';
 import type { PortResponse, ResponseProbe } from '../../domain/model/sockets.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { backoffMs } from '../../lib/async.ts';
@@ -5,7 +6,7 @@ import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
 import { inScope } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
-import type { RoutedTask } from './ports/proxy.ts';
+import type { ProbeResult, RoutedTask } from './ports/proxy.ts';
 
 /** A port that responds is asked `every` ms. One that is silent for `overdue` ms is more than busy. */
 const timeMs = { every: 60_000, overdue: 120_000 } as const;
@@ -13,8 +14,15 @@ const timeMs = { every: 60_000, overdue: 120_000 } as const;
 const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
 /** Only the first attempts count, because the queue of a server that never accepts fills up, and then drops connections too. */
 const attemptsToConnect = 3;
+/** A server that closes the connection within this time has turned the node away; a slower one hangs, ms. */
+const refusalMs = 10_000;
 
 interface ResponsePorts extends Pick<UplinkPorts, 'clock' | 'log'>, Pick<RoutedTask, 'ask'> {
+  /** Never rejects; resolves with undefined if no proxy could send the request. */
+  readonly askThroughProxy: (
+    port: number,
+    isMalformed: boolean,
+  ) => Promise<ProbeResult | undefined>;
   readonly onChange: () => void;
 }
 
@@ -23,6 +31,8 @@ export class ResponseWatch {
   readonly probe: ResponseProbe;
   readonly #ports: ResponsePorts;
   readonly #end = new AbortController();
+  /** One request of each kind at a time, because each costs the proxy's node a process. */
+  readonly #relayed = new Map<boolean, Promise<ProbeResult | undefined>>();
   #response: PortResponse;
 
   /** @param known what an earlier agent has reported */
@@ -53,11 +63,11 @@ export class ResponseWatch {
   }
 
   async #untilResponse(round: AbortController, scope: AbortSignal): Promise<void> {
-    const { clock, log, ask } = this.#ports;
+    const { clock, log } = this.#ports;
     const [{ port }, since] = [this.probe, clock.now()];
     let unconnected = 0;
     const attempt = async (count: number, isMalformed: boolean): Promise<void> => {
-      const result = await ask(this.probe, isMalformed, scope);
+      const result = await this.#ask(isMalformed, scope);
       if (scope.aborted || result === undefined) return;
       if (result !== 'unreachable' && this.#response.state === 'unknown')
         this.#set({ port, state: 'awaited' });
@@ -66,8 +76,8 @@ export class ResponseWatch {
         this.#set({ port, state: 'given' });
         round.abort();
       } else if (result === 'unreachable' && !isMalformed && count <= attemptsToConnect) {
-        // the container's own firewall may let only the proxy in
-        if (++unconnected === attemptsToConnect && this.#response.state === 'awaited')
+        // no proxy could ask either, so the task may well work
+        if (++unconnected === attemptsToConnect && this.#response.state !== 'overdue')
           this.#set({ port, state: 'unknown' });
       }
     };
@@ -80,6 +90,21 @@ export class ResponseWatch {
         background(attempt(count, true), log, 'task_hook_failed');
       await pause(clock, backoffMs(repeats, count), scope);
     }
+  }
+
+  /** The task's firewall or server may admit only the proxy, and may begin to do so at any time. */
+  async #ask(isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult | undefined> {
+    const { clock, ask, askThroughProxy } = this.#ports;
+    const start = clock.now();
+    const direct = await ask(this.probe, isMalformed, scope);
+    const hangs = direct === 'silence' && clock.now() - start > refusalMs;
+    if (direct === 'response' || hangs || scope.aborted) return direct;
+    const relayed = entryIn(this.#relayed, isMalformed, () =>
+      askThroughProxy(this.probe.port, isMalformed).finally(() =>
+        this.#relayed.delete(isMalformed),
+      ),
+    );
+    return (await relayed) ?? direct;
   }
 
   #set(response: PortResponse): void {

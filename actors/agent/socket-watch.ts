@@ -1,5 +1,6 @@
-import { socketsReplyFrom } from '../../bus/proxy-bodies.ts';
+import { relayReplyFrom, socketsReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
+import { limits } from '../../domain/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { PortResponse, ResponseProbe, TaskSockets } from '../../domain/model/sockets.ts';
 import { hasSettled } from '../../domain/proxy/listeners.ts';
@@ -11,7 +12,7 @@ import { background } from '../../lib/report.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import { abortedError } from './ports/executor.ts';
-import type { RoutedTask } from './ports/proxy.ts';
+import type { ProbeResult, RoutedTask } from './ports/proxy.ts';
 import { ResponseWatch } from './response-watch.ts';
 import { shortErrorText } from './task-status.ts';
 
@@ -138,6 +139,7 @@ export class SocketWatch {
       clock,
       log,
       ask: routed.ask.bind(routed),
+      askThroughProxy: this.#askThroughProxy.bind(this),
       onChange: () => this.#poked.notify(),
     };
     const [before, stored] = [this.#responses ?? [], this.#responses ? [] : this.#responded()];
@@ -154,6 +156,15 @@ export class SocketWatch {
     });
     for (const watch of before) if (!watches.includes(watch)) watch.stop();
     this.#responses = watches;
+  }
+
+  async #askThroughProxy(port: number, isMalformed: boolean): Promise<ProbeResult | undefined> {
+    const { bus, nodeId } = this.#ports;
+    const request = { taskId: this.task.id, port, isMalformed };
+    const reply = await bus
+      .request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs)
+      .then(relayReplyFrom, () => undefined);
+    return reply && (reply.isSilent ? 'silence' : 'response');
   }
 
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {

@@ -62,8 +62,8 @@ export interface Denial {
 const calloutSubject = '$SYS.REQ.USER.AUTH';
 /** Managers respond for each other's servers; each request goes to one of them. */
 const queueGroup = 'natswarm';
-/** An agent responds once to each request, and may do so for this long; the longest wait is for a line of a log. */
-const respond = { max: 1, ttlMs: 2 * limits.logHoldMsMax } as const;
+/** An agent responds once to each request, and may do so for this long; the longest wait is for a proxy's probe. */
+const respond = { max: 1, ttlMs: limits.routeProbeMs + 10_000 } as const;
 
 /** For clients without a certificate in TLS: anybody may try, and returning nodes must not wait for that. */
 const browsers = { burst: 200, perS: 50 } as const;

@@ -2,15 +2,17 @@ import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import type { ProbeResult } from '../../actors/agent/ports/proxy.ts';
+import { limits } from '../../domain/limits.ts';
 import type { ResponseProbe } from '../../domain/model/sockets.ts';
 import type { TaskPlace } from '../../engine/engine-facts.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { inScope } from '../../lib/scopes.ts';
+import { connectFrom, DialerError } from '../task-network.ts';
 import { handshake, headRequest, http2Preface, malformed, responseTo } from './exchange.ts';
 
 type Request = Omit<ResponseProbe, 'port'>;
 
-const limitMs = { connection: 3_000, response: 60_000 } as const;
+const limitMs = { connection: 3_000, response: limits.routeProbeMs } as const;
 
 /** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
 function respondsInHttp2(
@@ -33,7 +35,7 @@ function respondsInHttp2(
 }
 
 /** In the protocol that the proxy would use. */
-export async function responds(
+async function responds(
   plain: Socket,
   probe: Request,
   isMalformed: boolean,
@@ -65,4 +67,23 @@ export function askAt(
     socket.destroy();
     return isResponse ? 'response' : 'silence';
   }).catch(() => 'unreachable');
+}
+
+/** Sends the same request from the network of a proxy of this machine. Rejects if it could not be sent, which says nothing about the task. */
+export async function respondsToProxy(
+  engineSocket: string,
+  proxyTaskId: string,
+  address: string,
+  probe: ResponseProbe,
+  isMalformed: boolean,
+): Promise<boolean> {
+  const signal = timeoutSignal(limitMs.response);
+  try {
+    const to = { host: address, port: probe.port };
+    const socket = await connectFrom(engineSocket, proxyTaskId, to, signal);
+    return await responds(socket, probe, isMalformed, signal).finally(() => socket.destroy());
+  } catch (error) {
+    if (error instanceof DialerError && !signal.aborted) throw error;
+    return false;
+  }
 }

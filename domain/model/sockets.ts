@@ -12,7 +12,7 @@ export interface TaskSockets {
   readonly responses?: readonly PortResponse[];
 }
 
-/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node cannot connect. */
+/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node cannot connect, and no proxy could ask. */
 export const responseStates = ['awaited', 'given', 'overdue', 'unknown'] as const;
 
 export interface PortResponse {
@@ -20,8 +20,6 @@ export interface PortResponse {
   readonly state: (typeof responseStates)[number];
   /** The application is silent, but its server has refused a malformed request. */
   readonly isServerUp?: boolean;
-  /** Its node cannot connect, but it has responded to a proxy. Only the leader sets this. */
-  readonly isReached?: true;
 }
 
 /** A request to which a task should respond, with any status. */

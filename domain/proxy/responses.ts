@@ -1,6 +1,6 @@
 /** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
 import type { Service, Task } from '../model/objects.ts';
-import type { PortResponse, ResponseProbe, TaskSockets } from '../model/sockets.ts';
+import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
 import { isListening, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
@@ -29,20 +29,23 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
 
 /**
  * `ignored`: its server is up, and no version has ever responded to the probe. That may be its design, as with a server for
- * WebSockets only. It also applies to a task that has not responded to a proxy, which waits for only a few seconds.
+ * WebSockets only. It also applies to a task that nobody could ask.
  */
 export function silenceOf(
   route: ServiceRoute,
   task: Task,
 ): 'awaited' | 'overdue' | 'ignored' | undefined {
-  const { state, isServerUp, isReached } = responseOf(route, task) ?? {};
-  if (state === 'unknown' && !isReached) return 'ignored';
+  const { state, isServerUp } = responseOf(route, task) ?? {};
+  if (state === 'unknown') return 'ignored';
   if (state !== 'awaited' && state !== 'overdue') return undefined;
   return isServerUp && !hasResponded(route) ? 'ignored' : state;
 }
 
-const isProof = (response: PortResponse | undefined): boolean =>
-  response?.state === 'given' || response?.isReached === true;
+const responds = (route: ServiceRoute, task: Task): boolean =>
+  responseOf(route, task)?.state === 'given';
+
+export const isUnasked = (route: ServiceRoute, task: Task): boolean =>
+  responseOf(route, task)?.state === 'unknown';
 
 /** A starting task gets no requests until it responds, if its predecessors did. Nodes of earlier versions do not report that. */
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
@@ -50,42 +53,15 @@ export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   task.sockets?.responses !== undefined &&
   hasResponded(route) &&
   isListening(route, task) &&
-  !isProof(responseOf(route, task));
+  !responds(route, task);
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
-  responseOf(route, task)?.state === 'unknown'
-    ? `${task.serviceName} listens on port ${portOf(route, task)}, but its node cannot connect to it, and it does not respond to the proxy`
-    : `${task.serviceName} accepts connections on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
-
-/**
- * The probes that a proxy should repeat. A task to which its own node cannot connect may have a firewall that admits only the
- * proxy, or it may hang with a full queue of connections.
- */
-export const doubtfulProbes = (service: Service, task: Task): readonly ResponseProbe[] =>
-  probesOf(service, task).filter(({ port }) =>
-    task.sockets?.responses?.some(
-      (one) => one.port === port && one.state === 'unknown' && !one.isReached,
-    ),
-  );
-
-/** Marks these ports, and those that were marked before. */
-export function withReached(
-  sockets: TaskSockets,
-  before: TaskSockets | undefined,
-  ports: readonly number[],
-): TaskSockets {
-  const known = (before?.responses ?? []).flatMap(({ port, isReached }) => (isReached ? port : []));
-  const responses = sockets.responses?.map(
-    (one): PortResponse =>
-      one.state === 'unknown' && [...known, ...ports].includes(one.port)
-        ? { ...one, isReached: true }
-        : one,
-  );
-  return responses ? { ...sockets, responses } : sockets;
-}
+  isUnasked(route, task)
+    ? `${task.serviceName} listens on port ${portOf(route, task)}, but its node cannot connect to it, and no proxy could ask it`
+    : `${task.serviceName} listens on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
 
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>
   servedBy(service)
-    .filter((route) => hasResponded(route) || isProof(responseOf(route, task)))
+    .filter((route) => hasResponded(route) || responds(route, task))
     .map(({ name }) => name);

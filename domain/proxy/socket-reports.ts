@@ -10,14 +10,15 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
 import {
+  isUnasked,
   isUnproven,
   probesOf,
   respondingRoutesOf,
   servedBy,
   silenceText,
-  withReached,
 } from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
+import { proxyServiceOf } from './service.ts';
 
 export interface SocketsVerdict {
   /** The task listens on the ports of all its routes. */
@@ -47,25 +48,22 @@ function lessonsOf(service: Service, task: Task): readonly Change[] {
   return Object.keys(fields).length > 0 ? [patchOf('service', service.id, fields)] : [];
 }
 
-/**
- * Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there.
- * @param reached the ports that have responded to a proxy
- */
+/** Records a task's sockets, as its node reports them. Throws a `Fault` for a task that is not there. */
 export function socketsChanged(
   view: View,
   nodeId: string,
   taskId: string,
-  reported: TaskSockets,
-  reached: readonly number[] = [],
+  sockets: TaskSockets,
 ): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
   const before = taskOn(view, nodeId, taskId);
   const service = view.service(before.serviceId);
   if (service === undefined) throw new Fault('NotFound', `task ${taskId} has no service`);
-  const sockets = withReached(reported, before.sockets, reached);
   const task = { ...before, sockets };
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
-  const awaited = dead ?? routes.find((route) => isUnproven(route, task));
+  // While the proxy is disabled, a task that admits only the proxy can prove nothing, and has no visitors to lose.
+  const provable = proxyServiceOf(view) ? routes : routes.filter((one) => !isUnasked(one, task));
+  const awaited = dead ?? provable.find((route) => isUnproven(route, task));
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs
   const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;

@@ -225,9 +225,7 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   expect((await swarm.domain('sockets'))?.Status).toBe('unchecked');
   const stalled = await swarm.untilStatus('stall', 'error', 120_000);
   expect(said(await swarm.manager.doctor())).toContain(stalled.Error);
-  expect(stalled.Error).toContain(
-    'stall_web accepts connections on port 3000, but does not respond',
-  );
+  expect(stalled.Error).toContain('stall_web listens on port 3000, but does not respond');
   expect([...statuses]).toEqual(['ok']);
   await remove(...sites, 'first', 'never', 'sockets');
 });
@@ -255,10 +253,11 @@ test('a version that its node cannot reach replaces the old one only if it respo
   expect(guarded).toMatchObject({ code: 0 });
   expect(blocked).toEqual({
     code: 1,
-    output: expect.stringContaining('does not respond to the proxy'),
+    output: expect.stringContaining('does not respond to HEAD /'),
   });
   expect(await visit(swarm.at('guarded'))).toMatch(/^200 next/);
   expect(await visit(swarm.at('blocked'))).toMatch(/^200 web/);
+  await visit(swarm.at('guarded', '/stall/900000'));
   // the same holds for a service that its node has never reached
   await swarm.mustDeploy('always', project('always', {}, startFirst));
   await swarm.untilStatus('always', 'ok');
@@ -266,14 +265,21 @@ test('a version that its node cannot reach replaces the old one only if it respo
   const hung = project('always', { SERVER: 'mute' }, startFirst);
   expect(await swarm.deploy('always', hung, '--timeout=40s')).toMatchObject({ code: 1 });
   expect(await visit(swarm.at('always'))).toMatch(/^200 web/);
-  expect(await swarm.mustDeploy('silent', project('silent', { SERVER: 'mute' }))).toContain(
-    'Warning: silent.example.org is unchecked',
-  );
-  expect((await swarm.untilStatus('silent', 'unchecked')).Reason).toContain(
-    'does not respond to the proxy',
+  const [silent, sockets] = await Promise.all([
+    swarm.deploy('silent', project('silent', { SERVER: 'mute' }), '--timeout=40s'),
+    swarm.mustDeploy('ws', project('ws', { STALL: '900000' })),
+  ]);
+  expect(silent).toEqual({
+    code: 1,
+    output: expect.stringContaining('does not respond to HEAD /'),
+  });
+  expect(sockets).toContain('Warning: ws.example.org is unchecked');
+  // one response does not count for ever
+  expect((await swarm.untilStatus('guarded', 'error', 180_000)).Error).toContain(
+    'does not respond',
   );
   await nft('delete table ip guard');
-  await remove(...names, 'always', 'silent');
+  await remove(...names, 'always', 'silent', 'ws');
 });
 
 test('with HTTP/2 behind the proxy, responses arrive whole, also when they were held, and no other protocol takes over', async () => {

@@ -128,7 +128,7 @@ test('rights follow the role', () => {
         '_INBOX_n1.>',
       ],
     },
-    respond: { max: 1, ttlMs: 40_000 },
+    respond: { max: 1, ttlMs: 70_000 },
   });
   expect(permissionsOf('manager', 'n1').subscribe.allow).toEqual([
     'natswarm.>',

@@ -6,7 +6,7 @@ import {
   tablesAskFrom,
 } from '../../../../bus/network-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
-import { drainAskFrom, socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
+import { drainAskFrom, relayRequestFrom, socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
 import { type AttachAsk, attachmentFor } from '../../../../domain/assign/attachment.ts';
@@ -16,10 +16,9 @@ import type { Task } from '../../../../domain/model/objects.ts';
 import type { TaskSockets } from '../../../../domain/model/sockets.ts';
 import { heldNames } from '../../../../domain/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/network/serving.ts';
-import { isHere, isInUse, networksOfNode, taskOn } from '../../../../domain/network/table.ts';
+import { isHere, isInUse, networksOfNode } from '../../../../domain/network/table.ts';
 import { touchedRows } from '../../../../domain/network/touched.ts';
 import { drainTermsOf } from '../../../../domain/proxy/drain.ts';
-import { withReached } from '../../../../domain/proxy/responses.ts';
 import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';
@@ -30,7 +29,7 @@ import { asyncChild } from '../../../../supervisors/run.ts';
 import { until } from '../../replica/replica.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import type { TermPorts } from '../ports.ts';
-import { reachedByProxy } from './proxy-probes.ts';
+import { ProxyProbes } from './proxy-probes.ts';
 import { TableFeed } from './table-feed.ts';
 
 export type NetworkFeedPorts = AdmissionPorts & Pick<TermPorts, 'room' | 'term'>;
@@ -44,6 +43,7 @@ export const networkFeedPart = (ports: NetworkFeedPorts): ActorSpec => ({
 class NetworkFeed {
   readonly #ports: NetworkFeedPorts;
   readonly #admission: Admission;
+  readonly #probes: ProxyProbes;
   readonly #feeds = new Map<string, TableFeed>();
   /** Nodes that did not apply a state in time. They are not waited for until they reply again. */
   readonly #unresponsive = new Set<string>();
@@ -51,6 +51,7 @@ class NetworkFeed {
   constructor(ports: NetworkFeedPorts) {
     this.#ports = ports;
     this.#admission = new Admission(ports);
+    this.#probes = new ProxyProbes(ports.bus);
   }
 
   async run(scope: AbortSignal): Promise<void> {
@@ -142,6 +143,8 @@ class NetworkFeed {
     const [nodeId, { committer, replica }] = [subjects.agentOf(subject), this.#ports];
     const draining = drainAskFrom(body);
     if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
+    const probe = relayRequestFrom(body);
+    if (probe) return this.#probes.relay(replica.store, nodeId, probe);
     const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
     if ('sockets' in ask) return this.#onSockets(nodeId, ask.taskId, ask.sockets);
     const { result: networks } = await committer.propose((view) =>
@@ -151,12 +154,8 @@ class NetworkFeed {
   }
 
   async #onSockets(nodeId: string, taskId: string, sockets: TaskSockets): Promise<SocketsVerdict> {
-    const { bus, committer, replica } = this.#ports;
-    const known = taskOn(replica.store, nodeId, taskId);
-    const task = { ...known, sockets: withReached(sockets, known.sockets, []) };
-    const reached = await reachedByProxy(bus, replica.store, task);
-    const decide = (view: View) => socketsChanged(view, nodeId, taskId, sockets, reached);
-    return (await committer.propose(decide)).result;
+    const decide = (view: View) => socketsChanged(view, nodeId, taskId, sockets);
+    return (await this.#ports.committer.propose(decide)).result;
   }
 
   async #onAttach({ subject, body }: BusMessage): Promise<object> {

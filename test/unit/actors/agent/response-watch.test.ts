@@ -6,14 +6,18 @@ import { inScope } from '../../../../lib/scopes.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { settle } from '../../../support/settle.ts';
 
+type Behaviour = (
+  s: number,
+  isMalformed: boolean,
+) => readonly [ProbeResult | undefined, afterS: number];
+
 /** The second of each change within ten minutes, and the most requests that were open at once. */
-async function watch(
-  behave: (s: number, isMalformed: boolean) => readonly [ProbeResult | undefined, afterS: number],
-) {
+async function watch(behave: Behaviour, toProxy: Behaviour = () => [undefined, 0]) {
   const [clock, changes] = [new VirtualClock(), [] as string[]];
   const start = clock.now();
   const second = (): number => (clock.now() - start) / 1_000;
   let [open, most] = [0, 0];
+  let [relayed, mostRelayed] = [0, 0];
   const one: ResponseWatch = new ResponseWatch(
     {
       clock,
@@ -25,6 +29,13 @@ async function watch(
         open--;
         return result;
       },
+      async askThroughProxy(_, isMalformed) {
+        const [result, afterS] = toProxy(second(), isMalformed);
+        mostRelayed = Math.max(mostRelayed, ++relayed);
+        if (afterS > 0) await pause(clock, afterS * 1_000, new AbortController().signal);
+        relayed--;
+        return result;
+      },
       onChange: () =>
         changes.push(`${second()} ${one.response.state}${one.response.isServerUp ? ' up' : ''}`),
     },
@@ -34,12 +45,12 @@ async function watch(
   for (await settle(); second() < 600; await settle()) clock.advance(1_000);
   one.stop();
   await running;
-  return { changes, most };
+  return { changes, most, mostRelayed };
 }
 
 const silence = ['silence', 60] as const;
 
-test.each<[string, Parameters<typeof watch>[0], readonly string[]]>([
+test.each<[string, Behaviour, readonly string[]]>([
   ['responds', () => ['response', 0], ['0 given']],
   [
     'takes 25 s for each request',
@@ -58,7 +69,7 @@ test.each<[string, Parameters<typeof watch>[0], readonly string[]]>([
     (_, isMalformed) => (isMalformed ? ['response', 0] : silence),
     ['2 awaited up', '120 overdue up'],
   ],
-  ['lets only the proxy in', () => ['unreachable', 3], ['9 unknown']],
+  ['lets only the proxy in, while none is running', () => ['unreachable', 3], ['9 unknown']],
   ['drops the first connection', (s) => (s === 0 ? ['unreachable', 3] : silence), ['120 overdue']],
   ['has room for one connection', (s) => (s === 0 ? silence : ['unreachable', 3]), ['120 overdue']],
   ['has an address that the engine does not tell', () => [undefined, 5], ['120 overdue']],
@@ -71,4 +82,32 @@ test.each<[string, Parameters<typeof watch>[0], readonly string[]]>([
   const { changes, most } = await watch(behave);
   expect(changes).toEqual(expected);
   expect(most).toBeLessThanOrEqual(12);
+});
+
+const drops: Behaviour = () => ['unreachable', 3];
+const works: Behaviour = () => ['response', 0];
+
+test.each<[string, Behaviour, Behaviour, readonly string[]]>([
+  ['responds', drops, works, ['3 given']],
+  ['takes 25 s for each request', drops, () => ['response', 25], ['28 given']],
+  ['never responds', drops, () => silence, ['120 overdue']],
+  [
+    'hangs after its first response, and recovers',
+    drops,
+    (s) => (s > 50 && s < 300 ? silence : ['response', 0]),
+    ['3 given', '183 overdue', '306 given'],
+  ],
+  ['starts its firewall late', (s) => (s === 0 ? silence : ['unreachable', 3]), works, ['5 given']],
+  ['closes other connections itself', () => ['silence', 0], works, ['0 given']],
+  ['has an address that the engine does not tell', () => [undefined, 5], works, ['5 given']],
+  [
+    'cannot be asked while there is no leader',
+    drops,
+    (s) => [s > 50 && s < 300 ? undefined : 'response', 0],
+    ['3 given', '72 unknown', '306 awaited', '306 given'],
+  ],
+])('an application that admits only the proxy, and %s', async (_, toNode, toProxy, expected) => {
+  const { changes, mostRelayed } = await watch(toNode, toProxy);
+  expect(changes).toEqual(expected);
+  expect(mostRelayed).toBeLessThanOrEqual(2);
 });

@@ -2,13 +2,13 @@ import { expect, test } from '@jest/globals';
 import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
-import type { PortResponse, TaskSockets } from '../../../../domain/model/sockets.ts';
-import { doubtfulProbes, servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
+import type { PortResponse } from '../../../../domain/model/sockets.ts';
+import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
+import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
-import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
-import { listen, publish, serve, withProxy } from './world.ts';
+import { certify, listen, publish, serve, withProxy } from './world.ts';
 
 type Response = Omit<PortResponse, 'port'>;
 const newest = (world: World): Task => world.tasks('web').at(-1) as Task;
@@ -49,16 +49,29 @@ test.each<[Response | undefined, boolean]>([
   expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(mustWait ? 1 : 2);
 });
 
-test('a task to which its node cannot connect waits until it has responded to a proxy', () => {
+test('while the proxy is disabled, an update does not wait for a task that only a proxy could ask', () => {
   const world = running({ state: 'given' });
+  world.send('proxy.disable', {});
   addNewVersion(world);
-  const doubtful = () => doubtfulProbes(world.store.service('web') as Service, newest(world));
-  respond(world, { state: 'unknown' });
-  expect(doubtful()).toMatchObject([{ port: 80 }]);
-  const { id, nodeId, sockets } = newest(world);
-  world.apply(socketsChanged(world.store, nodeId, id, sockets as TaskSockets, [80]).changes);
   expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
-  expect(doubtful()).toEqual([]);
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+});
+
+test.each<[Response['state'], string]>([
+  ['given', 'ok'],
+  ['unknown', 'unchecked'],
+  ['awaited', 'pending'],
+  ['overdue', 'error'],
+])('beside a replica that responds, one that is %s makes the site %s', (state, status) => {
+  const world = running({ state: 'given' });
+  world.apply([{ op: 'put', kind: 'task', object: { ...newest(world), id: 'z', slot: 2 } }]);
+  respond(world, { state });
+  certify(world, 'a.example');
+  const proxy = world.tasks(proxyServiceOf(world.store)?.id ?? '')[0] as Task;
+  serve(world, proxy.serviceId);
+  const checks = { [proxy.id]: { digest: sitesOf(world.store)[0]?.digest ?? 0 } };
+  world.apply([{ op: 'patch', kind: 'domain', id: 'a.example', fields: { checks } }]);
+  expect(domainsOf(world.store, world.now)[0]?.Status).toBe(status);
 });
 
 test('a site is not ok while its task has responded neither to its node nor to a proxy', () => {
@@ -68,7 +81,7 @@ test('a site is not ok while its task has responded neither to its node nor to a
 });
 
 test('a probe whose host could add a header is refused', () => {
-  const route = { scheme: 'http', host: 'a.example\r\nX: y' };
+  const route = { scheme: 'http', host: 'a.example\r\nX: y', isMalformed: false };
   expect(probeAskFrom({ taskId: 't', url: 'http://10.0.0.1/', route })).toBeUndefined();
 });
 

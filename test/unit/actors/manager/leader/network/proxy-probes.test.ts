@@ -1,0 +1,62 @@
+import { expect, test } from '@jest/globals';
+import { ProxyProbes } from '../../../../../../actors/manager/leader/network/proxy-probes.ts';
+import { relayRequestFrom } from '../../../../../../bus/proxy-bodies.ts';
+import type { Task } from '../../../../../../domain/model/objects.ts';
+import { proxyAddressOf } from '../../../../../../domain/proxy/listeners.ts';
+import { proxyServiceOf } from '../../../../../../domain/proxy/service.ts';
+import { replicas } from '../../../../domain/orchestrate/world.ts';
+import { listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
+
+function leaderWith(reply: object) {
+  const world = withProxy();
+  publish(world, 'web', { host: 'a.example', port: '80' }, replicas(1));
+  world.run(1_000);
+  serve(world, proxyServiceOf(world.store)?.id ?? '');
+  const task = world.tasks('web')[0] as Task;
+  listen(world, task, { open: [22, 80] });
+  const sent: unknown[] = [];
+  const probes = new ProxyProbes({
+    async request(_, body) {
+      sent.push(body);
+      return reply;
+    },
+  });
+  const relay = (port = 80, nodeId = task.nodeId) =>
+    probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false });
+  return { task, sent, relay };
+}
+
+test.each([true, false])(
+  'the node learns what the proxy has observed: silent %s',
+  async (isSilent) => {
+    const { task, sent, relay } = leaderWith({ ok: true, status: 0, isSilent });
+    expect(await relay()).toEqual({ isSilent });
+    expect(sent).toMatchObject([
+      { url: `http://${proxyAddressOf(task)}:80/`, route: { host: 'a.example' } },
+    ]);
+  },
+);
+
+test('from a proxy of an earlier version, a response counts, but its short timeout does not', async () => {
+  expect(await leaderWith({ ok: true, status: 404 }).relay()).toEqual({ isSilent: false });
+  const error = { code: 'Internal', message: 'no answer within 5 s' };
+  await expect(leaderWith({ ok: false, error }).relay()).rejects.toMatchObject({
+    code: 'Unavailable',
+  });
+});
+
+test('a node cannot aim the proxy at another node’s task, or at a port without a route', async () => {
+  const { sent, relay } = leaderWith({ ok: true, status: 0 });
+  await expect(relay(22)).rejects.toMatchObject({ code: 'NotFound' });
+  await expect(relay(80, 'other')).rejects.toMatchObject({ code: 'NotFound' });
+  expect(relayRequestFrom({ taskId: 't', port: '80/x', isMalformed: false })).toBeUndefined();
+  expect(sent).toEqual([]);
+});
+
+test('a flood of requests sends one probe at a time', async () => {
+  const { sent, relay } = leaderWith({ ok: true, status: 0 });
+  await Promise.allSettled(Array.from({ length: 100 }, () => relay()));
+  expect(sent).toHaveLength(1);
+  await relay();
+  expect(sent).toHaveLength(2);
+});
