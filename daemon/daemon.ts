@@ -161,7 +161,7 @@ async function connectEngine(
       isOffline: config.preferOfflineImage,
       allowed: config.allowed,
       registryRetryMs: config.registryRetryMs,
-      trackPull: pullTracker(config, files, report),
+      trackPull: pullTracker(config, files, report, 'registry'),
       pluginUses: storedList(files.path('plugins.json')),
       report,
     });

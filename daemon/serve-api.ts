@@ -39,7 +39,7 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
     log,
     wallNow: Date.now,
     userOf: socketUsers(),
-    trackImage: pullTracker(config, files, log),
+    trackImage: pullTracker(config, files, log, 'build'),
     metrics: { node: () => nodeFigures(config.stateDir, files), stopwatches },
     trace: (name, origin) => tracer.begin(name, origin),
     tlsInfo: (root) => tlsInfo(root, root),

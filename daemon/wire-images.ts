@@ -37,9 +37,10 @@ export function pullTracker(
   config: Pick<Config, 'engineSocket'>,
   files: NodeFiles,
   report: Report,
-): ImageCleanup['trackPull'] {
+  origin: 'registry' | 'build',
+): (image: string) => ReturnType<ImageCleanup['trackPull']> {
   const cleanup = cleanupOf(new EngineClient(config.engineSocket), files, report);
-  return (image) => cleanup.trackPull(image);
+  return (image) => cleanup.trackPull(image, origin === 'registry');
 }
 
 /** Images that the node gives to others and gets from them while its agent runs. */

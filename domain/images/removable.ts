@@ -8,13 +8,15 @@ import { limits } from '../limits.ts';
 import { shortImageName } from '../spec/image.ts';
 import type { InspectedImage } from './offer.ts';
 
-/** An image that natswarm has brought to this node. */
+/** An image that natswarm has brought to this node. The file that stores it takes only strings. */
 export interface ImageRecord {
   /** The tag that natswarm has created for it; empty if there is none. */
   readonly name: string;
   readonly id: string;
   /** When it arrived, ISO 8601. Absent in the records of earlier versions. */
   readonly at?: string;
+  /** A task has pulled it from a registry. The containerd store reveals that only in an export. */
+  readonly origin?: 'registry';
 }
 
 export type EngineImage = Pick<InspectedImage, 'Id' | 'RepoTags' | 'RepoDigests'>;

@@ -52,9 +52,14 @@ export class ImageCleanup {
   }
 
   /** Never throws: the task can start without the record. */
-  record(image: string, id: string, replacedId: string | undefined): void {
+  record(image: string, id: string, replacedId: string | undefined, isPulled = false): void {
     const name = image.includes('@') ? '' : shortImageName(image);
-    const added = { name, id, at: new Date(this.#wallNow()).toISOString() };
+    const added = {
+      name,
+      id,
+      at: new Date(this.#wallNow()).toISOString(),
+      ...(isPulled && { origin: 'registry' as const }),
+    };
     try {
       this.#records.write(withRecord(this.#records.read(), added, replacedId));
     } catch (error) {
@@ -62,15 +67,28 @@ export class ImageCleanup {
     }
   }
 
+  /** Whether a task has pulled the image that has this name now. Never throws: without the records, it counts as local. */
+  wasPulled(image: string, id: string): boolean {
+    const name = shortImageName(image);
+    try {
+      return this.#records
+        .read()
+        .some((one) => one.origin === 'registry' && one.id === id && one.name === name);
+    } catch {
+      return false;
+    }
+  }
+
   /** Called before natswarm pulls or tags an image. Resolves with the function to call after its success. Neither rejects. */
-  async trackPull(image: string): Promise<() => Promise<void>> {
+  async trackPull(image: string, isPulled = false): Promise<() => Promise<void>> {
     const inspect = (): Promise<string | undefined> =>
       inspectImage(this.#engine, image).then((found) => found?.Id);
     const before = inspect();
     await Promise.allSettled([before]);
     return () =>
       Promise.all([inspect(), before]).then(
-        ([id, replacedId]) => (id === undefined ? undefined : this.record(image, id, replacedId)),
+        ([id, replacedId]) =>
+          id === undefined ? undefined : this.record(image, id, replacedId, isPulled),
         (error: unknown) => this.#report('image_not_recorded', { image, error }, 'warn'),
       );
   }

@@ -36,7 +36,7 @@ import { type PackedImage, packImage } from './pack-image.ts';
 import { ImagePeers, type ImagePeersOptions } from './peers.ts';
 
 export interface ImageExchangeOptions extends FetchPorts, Omit<ImagePeersOptions, 'sources'> {
-  readonly cleanup: Pick<ImageCleanup, 'record' | 'removable' | 'remove'>;
+  readonly cleanup: Pick<ImageCleanup, 'wasPulled' | 'record' | 'removable' | 'remove'>;
   /** Where this node serves images; undefined while it does not. */
   readonly port: () => number | undefined;
   readonly scope: AbortSignal;
@@ -106,11 +106,13 @@ export class EngineImages implements ImageExchange {
   }
 
   async #variants(image: string, pins: readonly PinnedImage[]): Promise<readonly InspectedImage[]> {
-    const { engine } = this.#options;
+    const { engine, cleanup } = this.#options;
     const given = async (found?: InspectedImage) =>
       found && this.#mayGive(found) ? variantsOf(engine, found) : [];
     const named = await given(await inspectImage(engine, image));
-    if (pins.length === 0 || named.some(isAmong(pins))) return named;
+    // An offer would pin a registry's tag to this build, and have it backed up. Existing pins still find their build.
+    if (pins.length === 0) return named.filter(({ Id }) => !cleanup.wasPulled(image, Id));
+    if (named.some(isAmong(pins))) return named;
     for await (const former of formerImages(engine, image, pins)) {
       const variants = await given(former);
       if (variants.some(isAmong(pins))) return variants;

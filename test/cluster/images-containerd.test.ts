@@ -52,6 +52,23 @@ test('a node pulls a public image that a containerd node holds, which then stops
   expect((await one.daemon.api('GET', '/services/again')).body).not.toHaveProperty('LocalImages');
 });
 
+test('an image that a task has pulled is not taken for a local build, also after a restart', async () => {
+  const image = `${subnet}.1:5000/pulled:1`;
+  const mark = await build(one, image);
+  await one.engine.mustDocker('push', image);
+  await createOn(one, two, 'puller', image);
+  expect(await runningMark(one, two, 'puller')).toBe(mark);
+  await two.stopDaemon();
+  await two.startDaemon();
+  for (const name of ['sooner', 'later']) {
+    await createOn(one, two, name, image);
+    expect(await runningMark(one, two, name)).toBe(mark);
+    expect((await one.daemon.api('GET', `/services/${name}`)).body).not.toHaveProperty(
+      'LocalImages',
+    );
+  }
+});
+
 /** An OCI layout with an empty image for each of two architectures. */
 async function twoPlatforms(dir: string): Promise<string> {
   mkdirSync(path(dir, 'blobs/sha256'), { recursive: true });

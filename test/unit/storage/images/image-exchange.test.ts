@@ -18,7 +18,7 @@ test('tasks that start together look once at their image', async () => {
       },
     },
     store: member.store,
-    cleanup: {} as never,
+    cleanup: { wasPulled: () => false } as never,
     port: () => undefined,
     nodeId: 'n1',
     tls: () => ({}) as never,
