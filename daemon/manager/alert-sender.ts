@@ -45,8 +45,9 @@ export function sendAlert(to: Destination, message: Envelope): Promise<Delivery>
     if (name === 'TimeoutError') return { error: `no response within ${limitMs / 1_000} s` };
     const refused = refusalsIn(to, rejectedErrors);
     if (refused.length > 0) return { error: refusalText(refused), refused };
-    const isRelay = to.type === 'smtp' && !hasLogin(new URL(to.url));
-    return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, isRelay) };
+    const mail = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
+    const server = to.type === 'smtp' ? mail : 'http';
+    return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, server) };
   });
 }
 

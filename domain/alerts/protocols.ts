@@ -26,28 +26,29 @@ const certificateProblems: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'is for another host. Use a name from the certificate in the URL',
 };
 
-const silenceAdvice =
-  '. Check the port and the firewall. A mail server that expects TLS from the start needs smtps://';
-
 /**
  * @param code of Node.js or nodemailer
  * @param reply the SMTP reply code
- * @param isRelay an SMTP server that gets no password
+ * @param server a `relay` is a mail server that gets no password
  */
 export function connectionError(
   code: string | undefined,
   reply: number | undefined,
-  isRelay: boolean,
+  server: 'http' | 'mail' | 'relay',
 ): string {
   const problem = certificateProblems[code ?? ''];
-  const bypass = isRelay ? '. To skip the check, append ?tls=unverified to the URL' : '';
+  const bypass = server === 'relay' ? '. To skip the check, append ?tls=unverified to the URL' : '';
   if (problem !== undefined) return `the server's TLS certificate ${problem}${bypass}`;
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
     return "the server does not use TLS on this port. Check the URL's scheme and port";
   if (code === 'ETLS' && reply !== undefined)
     return `the server does not offer STARTTLS (${reply}), and a password is only sent over TLS. Use a port with TLS, or smtps:// for port 465`;
   const codes = [code, reply].filter(Boolean).join(' ');
-  return `the connection or the login has failed${codes && ` (${codes})`}${code === 'ETIMEDOUT' ? silenceAdvice : ''}`;
+  const failure = `the connection or the login has failed${codes && ` (${codes})`}`;
+  if (code !== 'ETIMEDOUT') return failure;
+  const tls =
+    server === 'http' ? '' : '. A mail server that expects TLS from the start needs smtps://';
+  return `${failure}. Check the port and the firewall${tls}`;
 }
 
 /** Healthchecks.io reports these with the status 200, so only the body tells them from a success. */

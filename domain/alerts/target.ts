@@ -1,7 +1,7 @@
 import { dataText } from '../model/dependency.ts';
 import { alertingOf, type AlertTarget, type TargetType } from '../model/alerting.ts';
 import { daemonFault } from '../errors.ts';
-import { envLines, envValue, unquoted } from '../spec/env-file.ts';
+import { type EnvLine, envLines, envValue, unquoted } from '../spec/env-file.ts';
 import { invalid } from '../spec/faults.ts';
 import type { View } from '../store/view.ts';
 
@@ -26,9 +26,9 @@ type Reader = Pick<AlertTarget, 'type' | 'syntax'>;
 /** As 0.1 read a value. */
 const literalValue = (raw: string): string => unquoted(raw.replace(/^ /, ''));
 
-function variablesIn(text: string, read: (raw: string) => string): Variables {
+function variablesIn(lines: readonly EnvLine[], read: (raw: string) => string): Variables {
   const variables = new Map<string, string>();
-  for (const { number, name = 'URL', raw } of envLines(text)) {
+  for (const { number, name = 'URL', raw } of lines) {
     if (!/^(?:URL|SIGNING_KEY|TOKEN|FROM|TO)$/.test(name) || variables.has(name))
       throw invalid(
         `line ${number} of the secret must set one of URL, SIGNING_KEY, TOKEN, FROM and TO, each once`,
@@ -87,7 +87,7 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
 
 /** @param given by default, the URL decides */
 export function destinationIn(text: string, given?: TargetType): Destination {
-  const variables = variablesIn(text, envValue);
+  const variables = variablesIn(envLines(text), envValue);
   const url = variables.get('URL') ?? '';
   const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
   if (hasCutLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
@@ -98,8 +98,11 @@ export function destinationIn(text: string, given?: TargetType): Destination {
 function earlierReading(text: string, { type, syntax }: Reader): Variables | undefined {
   if (syntax !== undefined) return undefined;
   try {
-    const variables = variablesIn(text, literalValue);
+    // for 0.1, a lone CR did not end a comment
+    const variables = variablesIn(envLines(text, /\n/), literalValue);
     destinationFrom(variables, type);
+    // nor could it read an assignment that contains one
+    if ([...variables.values()].some((value) => value.includes('\r'))) return undefined;
     return variables;
   } catch {
     return undefined;

@@ -10,8 +10,8 @@ export interface EnvLine {
 }
 
 /** Skips blank lines and comments, and the lone quote that closes a multi-line certificate. `trim` also removes a BOM. */
-export const envLines = (text: string): readonly EnvLine[] =>
-  text.split(/\r*\n|\r/).flatMap((whole, i) => {
+export const envLines = (text: string, lineEnd = /\r*\n|\r/): readonly EnvLine[] =>
+  text.split(lineEnd).flatMap((whole, i) => {
     const line = whole.trim();
     if (/^(#|["']?$)/.test(line)) return [];
     const [, name, raw = line] = /^(?:export )?(\w+) ?=(.*)$/s.exec(line) ?? [];

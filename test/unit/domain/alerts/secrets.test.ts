@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { ehloName } from '../../../../domain/alerts/protocols.ts';
+import { connectionError, ehloName } from '../../../../domain/alerts/protocols.ts';
 import { checkSecret, type Destination, destinationIn } from '../../../../domain/alerts/target.ts';
 import { resticSettings } from '../../../../domain/spec/restic-settings.ts';
 import { AlertedSwarm } from '../../../support/alerted-swarm.ts';
@@ -93,6 +93,16 @@ describe('warnings', () => {
     expect(swarm.targetProblems).toEqual([]);
   });
 
+  test.each([`${key}\n# old\rnote`, `${key}\n# old\rTOKEN=unused`, `${key}\r# note`])(
+    'a target of 0.1 reads the lone CR in %j',
+    async (value) => {
+      const swarm = swarmWith(hook(key));
+      swarm.makeTargetOld();
+      swarm.updateSecret(hook(value));
+      expect(await destinationOf(swarm)).toMatchObject({ signingKey: key, token: '' });
+    },
+  );
+
   test('a target of 0.1 with a # in its password gets a warning', () => {
     const swarm = swarmWith(mail('smtp://host'));
     swarm.makeTargetOld();
@@ -122,4 +132,9 @@ test.each([
   ['localhost', 'root@[127.0.0.1]', 'natswarm.localdomain'],
 ])('the host %s with the sender %s greets as %s', (hostname, from, name) => {
   expect(ehloName(hostname, from)).toBe(name);
+});
+
+test('a timeout suggests smtps:// only for mail', () => {
+  expect(connectionError('ETIMEDOUT', undefined, 'mail')).toContain('smtps://');
+  expect(connectionError('ETIMEDOUT', undefined, 'http')).not.toContain('smtps://');
 });
