@@ -24,3 +24,8 @@ export function lackOf(
 
 export const isAnyLow = (disks: EngineDisks, wasLow: boolean): boolean =>
   [disks, disks.imageStore].some((disk) => disk && lackOf(disk, wasLow));
+
+/** Whether a record of low disks still names the right ones, and what they lack. */
+export const lacksTheSame = (a: EngineDisks, b: EngineDisks): boolean =>
+  lackOf(a, true) === lackOf(b, true) &&
+  (a.imageStore && lackOf(a.imageStore, true)) === (b.imageStore && lackOf(b.imageStore, true));

@@ -1,12 +1,15 @@
 import { planLevel } from '../../../../domain/members/plan-level.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
-/** A released manager still reads the log for a moment. A higher level would stop it before it has become a worker. */
-const afterReleaseMs = 5_000;
+/** A demoted manager still reads the log for a moment. A higher level would stop it before it has become a worker. */
+const afterDemotionMs = 5_000;
 
 /** Raises the cluster's feature level to what all of its managers support. */
 export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
-  let notBefore = 0;
+  // the previous leader's last change to a worker may have been its demotion
+  let notBefore = [...ports.view.list('node')]
+    .filter(({ manager, status }) => !manager && status.state !== 'down')
+    .reduce((last, { meta }) => Math.max(last, meta.updatedAt + afterDemotionMs), 0);
   return {
     name: 'feature-level',
     observe(applied) {
@@ -14,7 +17,7 @@ export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
         one.kind === 'node' && one.before?.manager !== one.after?.manager ? one : [],
       );
       if (places.some(({ after }) => after && !after.manager))
-        notBefore = ports.now() + afterReleaseMs;
+        notBefore = ports.now() + afterDemotionMs;
       return places.length > 0;
     },
     plan: () =>

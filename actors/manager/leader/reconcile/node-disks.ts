@@ -1,4 +1,4 @@
-import { isAnyLow } from '../../../../domain/engine-disk.ts';
+import { isAnyLow, lacksTheSame } from '../../../../domain/engine-disk.ts';
 import type { DiskUsage, EngineDisks } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
@@ -29,7 +29,10 @@ export function nodeDisksOf(
   const look = async (id: string, disk: EngineDisks, isUsageDue: boolean) => {
     const known = view.node(id)?.lowDisk;
     if (!isAnyLow(disk, known !== undefined)) return known ? [{ id, lowDisk: undefined }] : [];
-    if (known && !isUsageDue) return [];
+    if (known && !isUsageDue) {
+      const { since, usage } = known;
+      return lacksTheSame(known, disk) ? [] : [{ id, lowDisk: { ...disk, since, usage } }];
+    }
     const usage = await askStorage(bus, id, { ask: 'usage' }, usageLimitMs).catch(() => ({}));
     const since = known?.since ?? now();
     return [{ id, lowDisk: { ...disk, since, usage: withLeftovers(view, id, usage) } }];
