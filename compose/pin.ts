@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { compareText } from '../domain/ids.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
-import { nodeMatches, parseConstraints } from '../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../domain/spec/constraint.ts';
 import { asNode, hostnameOf } from '../domain/model/api-node.ts';
 import { pathOfMount, pathWithin, realPath } from './project-path.ts';
 import type { ComposeService } from './service.ts';

@@ -1,5 +1,5 @@
 import { groupBy } from './maps.ts';
-import { parseAddress } from './schedule/address.ts';
+import { parseAddress } from './address.ts';
 
 /** A connection that is not authenticated yet. */
 export interface Unauthenticated {

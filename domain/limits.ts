@@ -1,5 +1,5 @@
-import { leaseLimits } from './leases/limits.ts';
-import { volumeLimits } from './volumes/limits.ts';
+import { leaseLimits } from './lease-limits.ts';
+import { volumeLimits } from './volume-limits.ts';
 
 /** All limits of natswarm. Names end in their unit. */
 const KiB = 1024;

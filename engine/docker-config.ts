@@ -11,11 +11,11 @@ import {
   devicesOf,
   isPrivileged,
 } from '../domain/spec/access-labels.ts';
-import type { TypeOf } from '../domain/spec/decode.ts';
+import type { TypeOf } from '../domain/model/decode.ts';
 import { usableDns } from '../domain/spec/dns.ts';
 import { hostAddressesOf, securityOptionsIn } from '../domain/spec/engine-labels.ts';
 import { expandContainer } from '../domain/spec/expand.ts';
-import type { containerType } from '../domain/spec/task-types.ts';
+import type { containerType } from '../domain/model/task-types.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { tmpfsIn } from '../domain/spec/tmpfs-label.ts';

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { type OverlayConfig, subnetsOf } from '../domain/model/network.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
-import { rowKey } from '../domain/network/rows.ts';
+import { rowKey } from '../domain/model/network-rows.ts';
 import { Rounds } from '../lib/async.ts';
 import { Cuts } from './connections/cuts.ts';
 import { isHeldVerdict } from './connections/held.ts';

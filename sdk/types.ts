@@ -7,7 +7,7 @@ import type { taskView } from '../api/view/task.ts';
 import type { TypeSelector } from '../domain/events/filter.ts';
 import type { DataOf, EventKind, EventType } from '../domain/events/schemas.ts';
 import type * as operation from '../domain/operations/mod.ts';
-import type { TypeOf } from '../domain/spec/decode.ts';
+import type { TypeOf } from '../domain/model/decode.ts';
 import type { secretType } from '../domain/spec/dependency.ts';
 import type { nodeType } from '../domain/spec/node.ts';
 import type { serviceType } from '../domain/spec/service.ts';

@@ -1,4 +1,4 @@
-import { isGivenUp } from '../../domain/assign/node-state.ts';
+import { isGivenUp } from '../../domain/model/node-state.ts';
 import { stackOf } from '../../domain/clients/rights.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
 import { compareText } from '../../domain/ids.ts';

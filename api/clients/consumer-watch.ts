@@ -1,4 +1,4 @@
-import { ownerOf } from '../../domain/clients/identity.ts';
+import { ownerOf } from '../../domain/assign/client-identity.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { Lease } from '../../domain/kinds/lease.ts';
 import { stalledSince } from '../../domain/leases/stall.ts';

@@ -6,7 +6,7 @@ import { type Definition, needs, takes, whole } from '../../domain/operations/de
 import { busOperations } from '../../domain/operations/mod.ts';
 import { fieldsOn } from '../../domain/operations/request.ts';
 import { configType, secretType } from '../../domain/spec/dependency.ts';
-import type { JsonSchema } from '../../domain/spec/json-schema.ts';
+import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 

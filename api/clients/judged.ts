@@ -4,7 +4,7 @@ import type { Client } from '../../domain/model/client.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { Definition } from '../../domain/operations/definition.ts';
 import type { Given } from '../../domain/operations/request.ts';
-import { decode } from '../../domain/spec/decode.ts';
+import { decode } from '../../domain/model/decode.ts';
 import { serviceType } from '../../domain/spec/service.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { ClientsManager } from './ports.ts';

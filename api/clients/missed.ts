@@ -1,6 +1,6 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
-import { ownerOf } from '../../domain/clients/identity.ts';
+import { ownerOf } from '../../domain/assign/client-identity.ts';
 import { heardBy } from '../../domain/clients/rights.ts';
 import { Fault } from '../../domain/errors.ts';
 import { type EventFilter, matchesFilter } from '../../domain/events/filter.ts';

@@ -4,7 +4,7 @@ import { subjects } from '../../bus/subjects.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
-import { clientOf } from '../../domain/clients/identity.ts';
+import { clientOf } from '../../domain/assign/client-identity.ts';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { keptActorId } from '../../domain/kinds/actor.ts';
 import { limits } from '../../domain/limits.ts';

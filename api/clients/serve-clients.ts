@@ -1,7 +1,7 @@
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { TokenBucket } from '../../domain/assign/bucket.ts';
-import { clientOf, revokedBy } from '../../domain/clients/identity.ts';
+import { clientOf, revokedBy } from '../../domain/assign/client-identity.ts';
 import { limits } from '../../domain/limits.ts';
 import { background } from '../../lib/report.ts';
 import { past } from '../watch/past.ts';

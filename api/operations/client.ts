@@ -1,5 +1,5 @@
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
-import { allClients, ownerOf } from '../../domain/clients/identity.ts';
+import { allClients, ownerOf } from '../../domain/assign/client-identity.ts';
 import { Fault } from '../../domain/errors.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { Client } from '../../domain/model/client.ts';

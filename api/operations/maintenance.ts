@@ -1,7 +1,7 @@
-import { lackOf } from '../../domain/engine-disk.ts';
+import { lackOf } from '../../domain/model/engine-disk.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
-import { hasBoundData } from '../../domain/maintenance/bound-data.ts';
+import { hasBoundData } from '../../domain/volumes/bound-data.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../domain/maintenance/dependents.ts';
 import { evacuationOf, pausedUpdateAmong } from '../../domain/maintenance/evacuation.ts';
 import type { EngineDisk } from '../../domain/model/disks.ts';

@@ -1,6 +1,6 @@
 import { Fault } from '../../domain/errors.ts';
 import { shortIdLength } from '../../domain/model/container-id.ts';
-import type { TableRow } from '../../domain/network/rows.ts';
+import type { TableRow } from '../../domain/model/network-rows.ts';
 import { tableOf } from '../../domain/network/table.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';

@@ -1,7 +1,7 @@
 import { daemonFault } from '../../domain/errors.ts';
 import type { Cluster } from '../../domain/model/objects.ts';
 import { decodeInitRequest } from '../../domain/spec/cluster.ts';
-import { always, decode, listType, struct, textType } from '../../domain/spec/decode.ts';
+import { always, decode, listType, struct, textType } from '../../domain/model/decode.ts';
 import { readJson } from '../http/body.ts';
 import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';
 import { swarmView } from '../view/cluster.ts';

@@ -1,6 +1,6 @@
 import type { Network } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
-import type { NodeRow, ServiceRow, TableRow, TaskRow } from '../../domain/network/rows.ts';
+import type { NodeRow, ServiceRow, TableRow, TaskRow } from '../../domain/model/network-rows.ts';
 import { localLabel, networkOfStandIn, standInLabel } from '../../domain/network/stand-in.ts';
 import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled } from './meta.ts';

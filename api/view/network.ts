@@ -3,7 +3,7 @@ import { type OverlayConfig, vniOption } from '../../domain/model/network.ts';
 import type { Network } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
-import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
 import { filled, goTime, metaOf, sorted } from './meta.ts';

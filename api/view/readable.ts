@@ -14,11 +14,11 @@ import {
   struct,
   textType,
   uint32,
-} from '../../domain/spec/decode.ts';
+} from '../../domain/model/decode.ts';
 import { nodeType } from '../../domain/spec/node.ts';
 import { portType } from '../../domain/spec/ports.ts';
 import { serviceType, taskType } from '../../domain/spec/service.ts';
-import { containerType, genericType } from '../../domain/spec/task-types.ts';
+import { containerType, genericType } from '../../domain/model/task-types.ts';
 
 export const fieldsOrNone = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};

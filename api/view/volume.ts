@@ -1,9 +1,9 @@
 import type { ClusterVolume, VolumePublication } from '../../domain/model/volume.ts';
-import { volumeWait } from '../../domain/schedule/volume-wait.ts';
+import { volumeWait } from '../../domain/model/volume-wait.ts';
 import { clusterVolumeType } from '../../domain/spec/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { listIn } from '../../domain/kinds/kind.ts';
-import { readerOf } from '../../domain/spec/decode.ts';
+import { readerOf } from '../../domain/model/decode.ts';
 import { filled, metaOf, sorted } from './meta.ts';
 import { fieldsOrNone, textOf } from './readable.ts';
 import type { Labels } from '../../domain/model/spec.ts';

@@ -2,7 +2,7 @@ import { entryIn } from '../../domain/maps.ts';
 import { type Node, type Task, taskName } from '../../domain/model/objects.ts';
 import { type Filter, filtersOf } from '../../domain/schedule/filter.ts';
 import { loadedNodes } from '../../domain/schedule/load.ts';
-import { type Needs, needsOf } from '../../domain/schedule/needs.ts';
+import { type Needs, needsOf } from '../../domain/spec/needs.ts';
 import type { LoadedNode } from '../../domain/schedule/node-set.ts';
 import type { View } from '../../domain/store/view.ts';
 import type { Why } from './answers.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { errorText } from '../../domain/errors.ts';
-import type { JsonSchema } from '../../domain/spec/json-schema.ts';
+import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import { truthIn } from '../../domain/truth.ts';
 import { readText } from '../../daemon/read-text.ts';
 import { parseJson } from '../../lib/parse-json.ts';

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { nearest } from '../../domain/nearest.ts';
-import type { JsonSchema } from '../../domain/spec/json-schema.ts';
+import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { columns } from '../columns.ts';
 import { reporting } from '../reporting.ts';

@@ -10,7 +10,7 @@ import type { LocalVolume } from '../../domain/model/api-volume.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { asNode } from '../../domain/model/api-node.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
-import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
 import { directoriesIn } from '../../domain/volumes/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { failureOf, startProcess } from '../../lib/process.ts';

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { request } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import { ClusterNames } from '../../domain/network/names.ts';
-import type { NodeRow } from '../../domain/network/rows.ts';
+import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { probePort, wireguardPort } from '../../domain/network/swarm-ports.ts';
 import { tunnelAddress } from '../../netplane/links/wireguard.ts';

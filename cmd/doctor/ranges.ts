@@ -1,6 +1,6 @@
 import { subnetsOf } from '../../domain/model/network.ts';
-import { ipv4Block, overlap } from '../../domain/network/ipv4.ts';
-import type { NetworkRow } from '../../domain/network/rows.ts';
+import { ipv4Block, overlap } from '../../domain/ipv4.ts';
+import type { NetworkRow } from '../../domain/model/network-rows.ts';
 import type { Way } from '../../netplane/ports.ts';
 import type { Finding } from './finding.ts';
 

@@ -1,5 +1,5 @@
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
-import { nodeMatches, parseConstraints } from '../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
 import type { ApiMount, ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
 

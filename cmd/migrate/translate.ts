@@ -2,7 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { DependencyKind } from '../../domain/model/dependency.ts';
 import { vniOption } from '../../domain/model/network.ts';
 import type { Labels, PortConfig } from '../../domain/model/spec.ts';
-import { parseConstraints } from '../../domain/schedule/constraint.ts';
+import { parseConstraints } from '../../domain/spec/constraint.ts';
 import { dependencySpecFrom } from '../../domain/spec/dependency.ts';
 import { checkServiceLabelNames } from '../../domain/spec/known-labels.ts';
 import { networkSpecFrom } from '../../domain/spec/network.ts';

@@ -1,6 +1,6 @@
 import { userMessage } from '../../client/user-message.ts';
 import { errorText } from '../../domain/errors.ts';
-import { rebootLabels } from '../../domain/maintenance/labels.ts';
+import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
 

@@ -1,6 +1,6 @@
 import { findHost } from '../../client/ask-daemon.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
-import { rebootLabels } from '../../domain/maintenance/labels.ts';
+import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import { counted, listed } from '../../domain/words.ts';
 import { Interruption } from '../compose/interruption.ts';
 import { progress, waitFor } from '../migrate/ask.ts';

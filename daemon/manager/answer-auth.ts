@@ -7,7 +7,7 @@ import { type AuthOptions, keepEarlyRequests, serveAuth } from '../../bus/nats/a
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { isBarred } from '../../domain/assign/flood.ts';
 import { trustedRootsPem } from '../../domain/ca/signing.ts';
-import { clientOf } from '../../domain/clients/identity.ts';
+import { clientOf } from '../../domain/assign/client-identity.ts';
 import { asksLevel, levelOf } from '../../domain/format/levels.ts';
 import type { View } from '../../domain/store/view.ts';
 import { cachedRoots, nkeyFromSeed, readCertificate } from '../../pki/mod.ts';

@@ -1,9 +1,9 @@
 import { BlockList, isIP, isIPv4 } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
-import { type Endpoint, isPort } from '../../domain/members/endpoint.ts';
+import { type Endpoint, isPort } from '../../domain/endpoint.ts';
 import { joinPort } from '../../domain/members/requests.ts';
-import { addressText } from '../../domain/schedule/address.ts';
+import { addressText } from '../../domain/address.ts';
 
 /** Address rules of `swarm init` with the texts of Docker's daemon (swarm-compat §2.2); all are HTTP 400. */
 export type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;

@@ -4,7 +4,7 @@ import type { DrawnCluster } from '../../actors/node/ports.ts';
 import { withIngress } from '../../domain/allocate/ingress.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { levelOf, networksLevel } from '../../domain/format/levels.ts';
-import { joinHostPort } from '../../domain/members/endpoint.ts';
+import { joinHostPort } from '../../domain/endpoint.ts';
 import type { InitRequest } from '../../domain/members/requests.ts';
 import type { ManagerTold, NodeDescription } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';

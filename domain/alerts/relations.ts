@@ -1,5 +1,5 @@
 import { isId } from '../ids.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';

@@ -15,7 +15,7 @@ import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import { type Reason, ReasonCounts, reasonText } from '../model/reason.ts';
 import type { PortConfig } from '../model/spec.ts';
 import { ipv6Of } from '../network/dual-stack.ts';
-import { ipv4Number, ipv4Text, isIn, sizeOf } from '../network/ipv4.ts';
+import { ipv4Number, ipv4Text, isIn, sizeOf } from '../ipv4.ts';
 import { sameData } from '../same-data.ts';
 import { publishedPorts } from '../spec/ports.ts';
 import { type Change, patchNode } from '../store/changes.ts';

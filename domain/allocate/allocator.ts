@@ -5,7 +5,7 @@ import type { Network, Node, Service, Task } from '../model/objects.ts';
 import type { Reason } from '../model/reason.ts';
 import { ipv4Of } from '../network/dual-stack.ts';
 import type { HeldPort, MeshPort } from '../network/host-listeners.ts';
-import { ipv4Block, ipv4Number } from '../network/ipv4.ts';
+import { ipv4Block, ipv4Number } from '../ipv4.ts';
 import { levelFor } from '../network/level.ts';
 import type { Applied, Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';

@@ -8,7 +8,7 @@ import {
   type IpBlock,
   ipNumber,
   ipText,
-} from '../network/ip.ts';
+} from '../ip.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { ipamFlaws } from '../spec/ipam.ts';
 import type { View } from '../store/view.ts';

@@ -1,4 +1,4 @@
-import { isIn, type Range, sizeOf } from '../network/ipv4.ts';
+import { isIn, type Range, sizeOf } from '../ipv4.ts';
 
 export type UniqueNumbers = Pick<
   NumberPool,

@@ -10,7 +10,7 @@ import {
   vniOption,
 } from '../model/network.ts';
 import type { Cluster } from '../model/objects.ts';
-import type { IpBlock } from '../network/ip.ts';
+import type { IpBlock } from '../ip.ts';
 import {
   cidrText,
   ipv4Block,
@@ -20,7 +20,7 @@ import {
   overlap,
   type Range,
   sizeOf,
-} from '../network/ipv4.ts';
+} from '../ipv4.ts';
 import { compact } from '../spec/compact.ts';
 import { isIpv6, subnetCount } from '../spec/ipam.ts';
 import type { View } from '../store/view.ts';

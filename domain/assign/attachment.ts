@@ -4,7 +4,7 @@ import { limits } from '../limits.ts';
 import { type AddressRange, addressRanges, isOverlay } from '../model/network.ts';
 import type { Network, Task } from '../model/objects.ts';
 import { ipv4Of, ipv6Of } from '../network/dual-stack.ts';
-import { ipv4Block, ipv4Number, isIn } from '../network/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn } from '../ipv4.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';

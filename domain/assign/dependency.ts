@@ -1,4 +1,4 @@
-import { clientOf } from '../clients/identity.ts';
+import { clientOf } from './client-identity.ts';
 import { Fault } from '../errors.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import type { NetworkSpec } from '../model/network.ts';

@@ -1,13 +1,13 @@
 import { Fault } from '../errors.ts';
 import type { Node, NodeDescription, Outage } from '../model/objects.ts';
 import { sameJson } from '../same-data.ts';
-import { parseAddress } from '../schedule/address.ts';
+import { parseAddress } from '../address.ts';
 import { stopGraceMs } from '../spec/cluster-labels.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { keptKeys } from './issued-keys.ts';
-import { isGivenUp } from './node-state.ts';
+import { isGivenUp } from '../model/node-state.ts';
 import { heldUntil, restMs, withOutage } from './outages.ts';
 
 /** Handles a node's hello: it is ready, with this description. Returns no change if nothing is new. */

@@ -7,7 +7,7 @@ import { isDown, isHere, mayServe } from '../network/table.ts';
 import { isProxyNetwork } from '../proxy/service.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { isInStopGrace, isUnanswering } from './node-state.ts';
+import { isInStopGrace, isUnanswering } from '../model/node-state.ts';
 
 /** A connection to a task of the stopped node, from the network namespace of another node's task. */
 export interface TaskProbe {

@@ -1,4 +1,4 @@
-import { hasClients } from '../clients/identity.ts';
+import { hasClients } from '../assign/client-identity.ts';
 import { compareText } from '../ids.ts';
 import { limits } from '../limits.ts';
 import type { Cluster, Node } from '../model/objects.ts';

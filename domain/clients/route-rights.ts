@@ -4,7 +4,7 @@ import type { Client } from '../model/client.ts';
 import { orderFor } from '../proxy/certificates.ts';
 import type { Claim, Route } from '../proxy/routes.ts';
 import type { View } from '../store/view.ts';
-import { sendersOf } from './identity.ts';
+import { sendersOf } from '../assign/client-identity.ts';
 import { mayRouteTo } from './rights.ts';
 
 /**

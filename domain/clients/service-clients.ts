@@ -6,14 +6,14 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { templateFrom } from '../model/template.ts';
 import { specDifference } from '../orchestrate/dirty.ts';
 import { sameData } from '../same-data.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
-import { recordErrorOf } from '../schedule/record-error.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import { clientLabel, hasClientLabel, permissionsIn } from '../spec/client-label.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { ownerOf, sendersOf } from './identity.ts';
+import { ownerOf, sendersOf } from '../assign/client-identity.ts';
 import { checkRights, holdsRight, rootRightsIn } from './rights.ts';
 
 /** Returns whether the service has the label. Actors are addressed by their client's name, so it must be unique. */

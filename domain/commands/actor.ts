@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { ownerOf } from '../clients/identity.ts';
+import { ownerOf } from '../assign/client-identity.ts';
 import { Fault } from '../errors.ts';
 import { actorsLevel } from '../format/levels.ts';
 import { keptActorId } from '../kinds/actor.ts';

@@ -1,12 +1,12 @@
 import { isBarred } from '../assign/flood.ts';
-import { clientOf } from '../clients/identity.ts';
+import { clientOf } from '../assign/client-identity.ts';
 import { checkRights } from '../clients/rights.ts';
 import { isServiceClientName } from '../clients/service-clients.ts';
 import { Fault } from '../errors.ts';
 import { asksLevel, clientsLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { clientLabel } from '../spec/client-label.ts';
-import { always, decode, listType, stringMap, struct, textType } from '../spec/decode.ts';
+import { always, decode, listType, stringMap, struct, textType } from '../model/decode.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import { type Change, patchOf } from '../store/changes.ts';

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { ownerOf } from '../clients/identity.ts';
+import { ownerOf } from '../assign/client-identity.ts';
 import { Fault } from '../errors.ts';
 import type { EventFilter } from '../events/filter.ts';
 import { isEventId, isLater, placeAfter } from '../events/id.ts';

@@ -3,7 +3,7 @@ import type { UpdateStatus } from '../model/objects.ts';
 import { outcomes } from '../model/release.ts';
 import { needs, objectOf, takes, whole } from '../operations/definition.ts';
 import type { FieldSchemas } from '../read-fields.ts';
-import type { TypeOf } from '../spec/decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import type { serviceType } from '../spec/service.ts';
 import { taskStates } from '../task-state.ts';
 

@@ -3,7 +3,7 @@ import type { Node, Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
 import { isOnNetwork, reasonFor } from '../recovery/uncovered.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
 import type { View } from '../store/view.ts';

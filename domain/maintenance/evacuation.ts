@@ -5,11 +5,11 @@ import { isGated } from '../orchestrate/release.ts';
 import { slotsOf } from '../orchestrate/slot.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { isJob } from '../model/mode.ts';
-import { failureText, lastFailure } from '../problems/failure.ts';
+import { failureText, lastFailure } from '../orchestrate/failure.ts';
 import type { View } from '../store/view.ts';
-import { hasBoundData } from './bound-data.ts';
+import { hasBoundData } from '../volumes/bound-data.ts';
 import { type Tenant, tenantsOf } from './dependents.ts';
-import { isRebooting } from './labels.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 
 /** How far the move of a node's tasks is. */
 export interface Evacuation {

@@ -1,7 +1,7 @@
 import { daemonFault } from '../errors.ts';
 import { quote } from '../spec/go-text.ts';
 import { availabilityFrom } from '../spec/node.ts';
-import { endpointFrom, joinHostPort } from './endpoint.ts';
+import { endpointFrom, joinHostPort } from '../endpoint.ts';
 
 export const joinPort = '2377';
 

@@ -1,5 +1,5 @@
-import type { TypeOf } from '../spec/decode.ts';
-import type { pluginType } from '../spec/task-types.ts';
+import type { TypeOf } from './decode.ts';
+import type { pluginType } from './task-types.ts';
 
 /** A Docker plugin that a service installs on its nodes, with the names of Docker's API. */
 export type PluginSpec = TypeOf<typeof pluginType>;

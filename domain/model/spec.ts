@@ -2,7 +2,7 @@
  * Specs as users write them, with the field names of Docker's API everywhere: in requests, log, store and on the bus.
  * All durations are nanoseconds, as in Docker's API. A stored spec is canonical: see `domain/spec/`.
  */
-import type { TypeOf } from '../spec/decode.ts';
+import type { TypeOf } from './decode.ts';
 import type {
   configReferenceType,
   containerType,
@@ -13,7 +13,7 @@ import type {
   restartType,
   secretReferenceType,
   updateConfigType,
-} from '../spec/task-types.ts';
+} from './task-types.ts';
 import type { PluginSpec } from './plugin.ts';
 
 export type Labels = Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
 import type { AddressRange } from '../model/network.ts';
-import { blockSize, ipBlock, type IpBlock, ipNumber, ipText, isWithin } from './ip.ts';
+import { blockSize, ipBlock, type IpBlock, ipNumber, ipText, isWithin } from '../ip.ts';
 
 /*
  * On a network with IPv6, the IPv6 address of a task follows from its IPv4 address: both have the same place in their ranges.

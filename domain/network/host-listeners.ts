@@ -10,7 +10,7 @@ import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { listed } from '../words.ts';
-import { publishedPortsOf } from './rows.ts';
+import { publishedPortsOf } from '../model/network-rows.ts';
 
 /** A port of the routing mesh. */
 export interface MeshPort {

@@ -3,7 +3,7 @@ import type { Node, Task } from '../model/objects.ts';
 import { templateDataOf } from '../spec/template/data.ts';
 import { expandTemplate } from '../spec/template/template.ts';
 import { isWanted } from '../task-state.ts';
-import type { TaskRow } from './rows.ts';
+import type { TaskRow } from '../model/network-rows.ts';
 
 const dnsName = /^[\w][\w.-]{0,252}$/;
 

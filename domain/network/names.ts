@@ -1,6 +1,12 @@
 import type { OverlayConfig } from '../model/network.ts';
 import { ipv4Of, ipv6Of } from './dual-stack.ts';
-import { rowKey, type ServiceRow, type TableChange, type TableRow, type TaskRow } from './rows.ts';
+import {
+  rowKey,
+  type ServiceRow,
+  type TableChange,
+  type TableRow,
+  type TaskRow,
+} from '../model/network-rows.ts';
 import { entryIn } from '../maps.ts';
 
 /** The result of resolving a name for one container. `addresses` is empty if the name exists but nothing serves it now. */

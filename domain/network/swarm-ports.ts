@@ -1,4 +1,4 @@
-import { endpointFrom } from '../members/endpoint.ts';
+import { endpointFrom } from '../endpoint.ts';
 import { isMeshPort, portKey } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { invalid } from '../spec/faults.ts';

@@ -1,4 +1,4 @@
-import { rowKey, type TableRow } from './rows.ts';
+import { rowKey, type TableRow } from '../model/network-rows.ts';
 
 /** Number of buckets, each with a digest, by which two sides find the rows to exchange. */
 export const bucketsOfTable = 256;

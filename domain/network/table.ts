@@ -1,6 +1,6 @@
 import { isAssigned } from '../assign/assignments.ts';
 import { isAttachment } from '../assign/attachment.ts';
-import { takesClients } from '../assign/node-state.ts';
+import { takesClients } from '../model/node-state.ts';
 import { Fault } from '../errors.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
@@ -24,7 +24,7 @@ import {
   type ServiceRow,
   type TableRow,
   type TaskRow,
-} from './rows.ts';
+} from '../model/network-rows.ts';
 
 /** Whether the task's container exists or will soon, so that it has its addresses. */
 export const isHere = (task: Task | undefined): task is Task =>

@@ -3,8 +3,8 @@ import type { Node, Service, Task } from '../model/objects.ts';
 import type { EndpointSpec, TaskSpec } from '../model/spec.ts';
 import { withoutBackupLabels } from '../recovery/volume-labels.ts';
 import { sameData } from '../same-data.ts';
-import { type Constraint, nodeMatches, parseConstraints } from '../schedule/constraint.ts';
-import { recordErrorOf } from '../schedule/record-error.ts';
+import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import { permissionsIn } from '../spec/client-label.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 

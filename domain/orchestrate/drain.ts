@@ -1,7 +1,7 @@
-import { isGivenUp } from '../assign/node-state.ts';
+import { isGivenUp } from '../model/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';

@@ -1,4 +1,4 @@
-import { isGivenUp } from '../assign/node-state.ts';
+import { isGivenUp } from '../model/node-state.ts';
 import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';

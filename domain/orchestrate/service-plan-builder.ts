@@ -1,7 +1,7 @@
-import { mayRunOn } from '../assign/node-state.ts';
+import { mayRunOn } from '../model/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
-import { nodeToAwait } from '../maintenance/bound-data.ts';
+import { nodeToAwait } from '../volumes/bound-data.ts';
 import { entryIn } from '../maps.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';

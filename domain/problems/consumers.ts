@@ -1,4 +1,4 @@
-import { ownerOf } from '../clients/identity.ts';
+import { ownerOf } from '../assign/client-identity.ts';
 import type { Lease } from '../kinds/lease.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';

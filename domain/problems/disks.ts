@@ -1,4 +1,4 @@
-import { consumers, lackOf } from '../engine-disk.ts';
+import { consumers, lackOf } from '../model/engine-disk.ts';
 import type { DiskUsage, EngineDisk, LowDisk } from '../model/disks.ts';
 import type { View } from '../store/view.ts';
 import { hostOfNode } from '../volumes/copies.ts';

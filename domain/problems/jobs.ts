@@ -4,7 +4,7 @@ import { exitsIn, failuresMin } from '../orchestrate/exits.ts';
 import { completionOf, isIdle, type Slot, slotsOf } from '../orchestrate/slot.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
-import { exitCount, failureText, lastExitText, lastFailure } from './failure.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
 import { counted } from '../words.ts';
 import { patienceMs, type Found } from './problem.ts';
 

@@ -1,5 +1,5 @@
-import { dataPathsOf } from '../maintenance/bound-data.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import { dataPathsOf } from '../volumes/bound-data.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';

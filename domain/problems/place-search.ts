@@ -1,9 +1,9 @@
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Task } from '../model/objects.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes } from '../schedule/load.ts';
-import { type Needs, needsOf } from '../schedule/needs.ts';
+import { type Needs, needsOf } from '../spec/needs.ts';
 import type { LoadedNode, NodeSet } from '../schedule/node-set.ts';
 import { awaitedBy } from '../schedule/start-order.ts';
 import type { View } from '../store/view.ts';

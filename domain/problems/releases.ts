@@ -5,7 +5,7 @@ import { historyOf, isGood } from '../stacks/history.ts';
 import { gateOf } from '../stacks/standing.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { failureText, lastFailure } from './failure.ts';
+import { failureText, lastFailure } from '../orchestrate/failure.ts';
 import type { Found } from './problem.ts';
 
 /** A failed release is an event. It is an alert for `news`, and then a notice until the next release or for `shown`, ms. */

@@ -6,7 +6,7 @@ import { httpRoutesOf } from '../spec/http-labels.ts';
 import { exitedServices } from '../stacks/progress.ts';
 import { apiService, apiTask } from '../stacks/stored-status.ts';
 import type { View } from '../store/view.ts';
-import { exitCount, failureText, lastExitText, lastFailure } from './failure.ts';
+import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { downSubject, type Found } from './problem.ts';
 import { isUndone, stackAdviceFor } from './releases.ts';

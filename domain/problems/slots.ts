@@ -1,4 +1,4 @@
-import { isGivenUp } from '../assign/node-state.ts';
+import { isGivenUp } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { isBetweenRuns } from '../orchestrate/exits.ts';

@@ -11,7 +11,7 @@ import { volumeWord } from '../volumes/directories.ts';
 import { protectionOf } from '../volumes/notices.ts';
 import { homeProblem } from '../volumes/outage.ts';
 import { awaitedVolume } from './awaited-volume.ts';
-import { failureText } from './failure.ts';
+import { failureText } from '../orchestrate/failure.ts';
 import { jobProblems } from './jobs.ts';
 import { type Found, patienceMs, volumeSubject } from './problem.ts';
 

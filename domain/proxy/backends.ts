@@ -1,5 +1,5 @@
 /** Where a route's requests go. */
-import { takesClients } from '../assign/node-state.ts';
+import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';

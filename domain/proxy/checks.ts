@@ -8,7 +8,7 @@ import { isHere, mayServe } from '../network/table.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { takesClients } from '../assign/node-state.ts';
+import { takesClients } from '../model/node-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 

@@ -3,7 +3,7 @@ import { limits } from '../limits.ts';
 import { groupBy } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
 import type { TaskSockets } from '../model/sockets.ts';
-import { ipv4Number } from '../network/ipv4.ts';
+import { ipv4Number } from '../ipv4.ts';
 
 export interface TcpListener {
   /** `*` for all addresses of both families. */

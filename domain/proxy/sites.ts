@@ -1,5 +1,5 @@
 /** What the leader tells the proxies. */
-import { takesClients } from '../assign/node-state.ts';
+import { takesClients } from '../model/node-state.ts';
 import { entryIn } from '../maps.ts';
 import type { Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../network/table-digest.ts';

@@ -1,4 +1,4 @@
-import { rebootLabels, usualAvailability } from '../maintenance/labels.ts';
+import { rebootLabels, usualAvailability } from '../spec/reboot-labels.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node } from '../model/objects.ts';
 import type { RestoreServer } from '../model/swarm-restore.ts';
@@ -9,7 +9,7 @@ import {
   constraintText,
   parseConstraints,
   satisfiesLabel,
-} from '../schedule/constraint.ts';
+} from '../spec/constraint.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { homesOf } from '../volumes/copies.ts';

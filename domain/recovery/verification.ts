@@ -4,7 +4,7 @@ import { limits } from '../limits.ts';
 import type { Node } from '../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { VerifyResult, VolumeHome } from '../model/volume-home.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { isWaiting } from '../schedule/waiting.ts';
 import { compact } from '../spec/compact.ts';
 import { never, type NextRun } from '../spec/schedule-labels.ts';

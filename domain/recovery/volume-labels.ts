@@ -4,7 +4,7 @@ import { listIn } from '../kinds/kind.ts';
 import { recoveryOf } from '../model/recovery.ts';
 import type { Labels, Mount, ServiceSpec } from '../model/spec.ts';
 import { didYouMean } from '../nearest.ts';
-import { parseConstraints } from '../schedule/constraint.ts';
+import { parseConstraints } from '../spec/constraint.ts';
 import { backupMethods, isKeepRule, keepForm, keepRulesIn } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';

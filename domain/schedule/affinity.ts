@@ -1,6 +1,6 @@
 import { limits } from '../limits.ts';
-import { dataPathsOf } from '../maintenance/bound-data.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import { dataPathsOf } from '../volumes/bound-data.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import { containerName, type Node, type Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { isHere } from '../network/table.ts';

@@ -1,5 +1,5 @@
 import type { Node } from '../model/objects.ts';
-import { type Needs, resourceCountOf } from './needs.ts';
+import { type Needs, resourceCountOf } from '../spec/needs.ts';
 
 /** The resources of a node, and how much of them tasks have reserved. */
 export class Capacity {

@@ -4,7 +4,7 @@ import type { Node, Task } from '../model/objects.ts';
 import type { DiscreteOrNamedResource } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, taskStateRank } from '../task-state.ts';
-import type { Needs } from './needs.ts';
+import type { Needs } from '../spec/needs.ts';
 
 /** A task uses resources of its node until it has stopped, wanted or not. */
 export const holdsPlace = (task: Task): boolean =>

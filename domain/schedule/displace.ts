@@ -6,7 +6,7 @@ import { isWanted } from '../task-state.ts';
 import { holdsPlace } from './claims.ts';
 import type { Filter } from './filter.ts';
 import { loadOf } from './load.ts';
-import { type Needs, needsOf, noNeeds } from './needs.ts';
+import { type Needs, needsOf, noNeeds } from '../spec/needs.ts';
 import type { LoadedNode } from './node-set.ts';
 import { neededBy } from './start-order.ts';
 

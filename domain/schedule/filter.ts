@@ -27,11 +27,11 @@ import { referencesOf } from '../spec/dependency.ts';
 import { hasEnvSecrets } from '../spec/env-secrets.ts';
 import { clusterNetworks, localDrivers, localNetworks } from '../spec/networks.ts';
 import type { View } from '../store/view.ts';
-import { addressText } from './address.ts';
-import { nodeMatches, parseConstraints } from './constraint.ts';
-import { needsOf } from './needs.ts';
+import { addressText } from '../address.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { needsOf } from '../spec/needs.ts';
 import type { LoadedNode } from './node-set.ts';
-import { recordErrorOf } from './record-error.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
 import { isDirectory } from '../volumes/directories.ts';
 

@@ -3,7 +3,7 @@ import { priorityOf } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { holdsPlace } from './claims.ts';
-import { type Needs, needsOf, noNeeds } from './needs.ts';
+import { type Needs, needsOf, noNeeds } from '../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
 
 /** The node whose resources a task uses. */

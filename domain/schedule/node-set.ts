@@ -2,8 +2,8 @@ import { limits } from '../limits.ts';
 import { entryIn, setNewest } from '../maps.ts';
 import type { Node } from '../model/objects.ts';
 import { addTo, Capacity } from './capacity.ts';
-import type { Needs } from './needs.ts';
-import { recordErrorOf } from './record-error.ts';
+import type { Needs } from '../spec/needs.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 
 /** Older failures do not affect the ranking of a node (swarm-compat §4.5), ms. */
 const failureWindowMs = 5 * 60_000;

@@ -3,7 +3,7 @@ import { groupBy } from '../maps.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { placementOf } from '../spec/labels.ts';
-import { labelReader } from './constraint.ts';
+import { labelReader } from '../spec/constraint.ts';
 import type { Filter } from './filter.ts';
 import { Heap } from './heap.ts';
 import type { LoadedNode, NodeSet } from './node-set.ts';

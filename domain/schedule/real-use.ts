@@ -1,7 +1,7 @@
 import type { Node, Task } from '../model/objects.ts';
 import { holdsPlace } from './claims.ts';
 import { loadOf } from './load.ts';
-import type { Needs } from './needs.ts';
+import type { Needs } from '../spec/needs.ts';
 import { LoadedNode } from './node-set.ts';
 
 export type Amounts = Pick<Needs, 'nanoCpus' | 'memoryBytes'>;

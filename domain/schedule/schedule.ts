@@ -10,7 +10,7 @@ import { makeRoom } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
 import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
-import { type Needs, needsOf } from './needs.ts';
+import { type Needs, needsOf } from '../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
 import { claimed, explainWait, newPass, type PassDraft, roomIn } from './pass.ts';
 import { pickHosts, rankingFor } from './rank.ts';

@@ -2,7 +2,7 @@
 import { limits } from '../limits.ts';
 import type { ClusterSpec, ExternalCa } from '../model/spec.ts';
 import { checkClusterLabels } from './cluster-labels.ts';
-import type { TypeOf } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import {
   always,
   boolType,
@@ -17,7 +17,7 @@ import {
   textType,
   uint32,
   uint64,
-} from './decode.ts';
+} from '../model/decode.ts';
 import { badRequest, invalid, notSupportedYet } from './faults.ts';
 import { quote } from './go-text.ts';
 import { checkLabelNames } from './known-labels.ts';

@@ -1,13 +1,13 @@
 /** ContainerSpec: converts it to canonical form, and validates it as Swarm's manager does. */
 import type { ContainerSpec, Healthcheck } from '../model/spec.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import { checkReferences } from './dependency.ts';
 import { expandContainer } from './expand.ts';
 import { invalid, notSupportedYet } from './faults.ts';
 import { checkImage } from './image.ts';
 import { checkMounts, mountFrom } from './mounts.ts';
-import type { containerType } from './task-types.ts';
+import type { containerType } from '../model/task-types.ts';
 
 type Wire = TypeOf<typeof containerType>;
 

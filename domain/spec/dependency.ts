@@ -10,7 +10,7 @@ import {
   stringMap,
   struct,
   textType,
-} from './decode.ts';
+} from '../model/decode.ts';
 import { badRequest, invalid, notSupportedYet } from './faults.ts';
 import { quote } from './go-text.ts';
 

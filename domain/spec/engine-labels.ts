@@ -1,6 +1,6 @@
 import { limits } from '../limits.ts';
 import type { Labels, PortConfig, ServiceSpec } from '../model/spec.ts';
-import { ipv4Number } from '../network/ipv4.ts';
+import { ipv4Number } from '../ipv4.ts';
 import { invalid } from './faults.ts';
 import { itemsOf, labelOf } from './labels.ts';
 import { keepsAnonymous, volumeLabels } from './volume-labels.ts';

@@ -3,7 +3,7 @@ import { durationWithin } from '../duration.ts';
 import { entryIn } from '../maps.ts';
 import type { RouteOptions } from '../model/proxy.ts';
 import type { Labels } from '../model/spec.ts';
-import { blockText, ipBlock } from '../network/ip.ts';
+import { blockText, ipBlock } from '../ip.ts';
 import { compact } from './compact.ts';
 import { invalid } from './faults.ts';
 import { quote } from './go-text.ts';

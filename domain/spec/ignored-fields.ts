@@ -1,4 +1,4 @@
-import { decode, type GoType } from './decode.ts';
+import { decode, type GoType } from '../model/decode.ts';
 
 type Path = readonly (string | number)[];
 

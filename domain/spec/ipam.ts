@@ -1,5 +1,5 @@
 import type { IpamConfig } from '../model/network.ts';
-import { blockSize, blockText, ipBlock, type IpBlock, ipNumber, isWithin } from '../network/ip.ts';
+import { blockSize, blockText, ipBlock, type IpBlock, ipNumber, isWithin } from '../ip.ts';
 
 /** The subnet needs room for a gateway and at least one container. */
 const subnetSizeMin = 4n;

@@ -2,7 +2,7 @@
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { meant, nearest } from '../nearest.ts';
 import { volumeBackupLabels } from '../recovery/volume-labels.ts';
-import { satisfiesLabel } from '../schedule/constraint.ts';
+import { satisfiesLabel } from './constraint.ts';
 import { accessLabels } from './access-labels.ts';
 import { backupLabels } from './backup-labels.ts';
 import { canaryLabels } from './canary-labels.ts';

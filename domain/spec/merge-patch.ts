@@ -1,5 +1,5 @@
 import { isRecord } from '../same-data.ts';
-import type { JsonSchema } from './json-schema.ts';
+import type { JsonSchema } from '../model/json-schema.ts';
 
 /**
  * The document with the changes of a JSON merge patch (RFC 7396): null removes a field, objects are merged, all else is replaced. As in

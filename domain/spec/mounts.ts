@@ -1,9 +1,9 @@
 import type { Mount, MountType } from '../model/spec.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-import type { mountType } from './task-types.ts';
+import type { mountType } from '../model/task-types.ts';
 
 const types = new Set<string>(['bind', 'volume', 'tmpfs', 'npipe', 'cluster']);
 const propagations = new Set(['rprivate', 'private', 'rshared', 'shared', 'rslave', 'slave']);

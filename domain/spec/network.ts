@@ -2,9 +2,9 @@
 import { daemonFault, Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type IpamConfig, mtuOption, type NetworkSpec, vniOption } from '../model/network.ts';
-import { ipBlock } from '../network/ip.ts';
+import { ipBlock } from '../ip.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import {
   always,
   boolType,
@@ -15,7 +15,7 @@ import {
   stringMap,
   struct,
   textType,
-} from './decode.ts';
+} from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
 import { ipamFlaws, isIpv6, subnetCount } from './ipam.ts';

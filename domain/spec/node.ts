@@ -2,7 +2,7 @@ import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Availability, Labels, NodeRole, NodeSpec } from '../model/spec.ts';
 import { isPrintable } from '../printable.ts';
-import { always, decode, omitEmpty, stringMap, struct, textType } from './decode.ts';
+import { always, decode, omitEmpty, stringMap, struct, textType } from '../model/decode.ts';
 import { badRequest } from './faults.ts';
 import { quote } from './go-text.ts';
 

@@ -1,8 +1,8 @@
 import type { Placement } from '../model/spec.ts';
-import { parseConstraints } from '../schedule/constraint.ts';
+import { parseConstraints } from './constraint.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
-import type { placementType } from './task-types.ts';
+import type { TypeOf } from '../model/decode.ts';
+import type { placementType } from '../model/task-types.ts';
 
 export function placementFrom(wire: TypeOf<typeof placementType>): Placement {
   const { Constraints, MaxReplicas, Platforms } = wire;

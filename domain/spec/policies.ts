@@ -1,9 +1,9 @@
 import type { RestartPolicy, UpdateConfig } from '../model/spec.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-import type { restartType, updateConfigType } from './task-types.ts';
+import type { restartType, updateConfigType } from '../model/task-types.ts';
 
 export function restartFrom(wire: TypeOf<typeof restartType>): RestartPolicy {
   const Condition = wire.Condition ?? 'any';

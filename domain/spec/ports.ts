@@ -5,8 +5,8 @@ import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 import { compact } from './compact.ts';
-import type { TypeOf } from './decode.ts';
-import { always, listType, omitEmpty, struct, textType, uint32 } from './decode.ts';
+import type { TypeOf } from '../model/decode.ts';
+import { always, listType, omitEmpty, struct, textType, uint32 } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
 

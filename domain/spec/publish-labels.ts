@@ -1,8 +1,8 @@
 /** How the routing mesh publishes the ports of a service, from labels, because Docker's spec has no fields for it. */
 
 import type { Labels, PortConfig } from '../model/spec.ts';
-import { ipv4Number } from '../network/ipv4.ts';
-import type { ServiceRow } from '../network/rows.ts';
+import { ipv4Number } from '../ipv4.ts';
+import type { ServiceRow } from '../model/network-rows.ts';
 import { invalid } from './faults.ts';
 import { checkBooleanLabel, labelOf } from './labels.ts';
 

@@ -23,7 +23,7 @@ import {
   textType,
   type TypeOf,
   uint64,
-} from './decode.ts';
+} from '../model/decode.ts';
 import { checkDns } from './dns.ts';
 import { badRequest, invalid } from './faults.ts';
 import { checkPlacementLabel, checkPriorityLabel, checkStartLabel } from './labels.ts';
@@ -41,7 +41,7 @@ import {
   resourcesType,
   restartType,
   updateConfigType,
-} from './task-types.ts';
+} from '../model/task-types.ts';
 
 export const taskType = struct('swarm.TaskSpec', {
   ContainerSpec: pointer(containerType),

@@ -13,7 +13,7 @@ import {
   struct,
   textType,
   type TypeOf,
-} from './decode.ts';
+} from '../model/decode.ts';
 import { invalid } from './faults.ts';
 
 const topologies = listType(struct('volume.Topology', { Segments: omitEmpty(stringMap) }));

@@ -2,7 +2,7 @@
 import type { Node } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { compact } from '../spec/compact.ts';
 import type { View } from '../store/view.ts';
 import { anonymousHomesOf, claimantsOf, stableName } from '../volumes/claims.ts';

@@ -1,8 +1,8 @@
 import type { Node, Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
-import { needsOf } from '../schedule/needs.ts';
-import { recordErrorOf } from '../schedule/record-error.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { needsOf } from '../spec/needs.ts';
+import { recordErrorOf } from '../model/record-error.ts';
 import { serviceMeant } from '../schedule/start-order.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { volumePeersIn } from '../spec/volume-labels.ts';

@@ -1,5 +1,5 @@
-import { isGivenUp } from '../assign/node-state.ts';
-import { isRebooting } from '../maintenance/labels.ts';
+import { isGivenUp } from '../model/node-state.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';

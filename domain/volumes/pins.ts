@@ -1,6 +1,6 @@
 import { withSpec } from '../commands/service.ts';
 import type { Service } from '../model/objects.ts';
-import { nodeMatches, parseConstraints } from '../schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';

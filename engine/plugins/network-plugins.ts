@@ -3,7 +3,7 @@ import type { NetworkDrivers } from '../../actors/manager/ports.ts';
 import { Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { AddressRange } from '../../domain/model/network.ts';
-import { decode, omitEmpty, stringMap, struct, textType } from '../../domain/spec/decode.ts';
+import { decode, omitEmpty, stringMap, struct, textType } from '../../domain/model/decode.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { findPlugin, managedPlugin, type PluginDirs } from './engine-plugins.ts';
 import { callPlugin, pluginError } from './plugin-call.ts';

@@ -1,7 +1,7 @@
 import type { EngineClient } from '../engine-client.ts';
 import type { SecretDrivers } from '../../actors/manager/ports.ts';
 import { limits } from '../../domain/limits.ts';
-import { decode, omitEmpty, struct, textType, base64Bytes } from '../../domain/spec/decode.ts';
+import { decode, omitEmpty, struct, textType, base64Bytes } from '../../domain/model/decode.ts';
 import { checkData } from '../../domain/spec/dependency.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { findPlugin, type PluginDirs } from './engine-plugins.ts';

@@ -1,7 +1,7 @@
 import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { errorText } from '../../domain/errors.ts';
-import { joinHostPort } from '../../domain/members/endpoint.ts';
-import type { NodeRow } from '../../domain/network/rows.ts';
+import { joinHostPort } from '../../domain/endpoint.ts';
+import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { mtuMax } from './overlay.ts';
 import type { Machine } from '../ports.ts';

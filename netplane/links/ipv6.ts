@@ -1,6 +1,6 @@
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import type { StandInNetwork } from '../../actors/agent/ports/networks.ts';
-import { blocksOverlap, ipBlock } from '../../domain/network/ip.ts';
+import { blocksOverlap, ipBlock } from '../../domain/ip.ts';
 import type { Way } from '../ports.ts';
 
 /** The smallest MTU with which the kernel has IPv6 on a device, bytes. */

@@ -8,7 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { TableChange } from '../../domain/network/rows.ts';
+import type { TableChange } from '../../domain/model/network-rows.ts';
 
 const suffix = '.table';
 /** Number of changes after which a small table is written again; a large one when there are as many changes as rows. */

@@ -6,7 +6,7 @@ import {
   type TableChange,
   type TableRow,
   type TaskRow,
-} from '../../domain/network/rows.ts';
+} from '../../domain/model/network-rows.ts';
 import type { TableFiles } from './table-files.ts';
 
 type RowOf<K extends TableRow['kind']> = Extract<TableRow, { readonly kind: K }>;

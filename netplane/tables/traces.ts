@@ -1,14 +1,14 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv6Of } from '../../domain/network/dual-stack.ts';
-import { ipv4Block, ipv4Number, isIn } from '../../domain/network/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn } from '../../domain/ipv4.ts';
 import {
   type NetworkRow,
   type NodeRow,
   publishedPortsOf,
   type ServiceRow,
   type TaskRow,
-} from '../../domain/network/rows.ts';
+} from '../../domain/model/network-rows.ts';
 import { heldVerdict } from '../connections/held.ts';
 import type { Entries } from './ledger.ts';
 import { macOf } from '../links/names.ts';

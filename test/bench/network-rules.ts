@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ipv4Text } from '../../domain/network/ipv4.ts';
-import type { TableRow } from '../../domain/network/rows.ts';
+import { ipv4Text } from '../../domain/ipv4.ts';
+import type { TableRow } from '../../domain/model/network-rows.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
 import { Presence } from '../../netplane/presence.ts';
 import { Problems } from '../../netplane/problems.ts';

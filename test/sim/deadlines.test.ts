@@ -1,7 +1,7 @@
 // The documented recovery times, on the simulated clock. The benchmarks `failover` and `nodeloss` measure them on real hosts.
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { takesClients } from '../../domain/assign/node-state.ts';
+import { takesClients } from '../../domain/model/node-state.ts';
 import { drawOptions } from './options.ts';
 import { range, sample } from '../support/tier.ts';
 import { boot } from './world/boot.ts';

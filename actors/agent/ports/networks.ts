@@ -2,7 +2,7 @@ import type { Unsubscribe } from '../../../bus/ports.ts';
 import type { NetworkSpec } from '../../../domain/model/network.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { HeldPort, MeshPort } from '../../../domain/network/host-listeners.ts';
-import type { TableChange } from '../../../domain/network/rows.ts';
+import type { TableChange } from '../../../domain/model/network-rows.ts';
 import type { Clock } from '../../../lib/clock.ts';
 
 /** A container's place on the cluster's networks, for the body that creates it. */

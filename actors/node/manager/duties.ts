@@ -1,4 +1,4 @@
-import { clientOf, revokedBy } from '../../../domain/clients/identity.ts';
+import { clientOf, revokedBy } from '../../../domain/assign/client-identity.ts';
 import { type DiskSpace, type Room, roomOf } from '../../../domain/disk-room.ts';
 import { asksLevel, levelOf } from '../../../domain/format/levels.ts';
 import { routePeers } from '../../../domain/members/form.ts';

@@ -1,4 +1,4 @@
-import { joinHostPort } from '../../../domain/members/endpoint.ts';
+import { joinHostPort } from '../../../domain/endpoint.ts';
 import { isManager, type NodeIdentity } from '../identity.ts';
 import type { NodeDisk } from '../ports.ts';
 

@@ -2,7 +2,7 @@ import { networksOfService, networksOfTask } from '../../../domain/allocate/want
 import { subnetsOf } from '../../../domain/model/network.ts';
 import type { Network, Task } from '../../../domain/model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../../../domain/model/ports.ts';
-import { ipv4Block, ipv4Number, isIn, overlap, sizeOf } from '../../../domain/network/ipv4.ts';
+import { ipv4Block, ipv4Number, isIn, overlap, sizeOf } from '../../../domain/ipv4.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { isTerminal } from '../../../domain/task-state.ts';
 import type { Seen } from './audit.ts';

@@ -1,5 +1,5 @@
 import type { Task } from '../../../domain/model/objects.ts';
-import { rowKey, type TaskRow } from '../../../domain/network/rows.ts';
+import { rowKey, type TaskRow } from '../../../domain/model/network-rows.ts';
 import { isDown, networksOfNode, tableOf, tableRowOf } from '../../../domain/network/table.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import type { Cluster } from '../world/cluster.ts';

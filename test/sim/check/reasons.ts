@@ -1,8 +1,8 @@
-import { isGivenUp } from '../../../domain/assign/node-state.ts';
+import { isGivenUp } from '../../../domain/model/node-state.ts';
 import { jobRunOf } from '../../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
-import { nodeMatches, parseConstraints } from '../../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';

@@ -1,4 +1,4 @@
-import { isSuspended } from '../../../domain/assign/node-state.ts';
+import { isSuspended } from '../../../domain/model/node-state.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import { updateVersionOf } from '../../../domain/orchestrate/update-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';

@@ -1,6 +1,6 @@
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { replicasOf } from '../../../domain/orchestrate/sleep.ts';
-import { nodeMatches, parseConstraints } from '../../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 
 /** What someone sees who logs in to each server. */

@@ -1,7 +1,7 @@
 import { abortedError } from '../../../actors/agent/ports/executor.ts';
 import type { ContainerNetwork, Netplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
-import { rowKey, type TableChange, type TableRow } from '../../../domain/network/rows.ts';
+import { rowKey, type TableChange, type TableRow } from '../../../domain/model/network-rows.ts';
 import type { VirtualClock } from '../../../simulation/virtual-clock.ts';
 import { Violation } from '../check/violation.ts';
 import type { SimProcess } from '../../../simulation/process.ts';

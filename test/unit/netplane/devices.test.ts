@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { NodeNetplane } from '../../../actors/agent/ports/networks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { ClusterNames as DnsNames } from '../../../domain/network/names.ts';
-import type { TableRow, TaskRow } from '../../../domain/network/rows.ts';
+import type { TableRow, TaskRow } from '../../../domain/model/network-rows.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';

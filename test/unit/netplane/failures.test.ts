@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../domain/network/names.ts';
-import type { TableRow } from '../../../domain/network/rows.ts';
+import type { TableRow } from '../../../domain/model/network-rows.ts';
 import type { EncryptedWay } from '../../../netplane/links/encryption.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';

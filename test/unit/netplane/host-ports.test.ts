@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { MeshPort } from '../../../domain/network/host-listeners.ts';
-import type { ServiceRow } from '../../../domain/network/rows.ts';
+import type { ServiceRow } from '../../../domain/model/network-rows.ts';
 import { HostPorts, listenersIn } from '../../../netplane/host-ports.ts';
 import type { Presence } from '../../../netplane/presence.ts';
 import { Problems } from '../../../netplane/problems.ts';

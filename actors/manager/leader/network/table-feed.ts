@@ -6,7 +6,7 @@ import {
   type TableState,
 } from '../../../../bus/network-bodies.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { rowKey, type TableRow } from '../../../../domain/network/rows.ts';
+import { rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
 import { TableDigest } from '../../../../domain/network/table-digest.ts';
 import { tableOf, tableRowOf } from '../../../../domain/network/table.ts';
 import type { View } from '../../../../domain/store/view.ts';

@@ -1,4 +1,4 @@
-import { isAnyLow, lacksTheSame } from '../../../../domain/engine-disk.ts';
+import { isAnyLow, lacksTheSame } from '../../../../domain/model/engine-disk.ts';
 import type { DiskUsage, EngineDisks } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';

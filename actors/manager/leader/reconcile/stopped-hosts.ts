@@ -1,7 +1,7 @@
 import type { Bus } from '../../../../bus/ports.ts';
 import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { isInStopGrace, isUnanswering } from '../../../../domain/assign/node-state.ts';
+import { isInStopGrace, isUnanswering } from '../../../../domain/model/node-state.ts';
 import {
   isAnswer,
   nodeAnswered,

@@ -7,7 +7,7 @@ import {
 } from '../../../../domain/alerts/formats.ts';
 import { destinationIn } from '../../../../domain/alerts/target.ts';
 import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
-import { lackOf } from '../../../../domain/engine-disk.ts';
+import { lackOf } from '../../../../domain/model/engine-disk.ts';
 import { limits } from '../../../../domain/limits.ts';
 import { tenantsOf, unmovableData, volumesOn } from '../../../../domain/maintenance/dependents.ts';
 import type { Alert } from '../../../../domain/model/alerting.ts';

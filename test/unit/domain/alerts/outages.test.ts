@@ -4,7 +4,7 @@ import { schedules } from '../../../../actors/manager/leader/reconcile/schedules
 import { subjectOf } from '../../../../domain/alerts/formats.ts';
 import { alertingOf, type AlertState } from '../../../../domain/model/alerting.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
-import { failureText } from '../../../../domain/problems/failure.ts';
+import { failureText } from '../../../../domain/orchestrate/failure.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { range } from '../../../support/tier.ts';

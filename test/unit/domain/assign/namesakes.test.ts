@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { withNamesakes } from '../../../../domain/assign/namesakes.ts';
 import type { NodeDescription, NodeState } from '../../../../domain/model/objects.ts';
-import { nodeMatches, parseConstraints } from '../../../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../../../domain/spec/constraint.ts';
 import { type Change, patchNode } from '../../../../domain/store/changes.ts';
 import { Store } from '../../../../domain/store/store.ts';
 

@@ -5,7 +5,7 @@ import {
   hasClients,
   ownerOf,
   revokedBy,
-} from '../../../../domain/clients/identity.ts';
+} from '../../../../domain/assign/client-identity.ts';
 import { holdsRight } from '../../../../domain/clients/rights.ts';
 import type { CommandContext } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';

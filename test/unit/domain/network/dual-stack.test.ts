@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { ipv4Of, ipv6Of } from '../../../../domain/network/dual-stack.ts';
-import { blockText, ipBlock, ipNumber, ipText } from '../../../../domain/network/ip.ts';
+import { blockText, ipBlock, ipNumber, ipText } from '../../../../domain/ip.ts';
 
 const overlay = { vni: 5, subnet: '10.0.1.0/24', gateway: '10.0.1.1' };
 

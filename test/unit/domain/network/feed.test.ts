@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { limits } from '../../../../domain/limits.ts';
-import type { TaskRow } from '../../../../domain/network/rows.ts';
+import type { TaskRow } from '../../../../domain/model/network-rows.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import type { FedNode } from './feed.ts';
 import { FeedWorld } from './feed.ts';

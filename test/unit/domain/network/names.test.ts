@@ -1,6 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../../domain/network/names.ts';
-import type { NetworkRow, ServiceRow, TableRow, TaskRow } from '../../../../domain/network/rows.ts';
+import type {
+  NetworkRow,
+  ServiceRow,
+  TableRow,
+  TaskRow,
+} from '../../../../domain/model/network-rows.ts';
 
 const network = (id: string, more: Partial<NetworkRow> = {}): NetworkRow => ({
   kind: 'network',

@@ -1,7 +1,7 @@
 // A state with networks, made by hand: what the allocator would give.
 
 import type { Network, Node, Service, Task } from '../../../../domain/model/objects.ts';
-import type { NetworkRow } from '../../../../domain/network/rows.ts';
+import type { NetworkRow } from '../../../../domain/model/network-rows.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import type { Change, Draft } from '../../../../domain/store/changes.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { NodeDescription } from '../../../../domain/model/objects.ts';
-import { rowKey, type TableRow } from '../../../../domain/network/rows.ts';
+import { rowKey, type TableRow } from '../../../../domain/model/network-rows.ts';
 import {
   ingressOf,
   networksOfNode,

@@ -10,7 +10,7 @@ import { drillRefusal } from '../../../../domain/recovery/drill.ts';
 import { mapNodes, type NewServer, restoreServers } from '../../../../domain/recovery/node-map.ts';
 import { type FoundSnapshot, restoreVolumes } from '../../../../domain/recovery/restore-plan.ts';
 import { restoredState } from '../../../../domain/recovery/restored-state.ts';
-import { nodeMatches, parseConstraints } from '../../../../domain/schedule/constraint.ts';
+import { nodeMatches, parseConstraints } from '../../../../domain/spec/constraint.ts';
 import type { Change } from '../../../../domain/store/changes.ts';
 import { lockOn } from '../../../../domain/volumes/homes.ts';
 import { arrived } from '../../../../domain/volumes/lifecycle.ts';

@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
 import { test } from '@jest/globals';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
-import { needsOf } from '../../../../domain/schedule/needs.ts';
+import { needsOf } from '../../../../domain/spec/needs.ts';
 import { isTerminal, isWanted, taskStateRank } from '../../../../domain/task-state.ts';
 import { randomOf } from '../orchestrate/world.ts';
 import { Cluster } from './cluster.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type { NodeRow } from '../../../../domain/network/rows.ts';
+import type { NodeRow } from '../../../../domain/model/network-rows.ts';
 import { type EncryptedWay, Encryption } from '../../../../netplane/links/encryption.ts';
 import { DeviceNames } from '../../../../netplane/links/names.ts';
 import { Presence } from '../../../../netplane/presence.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { ServiceRow, TableRow, TaskRow } from '../../../../domain/network/rows.ts';
+import type { ServiceRow, TableRow, TaskRow } from '../../../../domain/model/network-rows.ts';
 import { heldVerdict } from '../../../../netplane/connections/held.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
 import { type Traces, tracesOf } from '../../../../netplane/tables/traces.ts';

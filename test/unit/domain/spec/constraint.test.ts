@@ -1,12 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { Fault } from '../../../../domain/errors.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
-import { contains, parseAddress, parseNetwork } from '../../../../domain/schedule/address.ts';
-import {
-  labelReader,
-  nodeMatches,
-  parseConstraints,
-} from '../../../../domain/schedule/constraint.ts';
+import { contains, parseAddress, parseNetwork } from '../../../../domain/address.ts';
+import { labelReader, nodeMatches, parseConstraints } from '../../../../domain/spec/constraint.ts';
 
 const node: Node = {
   id: 'abc123',

@@ -1,4 +1,4 @@
-import { parseAddress } from '../schedule/address.ts';
+import { parseAddress } from './address.ts';
 
 export interface Endpoint {
   readonly host: string;

@@ -1,4 +1,4 @@
-import type { EngineDisk, EngineDisks } from './model/disks.ts';
+import type { EngineDisk, EngineDisks } from './disks.ts';
 
 /** Each with its name, and the way to reduce it. */
 export const consumers = {

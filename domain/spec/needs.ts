@@ -1,8 +1,8 @@
 import type { Task } from '../model/objects.ts';
 import { portKey } from '../model/ports.ts';
 import type { DiscreteOrNamedResource, Labels, PortConfig } from '../model/spec.ts';
-import { hostAddressesOf } from '../spec/engine-labels.ts';
-import { addressText } from './address.ts';
+import { hostAddressesOf } from './engine-labels.ts';
+import { addressText } from '../address.ts';
 
 /** The resources and ports that a task reserves. */
 export interface Needs {

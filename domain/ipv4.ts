@@ -1,4 +1,4 @@
-import { parseAddress, parseNetwork } from '../schedule/address.ts';
+import { parseAddress, parseNetwork } from './address.ts';
 
 /* IPv4 addresses as whole numbers, for calculations. */
 

@@ -1,4 +1,4 @@
-import { type Address, addressText, parseAddress, parseNetwork } from '../schedule/address.ts';
+import { type Address, addressText, parseAddress, parseNetwork } from './address.ts';
 import { ipv4Text } from './ipv4.ts';
 
 /* Addresses of both families as whole numbers: those of IPv4 in their IPv6-mapped form, so that no block has both. */

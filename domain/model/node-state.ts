@@ -1,4 +1,4 @@
-import type { Node } from '../model/objects.ts';
+import type { Node } from './objects.ts';
 
 /** The tasks of the node are lost. */
 export const isGivenUp = ({ status, heldUntil }: Node): boolean =>

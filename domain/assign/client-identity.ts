@@ -2,7 +2,7 @@
  * A bus client is a stored object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own
  * certificate and the permissions that it was created with. Consumers and actors belong to the service, and outlive its tasks.
  */
-import { isGivenUp } from '../assign/node-state.ts';
+import { isGivenUp } from '../model/node-state.ts';
 import type { Client } from '../model/client.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';

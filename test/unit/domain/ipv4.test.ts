@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { cidrText, ipv4Block, ipv4Number, ipv4Text } from '../../../../domain/network/ipv4.ts';
+import { cidrText, ipv4Block, ipv4Number, ipv4Text } from '../../../domain/ipv4.ts';
 
 test.each(['0.0.0.0', '10.0.1.255', '192.168.7.9', '255.255.255.255'])(
   '%s is a number and back',

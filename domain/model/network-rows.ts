@@ -1,5 +1,5 @@
-import type { OverlayConfig } from '../model/network.ts';
-import type { PortConfig } from '../model/spec.ts';
+import type { OverlayConfig } from './network.ts';
+import type { PortConfig } from './spec.ts';
 
 /*
  * The tables that nodes get of the networks on which they have tasks, as rows with unique keys. The leader derives them from the state,

@@ -1,5 +1,5 @@
 import { entryIn } from '../maps.ts';
-import type { Node } from '../model/objects.ts';
+import type { Node } from './objects.ts';
 import { isRecord } from '../same-data.ts';
 
 /**

@@ -1,9 +1,9 @@
 import type { Service, Task } from '../model/objects.ts';
 import type { TaskSpec } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
-import { volumePolicyOf } from '../volumes/claims.ts';
-import { holdsNoData } from '../volumes/directories.ts';
-import { isRebooting } from './labels.ts';
+import { volumePolicyOf } from './claims.ts';
+import { holdsNoData } from './directories.ts';
+import { isRebooting } from '../spec/reboot-labels.ts';
 
 /** Data in bind mounts that the swarm does not track. A drain leaves it behind, but a reboot has no reason to. */
 

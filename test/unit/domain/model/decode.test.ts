@@ -16,9 +16,9 @@ import {
   textType,
   uint32,
   uint64,
-} from '../../../../domain/spec/decode.ts';
+} from '../../../../domain/model/decode.ts';
 import { checkServiceBody } from '../../../../domain/spec/service.ts';
-import { faultOf } from './helpers.ts';
+import { faultOf } from '../spec/helpers.ts';
 
 const inner = struct('demo.Inner', {
   Name: omitEmpty(textType('demo.Name')),
