@@ -1,4 +1,3 @@
-import { stackLabel } from '../domain/clients/rights.ts';
 import { filtered } from '../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { askJson, operationsOf } from '../client/ask-daemon.ts';
@@ -6,6 +5,7 @@ import type { DaemonHost } from '../client/host.ts';
 import { Daemon } from '../client/daemon.ts';
 import { rawLines } from '../dashboard/server/logs.ts';
 import { compareText } from '../domain/ids.ts';
+import { stackLabel } from '../domain/spec/stack-label.ts';
 import { timeoutSignal } from '../lib/clock.ts';
 import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 

@@ -1,6 +1,6 @@
 import { Fault } from './errors.ts';
 import { limits } from './limits.ts';
-import { majorityOf } from './members/form.ts';
+import { majorityOf } from './majority.ts';
 
 /** How much a manager's disk can still take: nothing but removals; commands, but no reports of nodes; everything. */
 export const rooms = ['none', 'low', 'enough'] as const;

@@ -1,10 +1,10 @@
 import { isGivenUp } from '../../domain/model/node-state.ts';
-import { stackOf } from '../../domain/clients/rights.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
 import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { stackOf } from '../../domain/spec/stack-label.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal } from '../../domain/task-state.ts';

@@ -3,7 +3,7 @@ import { limits } from '../../domain/limits.ts';
 import { taskName } from '../../domain/model/objects.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { Balance, type Move } from '../../domain/schedule/balance.ts';
-import { hostOfNode } from '../../domain/volumes/copies.ts';
+import { hostOfNode } from '../../domain/store/lookups.ts';
 import { senderIn } from '../call.ts';
 import { getService } from '../resolve.ts';
 import type { Handler } from './handler.ts';

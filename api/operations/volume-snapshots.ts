@@ -5,6 +5,7 @@ import { limits } from '../../domain/limits.ts';
 import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isVolumeName } from '../../domain/spec/volume-labels.ts';
+import { isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
 import {
   backupJobOf,
@@ -12,7 +13,7 @@ import {
   repositorySecret,
   secretOfBackups,
 } from '../../domain/volumes/backup.ts';
-import { homesOf, isNodeUp } from '../../domain/volumes/copies.ts';
+import { homesOf } from '../../domain/volumes/copies.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
 import { findNode, required } from '../resolve.ts';
 import { goTime } from '../view/meta.ts';

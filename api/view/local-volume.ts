@@ -3,16 +3,11 @@ import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
 import { testOf } from '../../domain/recovery/status.ts';
 import { verifierOf } from '../../domain/recovery/verification.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { hostOfNode, isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
 import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
-import {
-  hostOfCopy,
-  hostOfNode,
-  isHome,
-  isNodeUp,
-  servicesOfCopy,
-} from '../../domain/volumes/copies.ts';
+import { hostOfCopy, isHome, servicesOfCopy } from '../../domain/volumes/copies.ts';
 import { pathOfDirectory } from '../../domain/volumes/directories.ts';
 import { awaitsSource } from '../../domain/volumes/erasure.ts';
 import { volumeWarnings } from '../../domain/volumes/warnings.ts';

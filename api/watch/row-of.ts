@@ -1,9 +1,9 @@
-import { stackOf } from '../../domain/clients/rights.ts';
 import { isJob, jobRunOf } from '../../domain/model/mode.ts';
 import type { Network, Node, Service } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import { isActive, isPaused } from '../../domain/orchestrate/update-state.ts';
 import { zoneLabel } from '../../domain/spec/labels.ts';
+import { stackOf } from '../../domain/spec/stack-label.ts';
 import type { View } from '../../domain/store/view.ts';
 import {
   fieldsOrNone,

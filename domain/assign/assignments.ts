@@ -1,15 +1,9 @@
 import { entryIn } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
+import { isAssigned } from '../model/task-phase.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { taskStateRank } from '../task-state.ts';
 import { hasEndedOnNode } from './ended.ts';
-
-/** A task is assigned to its node from the scheduler's confirmation until it is deleted. */
-export const isAssigned = (task: Task | undefined): task is Task =>
-  task !== undefined &&
-  task.nodeId !== '' &&
-  taskStateRank[task.status.state] >= taskStateRank.assigned;
 
 export function assignmentOf(view: View, nodeId: string, taskId: string): Task | undefined {
   const task = view.task(taskId);

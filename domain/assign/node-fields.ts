@@ -1,9 +1,8 @@
 import { credentialsFor } from '../images/credentials.ts';
 import type { Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
-import { isProxyNetwork } from '../proxy/service.ts';
-import { isDrill } from '../recovery/drill.ts';
 import { logLimitIn } from '../spec/cluster-labels.ts';
+import { isDrill, isProxyNetwork } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { taskStateRank } from '../task-state.ts';
 

@@ -2,12 +2,13 @@
 import { limits } from '../limits.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
+import { isHere } from '../model/task-phase.ts';
 import { probePort } from '../network/swarm-ports.ts';
-import { isDown, isHere, mayServe } from '../network/table.ts';
-import { isProxyNetwork } from '../proxy/service.ts';
+import { mayServe } from '../network/table.ts';
 import { type Change, patchNode } from '../store/changes.ts';
+import { isProxyNetwork } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isInStopGrace, isUnanswering } from '../model/node-state.ts';
+import { isDown, isInStopGrace, isUnanswering } from '../model/node-state.ts';
 
 /** A connection to a task of the stopped node, from the network namespace of another node's task. */
 export interface TaskProbe {

@@ -1,12 +1,13 @@
 import { Fault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Client } from '../model/client.ts';
-import type { Labels, ServiceSpec } from '../model/spec.ts';
+import type { ServiceSpec } from '../model/spec.ts';
 import { didYouMean } from '../nearest.ts';
 import type { Definition } from '../operations/definition.ts';
 import { busOperations } from '../operations/mod.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
+import { stackOf } from '../spec/stack-label.ts';
 
 /**
  * Rights of clients of the bus:
@@ -25,15 +26,6 @@ const narrow = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
 
 export const rightsThereAre =
   'read, logs, services, actors, admin, service:NAME, stack:NAME, events:KIND, and operations such as service.scale or service.scale:NAME';
-
-/** `docker stack deploy` sets it on each service. */
-export const stackLabel = 'com.docker.stack.namespace';
-const stackForm = /^[\w-]{1,63}$/;
-/** Ignores labels that are not valid names. */
-export function stackOf(labels: Labels | undefined): string | undefined {
-  const stack = labels?.[stackLabel];
-  return stack !== undefined && stackForm.test(stack) ? stack : undefined;
-}
 
 const actors = 'actors';
 const logs = 'logs';

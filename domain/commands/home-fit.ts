@@ -4,6 +4,7 @@ import { explainRefusal } from '../schedule/explain.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes, loadOf } from '../schedule/load.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import {
   type Claimant,
@@ -14,7 +15,7 @@ import {
   slotsMounting,
   tasksUsing,
 } from '../volumes/claims.ts';
-import { copyOn, type Home, homesOf, hostOfCopy, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { copyOn, type Home, homesOf, hostOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { bindObstacle, pinningPaths, repinned } from '../volumes/pins.ts';
 import { refuse } from './home-checks.ts';

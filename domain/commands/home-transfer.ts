@@ -1,12 +1,13 @@
 import { daemonFault } from '../errors.ts';
 import { copiesLevel, directoriesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { isDown } from '../model/node-state.ts';
 import { isRestoring } from '../model/recovery.ts';
 import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
-import { isDown } from '../network/table.ts';
 import { verificationEnded } from '../recovery/verification.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { Context, View } from '../store/view.ts';
 import { activeBackupOf, repositorySecret, secretOfBackups } from '../volumes/backup.ts';
 import {
@@ -14,7 +15,6 @@ import {
   type Home,
   homesOf,
   hostOfCopy,
-  hostOfNode,
   newCopy,
   putHome,
   spareName,

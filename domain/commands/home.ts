@@ -1,7 +1,8 @@
+import { isDown } from '../model/node-state.ts';
 import { type Task, taskName } from '../model/objects.ts';
 import type { VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
-import { isDown } from '../network/table.ts';
 import { quote } from '../spec/go-text.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
@@ -9,7 +10,6 @@ import {
   type Home,
   homesOf,
   hostOfCopy,
-  hostOfNode,
   isAdoptable,
   newCopy,
   putHome,

@@ -1,7 +1,8 @@
 import { Fault } from '../errors.ts';
 import { levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
-import { isVoter, majorityOf } from '../members/form.ts';
+import { majorityOf } from '../majority.ts';
+import { isVoter } from '../members/form.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { NodeSpec } from '../model/spec.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';

@@ -3,12 +3,7 @@ import { Fault } from '../errors.ts';
 import { proxyLevel } from '../format/levels.ts';
 import { type AcmeSettings, proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import {
-  defaultProxySpec,
-  proxyNetworkNames,
-  proxyNetworkSpec,
-  proxyServiceOf,
-} from '../proxy/service.ts';
+import { defaultProxySpec, proxyNetworkNames, proxyNetworkSpec } from '../proxy/service.ts';
 import { withSettings } from '../proxy/arguments.ts';
 import { attemptsOf, orderFor } from '../proxy/certificates.ts';
 import { routesOf } from '../proxy/routes.ts';
@@ -17,6 +12,7 @@ import { invalid } from '../spec/faults.ts';
 import { pathIn } from '../spec/http-labels.ts';
 import { existsFault } from '../spec/network.ts';
 import { type Change, patchOf } from '../store/changes.ts';
+import { proxyServiceOf } from '../store/lookups.ts';
 import { Store } from '../store/store.ts';
 import type { View } from '../store/view.ts';
 import { newerProxyFields } from '../operations/proxy.ts';

@@ -1,5 +1,4 @@
 import * as v from 'valibot';
-import { stackLabel, stackOf } from '../clients/rights.ts';
 import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
@@ -7,6 +6,7 @@ import { releaseOperations } from '../operations/release.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
+import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts';
 import { Deploy } from '../stacks/deploy.ts';
 import { Draft } from '../stacks/draft.ts';

@@ -1,5 +1,4 @@
 /** Decides whether a service may have the routes in its labels. */
-import { stackOf } from '../clients/rights.ts';
 import { checkRouteRights } from '../clients/route-rights.ts';
 import { Fault } from '../errors.ts';
 import { copiesLevel } from '../format/levels.ts';
@@ -12,6 +11,7 @@ import { sameData } from '../same-data.ts';
 import { invalid } from '../spec/faults.ts';
 import { hasRouteOptions, type HttpRoute, httpLabels, routeLabel } from '../spec/http-labels.ts';
 import { isCounted } from '../spec/scale-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import type { CommandContext } from './command.ts';
 import { requireFeature } from './feature.ts';

@@ -3,12 +3,7 @@ import { isJob } from '../model/mode.ts';
 import { isEncrypted } from '../model/network.ts';
 import { proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import {
-  isProxyNetwork,
-  proxyNetworkNamed,
-  proxyNetworkNames,
-  proxyServiceOf,
-} from '../proxy/service.ts';
+import { proxyNetworkNamed, proxyNetworkNames } from '../proxy/service.ts';
 import { proxyDisabled } from '../proxy/status.ts';
 import { traefikLabelWarnings } from '../proxy/traefik-labels.ts';
 import { compact } from '../spec/compact.ts';
@@ -16,6 +11,7 @@ import { ownerNameOf } from '../spec/compose-labels.ts';
 import { checkDrainLabel } from '../spec/drain-label.ts';
 import { invalid } from '../spec/faults.ts';
 import { checkHttpLabels, httpLabels, httpLabelsIn, httpRoutesOf } from '../spec/http-labels.ts';
+import { isProxyNetwork, proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 
 /** Attaches a service with routes to a proxy network, and detaches one without. */

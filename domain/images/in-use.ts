@@ -1,6 +1,6 @@
 import type { ContainerSpec } from '../model/spec.ts';
 import { isImageReference, shortImageName } from '../spec/image.ts';
-import { retainedContents } from '../stacks/history.ts';
+import { retainedContents } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { aliasOf } from './offer.ts';
 

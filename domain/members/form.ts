@@ -49,8 +49,6 @@ export const isGoing = ({ spec, manager }: PlacedManager): boolean =>
 export const isVoter = (node: Node): boolean =>
   node.manager !== undefined && node.manager.joining !== true;
 
-export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
-
 /** Whether this manager leaves and another voter stays, which should then lead. */
 export const leavesLead = (view: View, self: string): boolean => {
   const placed = placedManagers(view);

@@ -1,3 +1,4 @@
+import { majorityOf } from '../majority.ts';
 import type { LogForm } from '../model/objects.ts';
 import type { Reason } from '../model/reason.ts';
 import type { View } from '../store/view.ts';
@@ -6,7 +7,6 @@ import {
   isGoing,
   isVoter,
   leavesLead,
-  majorityOf,
   type PlacedManager,
   placedManagers,
 } from './form.ts';

@@ -25,3 +25,6 @@ export const isUnanswering = ({ unansweredAt = -Infinity, stoppedAt = Infinity }
 export const takesClients = (node: Node | undefined): boolean =>
   node !== undefined &&
   (node.status.state !== 'down' || (isInStopGrace(node) && !isUnanswering(node)));
+
+export const isDown = (node: Node | undefined): boolean =>
+  node === undefined || node.status.state === 'down';

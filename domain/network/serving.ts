@@ -1,7 +1,7 @@
 import type { Change } from '../store/changes.ts';
+import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { taskOn } from './table.ts';
 
 export interface ServingChange {
   readonly changes: readonly Change[];

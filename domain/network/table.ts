@@ -1,7 +1,5 @@
-import { isAssigned } from '../assign/assignments.ts';
 import { isAttachment } from '../assign/attachment.ts';
 import { takesClients } from '../model/node-state.ts';
-import { Fault } from '../errors.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
 import {
@@ -13,10 +11,11 @@ import {
 } from '../model/objects.ts';
 import { isMeshPort } from '../model/ports.ts';
 import { proxyId } from '../model/proxy.ts';
+import { isHere } from '../model/task-phase.ts';
 import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
-import { isTerminal, isWanted } from '../task-state.ts';
+import { isWanted } from '../task-state.ts';
 import { hostnameOf } from './hostname.ts';
 import {
   type NetworkRow,
@@ -26,23 +25,9 @@ import {
   type TaskRow,
 } from '../model/network-rows.ts';
 
-/** Whether the task's container exists or will soon, so that it has its addresses. */
-export const isHere = (task: Task | undefined): task is Task =>
-  isAssigned(task) && !isTerminal(task.status.state);
-
-/** Throws unless the task is on the node, which may speak only for its own tasks. */
-export function taskOn(view: View, nodeId: string, taskId: string): Task {
-  const task = view.task(taskId);
-  if (isHere(task) && task.nodeId === nodeId) return task;
-  throw new Fault('NotFound', `task ${taskId} is not on this node`);
-}
-
 /** Whether clients may be sent to the task, as long as its node is up. */
 export const mayServe = ({ isServing, desired }: Task): boolean =>
   isServing === true && isWanted(desired);
-
-export const isDown = (node: Node | undefined): boolean =>
-  node === undefined || node.status.state === 'down';
 
 /** Only overlay networks have tables, since other networks are local to a node. */
 type OverlayNetwork = Network & Required<Pick<Network, 'overlay'>>;

@@ -1,11 +1,12 @@
 import { takesClients } from '../model/node-state.ts';
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
+import { isHere } from '../model/task-phase.ts';
 import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { rowKey, type TableRow } from '../model/network-rows.ts';
-import { ingressOf, isHere, mayServe, networksOfNode } from './table.ts';
+import { ingressOf, mayServe, networksOfNode } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 

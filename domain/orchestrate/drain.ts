@@ -1,13 +1,14 @@
 import { isGivenUp } from '../model/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
+import { endedItself } from '../model/task-phase.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
 import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { endedItself, type Slot } from './slot.ts';
+import type { Slot } from './slot.ts';
 import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './update-state.ts';
 
 /**

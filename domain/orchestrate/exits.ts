@@ -1,7 +1,8 @@
 import type { Task, TaskExit } from '../model/objects.ts';
+import { endedItself } from '../model/task-phase.ts';
 import { compact } from '../spec/compact.ts';
 import { isFailure, isWanted } from '../task-state.ts';
-import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
+import { newestOf, type Slot, wantedOf } from './slot.ts';
 
 /** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
 

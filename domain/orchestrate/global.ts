@@ -1,10 +1,9 @@
-import { isGivenUp, isSuspended } from '../model/node-state.ts';
+import { isDown, isGivenUp, isSuspended } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
-import { isDown } from '../network/table.ts';
-import { proxyServiceOf } from '../proxy/service.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { canEncrypt } from '../schedule/filter.ts';
 import { recordErrorOf } from '../model/record-error.ts';
+import { proxyServiceOf } from '../store/lookups.ts';
 import { heldTemplate } from './canaries.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';

@@ -1,11 +1,12 @@
 import { limits } from '../limits.ts';
 import { isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
+import { endedItself } from '../model/task-phase.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { retainedDonor } from '../volumes/takeover.ts';
 import { isOver, type ServicePlanBuilder } from './service-plan-builder.ts';
-import { completionOf, endedItself, newestOf, type Slot } from './slot.ts';
+import { completionOf, newestOf, type Slot } from './slot.ts';
 import { stepOf } from './update-steps.ts';
 import { isActive } from './update-state.ts';
 

@@ -1,9 +1,9 @@
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { jobStateOf } from '../schedule/job-state.ts';
-import { serviceMeant } from '../schedule/start-order.ts';
 import { jobBefore } from '../spec/release-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
+import { serviceMeant } from '../store/lookups.ts';
 import { isGated } from './release.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';

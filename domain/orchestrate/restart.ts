@@ -2,6 +2,7 @@ import { isGivenUp } from '../model/node-state.ts';
 import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
+import { endedItself } from '../model/task-phase.ts';
 import { hasFailedForGood } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
@@ -13,7 +14,7 @@ import { staysForNow } from './drain.ts';
 import { exitsAfter } from './exits.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
-import { endedItself, newestOf, type Slot, wantedOf } from './slot.ts';
+import { newestOf, type Slot, wantedOf } from './slot.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
 const nsPerMs = 1e6;

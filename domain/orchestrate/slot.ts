@@ -36,10 +36,6 @@ export function newestOf({ tasks }: Slot): Task | undefined {
 export const completionOf = (slot: Slot): Task | undefined =>
   slot.tasks.find(({ status }) => status.state === 'complete');
 
-/** The task ended by itself, not by a manager's request or with its node. */
-export const endedItself = ({ status: { state } }: Task): boolean =>
-  state === 'complete' || state === 'failed' || state === 'rejected';
-
 /** The slot has no wanted task: the newest one ended for good, or the slot is being removed. */
 export const isIdle = (slot: Slot): boolean => !slot.tasks.some((t) => isWanted(t.desired));
 

@@ -1,5 +1,6 @@
 import { roomOf } from '../disk-room.ts';
-import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
+import { majorityOf } from '../majority.ts';
+import { isVoter, placedManagers } from '../members/form.ts';
 import type { View } from '../store/view.ts';
 import { counted } from '../words.ts';
 import type { CertificateTimes, KnownState, Found } from './problem.ts';

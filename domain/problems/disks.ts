@@ -1,7 +1,7 @@
 import { consumers, lackOf } from '../model/engine-disk.ts';
 import type { DiskUsage, EngineDisk, LowDisk } from '../model/disks.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { hostOfNode } from '../volumes/copies.ts';
 import type { Found } from './problem.ts';
 
 interface NamedDisk {

@@ -1,6 +1,7 @@
+import { majorityOf } from '../majority.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
-import { isVoter, majorityOf, placedManagers } from '../members/form.ts';
+import { isVoter, placedManagers } from '../members/form.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';

@@ -1,8 +1,8 @@
 import { outdatedIn } from '../proxy/arguments.ts';
-import { isDrill } from '../recovery/drill.ts';
 import { recoveryGaps, recoveryWarnings } from '../recovery/status.ts';
 import { isRecoveryOn } from '../model/recovery.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
+import { isDrill } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { reviewVolumes } from '../volumes/review.ts';

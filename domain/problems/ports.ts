@@ -1,8 +1,8 @@
 import { entryIn } from '../maps.ts';
 import { nodeNameOf } from '../model/node-names.ts';
+import { isDown } from '../model/node-state.ts';
 import type { Node } from '../model/objects.ts';
 import { portRemedy, portText } from '../network/host-listeners.ts';
-import { isDown } from '../network/table.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import type { Found } from './problem.ts';

@@ -1,6 +1,6 @@
-import { stackOf } from '../clients/rights.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release } from '../model/release.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import { historyOf, isGood } from '../stacks/history.ts';
 import { gateOf } from '../stacks/standing.ts';
 import type { View } from '../store/view.ts';

@@ -1,15 +1,9 @@
 import { isGivenUp } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
+import { endedItself } from '../model/task-phase.ts';
 import { isBetweenRuns } from '../orchestrate/exits.ts';
-import {
-  completionOf,
-  endedItself,
-  isIdle,
-  newestOf,
-  type Slot,
-  slotsOf,
-} from '../orchestrate/slot.ts';
+import { completionOf, isIdle, newestOf, type Slot, slotsOf } from '../orchestrate/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';

@@ -1,8 +1,8 @@
 import { jobRunOf } from '../model/mode.ts';
+import { isDown } from '../model/node-state.ts';
 import type { Service } from '../model/objects.ts';
+import { isWaiting } from '../model/task-phase.ts';
 import type { VolumeCopy, VolumeHome } from '../model/volume-home.ts';
-import { isDown } from '../network/table.ts';
-import { isWaiting } from '../schedule/waiting.ts';
 import type { View } from '../store/view.ts';
 import { isFailure } from '../task-state.ts';
 import { presentUsers } from '../volumes/claims.ts';

@@ -5,8 +5,9 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { networksForm, networksIn } from '../spec/http-labels.ts';
+import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { defaultProxySpec, proxyServiceOf } from './service.ts';
+import { defaultProxySpec } from './service.ts';
 
 /** Absent settings stay as they are. */
 export interface StaticSettings {

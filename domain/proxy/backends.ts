@@ -3,16 +3,16 @@ import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
-import { isHere } from '../network/table.ts';
+import { isHere } from '../model/task-phase.ts';
 import { compact } from '../spec/compact.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { idleMsOf, isAsleep, isCounted } from '../spec/scale-labels.ts';
+import { isProxyNetwork } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { expectedPorts, isListening, portOf, schemeOf } from './ports.ts';
 import { isUnproven } from './responses.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
-import { isProxyNetwork } from './service.ts';
 
 /** Requests do not wait for a task that keeps failing. */
 const restartsMax = 2;

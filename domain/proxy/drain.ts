@@ -1,9 +1,10 @@
 /** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
 import type { Service, Task } from '../model/objects.ts';
 import { proxyId } from '../model/proxy.ts';
-import { isHere, taskOn } from '../network/table.ts';
+import { isHere } from '../model/task-phase.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
+import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { areLoaded } from './checks.ts';

@@ -1,4 +1,3 @@
-import { stackOf } from '../clients/rights.ts';
 import { compareText } from '../ids.ts';
 import { entryIn } from '../maps.ts';
 import type { Dependency } from '../model/dependency.ts';
@@ -6,6 +5,7 @@ import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { isRollback } from '../orchestrate/update-state.ts';
 import { type HttpRoute, httpRoutesOf } from '../spec/http-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 
 export interface ServiceRoute extends HttpRoute {

@@ -1,6 +1,6 @@
 import type { NetworkSpec } from '../model/network.ts';
-import type { Network, Service } from '../model/objects.ts';
-import { proxyFiles, proxyId } from '../model/proxy.ts';
+import type { Network } from '../model/objects.ts';
+import { proxyFiles } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 
@@ -26,13 +26,6 @@ export const proxyNetworkSpec = (Name: string): NetworkSpec => ({
 
 export const proxyNetworkNamed = (view: View, name: string): Network | undefined =>
   [...view.where('network', 'name', name)].find(({ isProxied }) => isProxied);
-
-export const isProxyNetwork = (view: View, id: string): boolean =>
-  view.get('network', id)?.isProxied === true;
-
-/** Undefined while the proxy is disabled. */
-export const proxyServiceOf = (view: View): Service | undefined =>
-  view.service(view.get('proxy', proxyId)?.serviceId ?? '');
 
 const second = 1e9;
 

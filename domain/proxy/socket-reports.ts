@@ -2,10 +2,10 @@
 import { Fault } from '../errors.ts';
 import type { Service, Task, TaskStatus } from '../model/objects.ts';
 import type { ResponseProbe, TaskSockets } from '../model/sockets.ts';
-import { taskOn } from '../network/table.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
+import { proxyServiceOf, taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
@@ -18,7 +18,6 @@ import {
   silenceText,
 } from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
-import { proxyServiceOf } from './service.ts';
 
 export interface SocketsVerdict {
   /** The task listens on the ports of all its routes. */

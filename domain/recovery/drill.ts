@@ -1,13 +1,10 @@
 import { daemonFault } from '../errors.ts';
 import { runsPlugin } from '../model/plugin.ts';
-import { recoveryOf } from '../model/recovery.ts';
 import type { Mount, TaskSpec } from '../model/spec.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { isNodeLocal } from '../spec/volume-labels.ts';
+import { isDrill } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-
-/** A drill is a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
-export const isDrill = (view: View): boolean => recoveryOf(view)?.restore?.isDrill === true;
 
 export function requireNoDrill(view: View): void {
   if (isDrill(view))

@@ -3,9 +3,9 @@ import type { Task } from '../model/objects.ts';
 import type { SavedImage } from '../model/recovery.ts';
 import type { ContainerSpec } from '../model/spec.ts';
 import { isImageReference } from '../spec/image.ts';
+import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { noImage } from '../volumes/backup-job.ts';
-import { isNodeUp } from '../volumes/copies.ts';
 import type { Snapshot } from '../volumes/snapshots.ts';
 
 /** An image that may exist only on the swarm's nodes. */

@@ -1,9 +1,9 @@
 import { authorityOf } from '../ca/signing.ts';
-import { stackOf } from '../clients/rights.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import { isNodeLocal, keepsAnonymous } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
 import { firstSlotOf, stableName, volumePolicyOf } from '../volumes/claims.ts';

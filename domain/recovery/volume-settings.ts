@@ -1,7 +1,7 @@
-import { stackOf } from '../clients/rights.ts';
 import { compareText } from '../ids.ts';
 import { entryIn } from '../maps.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { type VolumeUse, type VolumeUses, volumeUses } from '../volumes/mounts.ts';
 import {

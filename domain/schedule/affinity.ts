@@ -1,9 +1,10 @@
 import { limits } from '../limits.ts';
+import { isHere } from '../model/task-phase.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { containerName, type Node, type Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
-import { isHere } from '../network/table.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { ownerNameOf } from '../spec/compose-labels.ts';
 import { volumeSourcesIn } from '../spec/engine-labels.ts';
@@ -17,7 +18,7 @@ import {
   tracksVolumes,
   type VolumeClaim,
 } from '../volumes/claims.ts';
-import { copiesIn, type Home, hostOfNode, isNodeUp } from '../volumes/copies.ts';
+import { copiesIn, type Home } from '../volumes/copies.ts';
 import type { HomeDrafts } from '../volumes/drafts.ts';
 import { type Expectations, expectationsOf } from '../volumes/expectations.ts';
 import {

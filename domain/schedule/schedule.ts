@@ -1,6 +1,7 @@
 import { errorText } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Node, Task, TaskStatus } from '../model/objects.ts';
+import { isWaiting } from '../model/task-phase.ts';
 import type { Applied, Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../task-state.ts';
@@ -16,7 +17,7 @@ import { claimed, explainWait, newPass, type PassDraft, roomIn } from './pass.ts
 import { pickHosts, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
-import { groupKey, isWaiting, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
+import { groupKey, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
 
 export interface SchedulerPass {
   readonly changes: readonly Change[];

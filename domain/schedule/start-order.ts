@@ -1,10 +1,9 @@
-import { stackOf } from '../clients/rights.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
-import type { Labels } from '../model/spec.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { startsAfter } from '../spec/labels.ts';
 import { isAsleep } from '../spec/scale-labels.ts';
+import { serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { hasCompleted } from './job-state.ts';
@@ -18,13 +17,6 @@ function* namedBy(
   const present = startsAfter(view.service(serviceId)?.spec.Labels ?? serviceLabels);
   for (const name of startsAfter(serviceLabels))
     if (present.includes(name)) yield [name, serviceMeant(view, serviceLabels, name)];
-}
-
-/** The service that a label names: first one of the same stack. */
-export function serviceMeant(view: View, labels: Labels, name: string): Service | undefined {
-  const stack = stackOf(labels);
-  const ofStack = stack === undefined ? undefined : view.serviceByName(`${stack}_${name}`);
-  return ofStack ?? view.serviceByName(name);
 }
 
 /** Names a service that must run before the task and does not; undefined if there is none. */

@@ -1,8 +1,8 @@
 import { entryIn } from '../maps.ts';
 import type { Task } from '../model/objects.ts';
+import { isWaiting } from '../model/task-phase.ts';
 import { priorityOf } from '../spec/labels.ts';
 import type { View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
 
 /** Tasks of one version of a service that wait for a node. They have the same spec, so a decision for one applies to all. */
 export interface WaitingGroup {
@@ -16,9 +16,6 @@ export interface WaitingGroup {
   /** Set while no node accepts them: the reason, and the scheduler's `#room` at that time. */
   stuck?: { readonly err: string; readonly room: number };
 }
-
-export const isWaiting = (task: Task): boolean =>
-  task.status.state === 'pending' && isWanted(task.desired);
 
 export const groupKey = (task: Task): string => `${task.serviceId}/${task.specVersion}`;
 

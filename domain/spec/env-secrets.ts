@@ -1,8 +1,8 @@
-import { stackOf } from '../clients/rights.ts';
 import type { ContainerSpec, Labels } from '../model/spec.ts';
 import { pathOf, type Reference, referencesOf } from './dependency.ts';
 import { invalid } from './faults.ts';
 import { itemsOf } from './labels.ts';
+import { stackOf } from './stack-label.ts';
 
 /** A container label: `VARIABLE=SECRET,…`. The task's node sets the variables. */
 export const envSecretsLabel = 'natswarm.secrets.env';

@@ -1,6 +1,6 @@
-import { stackOf } from '../clients/rights.ts';
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { invalid } from './faults.ts';
+import { stackOf } from './stack-label.ts';
 
 /** The trimmed value of a label. Ignores properties of the object's prototype. */
 export const labelOf = (labels: Labels, name: string): string | undefined =>

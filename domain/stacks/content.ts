@@ -1,4 +1,3 @@
-import { stackOf } from '../clients/rights.ts';
 import { compareText } from '../ids.ts';
 import { type Dependency, type DependencyKind, dependencyKinds } from '../model/dependency.ts';
 import type { Service } from '../model/objects.ts';
@@ -11,6 +10,7 @@ import { compact } from '../spec/compact.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { clusterNetworks } from '../spec/networks.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 
 /** By name. */

@@ -1,4 +1,3 @@
-import { stackLabel, stackOf } from '../clients/rights.ts';
 import { createOf, updateOf } from '../commands/dependency.ts';
 import { networkCreate } from '../commands/network.ts';
 import { renewOf } from '../commands/new-version.ts';
@@ -16,6 +15,7 @@ import { invalid } from '../spec/faults.ts';
 import { httpLabels } from '../spec/http-labels.ts';
 import { PortConflict } from '../spec/ports.ts';
 import { jobBefore } from '../spec/release-labels.ts';
+import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { newestOf, servicesOf } from './content.ts';
 import { type Draft, inAnyOrder, type Step } from './draft.ts';

@@ -1,4 +1,4 @@
-import type { Release, StackContent } from '../model/release.ts';
+import type { Release } from '../model/release.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
@@ -64,11 +64,3 @@ export function trimmed(view: View, stack: string): readonly Change[] {
     ...repeats.slice(0, -repeatsKept),
   ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 }
-
-/** All that a rollback may restore. */
-export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
-  [...view.list('release')].flatMap(({ content, work, drifts = [] }) => [
-    content,
-    ...drifts,
-    ...(work?.before ? [work.before] : []),
-  ]);

@@ -1,4 +1,3 @@
-import { stackOf } from '../clients/rights.ts';
 import { networkCreate } from '../commands/network.ts';
 import { renewOf } from '../commands/new-version.ts';
 import { recreated, restoredTo, serviceRemove } from '../commands/service.ts';
@@ -11,6 +10,7 @@ import { sameData } from '../same-data.ts';
 import { compact } from '../spec/compact.ts';
 import { referencesOf } from '../spec/dependency.ts';
 import { scaleRuleOf } from '../spec/scale-labels.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from './content.ts';
 import { type Draft, inAnyOrder } from './draft.ts';

@@ -3,15 +3,15 @@ import { dataText } from '../model/dependency.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { BackupTerms } from '../model/backup-terms.ts';
 import { isManagedJob, recoveryOf } from '../model/recovery.ts';
-import { isHere } from '../network/table.ts';
-import { endedItself } from '../orchestrate/slot.ts';
+import { endedItself, isHere } from '../model/task-phase.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
 import { never, scheduleOf } from '../spec/schedule-labels.ts';
+import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { copyOn, type Home, homesOf, isNodeUp } from './copies.ts';
+import { copyOn, type Home, homesOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { historyBegun } from './lifecycle.ts';
 

@@ -1,12 +1,13 @@
 import type { Service } from '../model/objects.ts';
 import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
+import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { listed } from '../words.ts';
 import { backupJobOf } from './backup.ts';
 import { claimsOf } from './claims.ts';
-import { copiesIn, type Home, hostOfNode, isNodeUp } from './copies.ts';
+import { copiesIn, type Home } from './copies.ts';
 import {
   bounded,
   holdsData,

@@ -2,6 +2,7 @@ import { directoriesLevel, levelOf } from '../format/levels.ts';
 import type { CopyState, VolumeCopy } from '../model/volume-home.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change, Draft } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isOfDirectory } from './directories.ts';
 
@@ -49,14 +50,8 @@ export const replacedSets = (home: Home): readonly VolumeCopy[] =>
 export const isAdoptable = (copy: VolumeCopy): boolean =>
   !isHome(copy) && copy.state !== 'partial' && copy.erasingAt === undefined;
 
-export const hostOfNode = (view: View, nodeId: string): string =>
-  view.node(nodeId)?.description?.hostname ?? nodeId;
-
 export const hostOfCopy = (view: View, { nodeId, hostname }: VolumeCopy): string =>
   view.node(nodeId)?.description?.hostname ?? hostname;
-
-export const isNodeUp = (view: View, nodeId: string): boolean =>
-  view.node(nodeId)?.status.state === 'ready';
 
 /** An older node would take a directory's name for that of a volume. */
 export const mayKnow = (view: View, nodeId: string, name: string): boolean =>

@@ -1,13 +1,13 @@
+import { isDown } from '../model/node-state.ts';
 import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
-import { isDown } from '../network/table.ts';
 import type { Change } from '../store/changes.ts';
+import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import {
   copiesIn,
   type Home,
   homesOf,
   hostOfCopy,
-  isNodeUp,
   isSameCopy,
   isUnfinished,
   putHome,

@@ -8,10 +8,10 @@ import { sidecarLabel } from '../spec/compose-labels.ts';
 import { engineLabels } from '../spec/engine-labels.ts';
 import { startLabel } from '../spec/labels.ts';
 import type { Change } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import { Store } from '../store/store.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf, slotNameOf } from './claims.ts';
-import { hostOfNode } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { type Inventories, surveyDue, surveyed } from './tracking.ts';
 

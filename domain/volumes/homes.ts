@@ -3,9 +3,9 @@ import type { VolumeCopy } from '../model/volume-home.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { needsOf } from '../spec/needs.ts';
 import { recordErrorOf } from '../model/record-error.ts';
-import { serviceMeant } from '../schedule/start-order.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { volumePeersIn } from '../spec/volume-labels.ts';
+import { hostOfNode, isNodeUp, serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { listed } from '../words.ts';
@@ -26,8 +26,6 @@ import {
   isHome,
   isUnfinished,
   hostOfCopy,
-  isNodeUp,
-  hostOfNode,
 } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';

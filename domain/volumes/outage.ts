@@ -3,9 +3,10 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { localClaimsOf } from './claims.ts';
-import { hostOfCopy, isAdoptable, isNodeUp, newCopy } from './copies.ts';
+import { hostOfCopy, isAdoptable, newCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 
 /** As long as Swarm takes to give a node up, ms. */

@@ -1,9 +1,8 @@
 import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
-import { isHere } from '../network/table.ts';
+import { isHere, isWaiting } from '../model/task-phase.ts';
 import { lacksSourceVolume } from '../schedule/volumes-from.ts';
-import { isWaiting } from '../schedule/waiting.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { engineLabels } from '../spec/engine-labels.ts';
 import {

@@ -1,4 +1,5 @@
 import { limits } from '../limits.ts';
+import { isDown } from '../model/node-state.ts';
 import {
   type Observation,
   transferSteps,
@@ -7,14 +8,14 @@ import {
   type VolumeHome,
   type VolumeTransfer,
 } from '../model/volume-home.ts';
-import { isDown } from '../network/table.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change } from '../store/changes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { lastBackupOf } from './backup.ts';
 import { evictions, tasksUsing } from './claims.ts';
-import { copyOn, type Home, hostOfNode, isHome, newCopy, putHome } from './copies.ts';
+import { copyOn, type Home, isHome, newCopy, putHome } from './copies.ts';
 import { aborted, arrived, passed, seen, staging } from './lifecycle.ts';
 import { pinsFollowing } from './pins.ts';
 

@@ -11,8 +11,8 @@ import { destinationFor, secretText } from '../../../domain/alerts/target.ts';
 import { errorText } from '../../../domain/errors.ts';
 import { alertingOf, type AlertState, type AlertTarget } from '../../../domain/model/alerting.ts';
 import { isRestoring } from '../../../domain/model/recovery.ts';
-import { isDrill } from '../../../domain/recovery/drill.ts';
 import { swarmNameIn } from '../../../domain/spec/cluster-labels.ts';
+import { isDrill } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { ManagerOptions } from '../ports.ts';
 

@@ -1,6 +1,7 @@
 import type { Bus } from '../../../bus/ports.ts';
 import { type PortsAsk, portsReplyFrom } from '../../../bus/probe-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
+import { isDown } from '../../../domain/model/node-state.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import {
   checksListeners,
@@ -8,7 +9,6 @@ import {
   type NodeListener,
   portsToCheck,
 } from '../../../domain/network/host-listeners.ts';
-import { isDown } from '../../../domain/network/table.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { askNodes } from '../remote/ask-nodes.ts';

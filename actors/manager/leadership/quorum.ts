@@ -1,4 +1,5 @@
-import { isVoter, majorityOf, placedManagers } from '../../../domain/members/form.ts';
+import { majorityOf } from '../../../domain/majority.ts';
+import { isVoter, placedManagers } from '../../../domain/members/form.ts';
 import type { View } from '../../../domain/store/view.ts';
 
 /**

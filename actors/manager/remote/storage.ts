@@ -14,12 +14,13 @@ import { copiesLevel, homesLevel, levelOf } from '../../../domain/format/levels.
 import { limits } from '../../../domain/limits.ts';
 import { groupBy } from '../../../domain/maps.ts';
 import type { EngineDisks } from '../../../domain/model/disks.ts';
+import { isDown } from '../../../domain/model/node-state.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.ts';
-import { isDown } from '../../../domain/network/table.ts';
 import { printableLine } from '../../../domain/printable.ts';
+import { isNodeUp } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { type Home, isNodeUp, mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
+import { type Home, mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
 import { isOfDirectory } from '../../../domain/volumes/directories.ts';
 import type { Reports } from '../../../domain/volumes/sizes.ts';
 import type { Inventories } from '../../../domain/volumes/tracking.ts';

@@ -11,7 +11,7 @@ import { respond, wireFault } from '../../../../bus/wire-fault.ts';
 import { reportsWait } from '../../../../domain/disk-room.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { proxyId } from '../../../../domain/model/proxy.ts';
-import { isHere } from '../../../../domain/network/table.ts';
+import { isHere } from '../../../../domain/model/task-phase.ts';
 import { frontSettingsOf } from '../../../../domain/proxy/arguments.ts';
 import { isBackendDue } from '../../../../domain/proxy/backends.ts';
 import { sitesChecked } from '../../../../domain/proxy/checks.ts';

@@ -4,10 +4,10 @@ import type { RelayRequest } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { taskOn } from '../../../../domain/network/table.ts';
 import { servingProxies } from '../../../../domain/proxy/checks.ts';
 import { proxyAddressOf } from '../../../../domain/proxy/listeners.ts';
 import { probesOf } from '../../../../domain/proxy/responses.ts';
+import { taskOn } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
 
 /** Has a proxy ask the tasks that turn their own node away. A node chooses only among the routed ports of its own tasks. */

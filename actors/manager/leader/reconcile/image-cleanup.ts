@@ -3,7 +3,7 @@ import type { Bus } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { levelOf, proxyLevel } from '../../../../domain/format/levels.ts';
 import { imagesToKeep } from '../../../../domain/images/in-use.ts';
-import { isDown } from '../../../../domain/network/table.ts';
+import { isDown } from '../../../../domain/model/node-state.ts';
 import { cleanupPercent } from '../../../../domain/spec/cluster-labels.ts';
 import { inTurn } from '../../remote/trees.ts';
 import type { ClusterReconciler, ReconcilerPorts } from './reconciler.ts';

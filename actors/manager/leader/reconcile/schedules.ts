@@ -1,9 +1,9 @@
 import type { Service } from '../../../../domain/model/objects.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { isActive } from '../../../../domain/orchestrate/update-state.ts';
-import { isDrill } from '../../../../domain/recovery/drill.ts';
 import { never, scheduleOf } from '../../../../domain/spec/schedule-labels.ts';
 import { updateWindowsOf, windowAt } from '../../../../domain/spec/window-labels.ts';
+import { isDrill } from '../../../../domain/store/lookups.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
 import { nextRun } from '../next-run.ts';
 import { type ObjectReconciler } from './reconciler.ts';

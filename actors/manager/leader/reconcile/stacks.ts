@@ -1,4 +1,4 @@
-import { stackOf } from '../../../../domain/clients/rights.ts';
+import { stackOf } from '../../../../domain/spec/stack-label.ts';
 import { needsPlan, planStack } from '../../../../domain/stacks/plan-release.ts';
 import type { ObjectReconciler } from './reconciler.ts';
 

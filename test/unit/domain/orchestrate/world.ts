@@ -22,11 +22,11 @@ import { type RealUse, unknownUse } from '../../../../domain/schedule/real-use.t
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import { isNodeUp } from '../../../../domain/store/lookups.ts';
 import { Store } from '../../../../domain/store/store.ts';
 import { assertSuccession } from '../../../../domain/store/succession.ts';
 import { isTerminal, taskStateRank } from '../../../../domain/task-state.ts';
 import { tracksVolumes } from '../../../../domain/volumes/claims.ts';
-import { isNodeUp } from '../../../../domain/volumes/copies.ts';
 import {
   mayUseVolumes,
   planHomes,

@@ -4,9 +4,9 @@ import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse } from '../../../../domain/model/sockets.ts';
 import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
-import { proxyServiceOf } from '../../../../domain/proxy/service.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { certify, listen, publish, serve, withProxy } from './world.ts';
 

@@ -3,7 +3,7 @@ import { ProxyProbes } from '../../../../../../actors/manager/leader/network/pro
 import { relayRequestFrom } from '../../../../../../bus/proxy-bodies.ts';
 import type { Task } from '../../../../../../domain/model/objects.ts';
 import { proxyAddressOf } from '../../../../../../domain/proxy/listeners.ts';
-import { proxyServiceOf } from '../../../../../../domain/proxy/service.ts';
+import { proxyServiceOf } from '../../../../../../domain/store/lookups.ts';
 import { replicas } from '../../../../domain/orchestrate/world.ts';
 import { listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
 

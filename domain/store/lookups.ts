@@ -1,0 +1,48 @@
+/** Queries of the state that the core and the features share. */
+import { Fault } from '../errors.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { proxyId } from '../model/proxy.ts';
+import { recoveryOf } from '../model/recovery.ts';
+import type { StackContent } from '../model/release.ts';
+import type { Labels } from '../model/spec.ts';
+import { isHere } from '../model/task-phase.ts';
+import { stackOf } from '../spec/stack-label.ts';
+import type { View } from './view.ts';
+
+export const hostOfNode = (view: View, nodeId: string): string =>
+  view.node(nodeId)?.description?.hostname ?? nodeId;
+
+export const isNodeUp = (view: View, nodeId: string): boolean =>
+  view.node(nodeId)?.status.state === 'ready';
+
+/** Throws unless the task is on the node, which may speak only for its own tasks. */
+export function taskOn(view: View, nodeId: string, taskId: string): Task {
+  const task = view.task(taskId);
+  if (isHere(task) && task.nodeId === nodeId) return task;
+  throw new Fault('NotFound', `task ${taskId} is not on this node`);
+}
+
+/** The service that a label names: first one of the same stack. */
+export function serviceMeant(view: View, labels: Labels, name: string): Service | undefined {
+  const stack = stackOf(labels);
+  const ofStack = stack === undefined ? undefined : view.serviceByName(`${stack}_${name}`);
+  return ofStack ?? view.serviceByName(name);
+}
+
+export const isProxyNetwork = (view: View, id: string): boolean =>
+  view.get('network', id)?.isProxied === true;
+
+/** Undefined while the proxy is disabled. */
+export const proxyServiceOf = (view: View): Service | undefined =>
+  view.service(view.get('proxy', proxyId)?.serviceId ?? '');
+
+/** A drill is a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
+export const isDrill = (view: View): boolean => recoveryOf(view)?.restore?.isDrill === true;
+
+/** All that a rollback may restore. */
+export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
+  [...view.list('release')].flatMap(({ content, work, drifts = [] }) => [
+    content,
+    ...drifts,
+    ...(work?.before ? [work.before] : []),
+  ]);
