@@ -8,17 +8,17 @@ import type { LogReading, LogItem } from '../actors/manager/remote/task-logs.ts'
 import type { NodeTree } from '../actors/manager/remote/trees.ts';
 import type { NodeLoad } from '../bus/protocol.ts';
 import type { TunnelTarget } from '../bus/tunnel-bodies.ts';
-import type { AttachAsk } from '../domain/assign/attachment.ts';
 import type { PinnedImage } from '../domain/images/offer.ts';
 import type { LocalState } from '../domain/members/local-state.ts';
 import type { LogStatus } from '../domain/members/log-status.ts';
 import type { InitRequest, JoinRequest } from '../domain/members/requests.ts';
 import type { EngineDisks } from '../domain/model/disks.ts';
 import type { Cluster } from '../domain/model/objects.ts';
+import type { AttachAsk } from '../domain/network/attachable.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
-import type { Inventories } from '../domain/volumes/tracking.ts';
+import type { Inventories } from '../domain/tracking/tracking.ts';
 
 export type { LocalState };
 

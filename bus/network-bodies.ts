@@ -1,9 +1,9 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import * as v from 'valibot';
-import type { AttachAsk } from '../domain/assign/attachment.ts';
 import { limits } from '../domain/limits.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { TableRow } from '../domain/model/network-rows.ts';
+import type { AttachAsk } from '../domain/network/attachable.ts';
 import { bucketsOfTable } from '../domain/network/table-digest.ts';
 import { pack, unpack } from './codec.ts';
 import { type LeaderTerm, leaderTerm } from './protocol.ts';

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { limits } from '../domain/limits.ts';
+import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import {
   cleanPath,
   directoriesIn,
-  directoriesLabel,
   isSystemPath,
   isTrackable,
   isWithin,

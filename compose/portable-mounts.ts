@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { backupLabels } from '../domain/spec/backup-labels.ts';
-import { directoriesIn, directoriesLabel, isWithin } from '../domain/volumes/directories.ts';
+import { directoriesLabel } from '../domain/spec/volume-labels.ts';
+import { directoriesIn, isWithin } from '../domain/volumes/directories.ts';
 import { mapped } from './kept-fields.ts';
 import { keepsProjectDir, type PinTarget } from './pin.ts';
 import {

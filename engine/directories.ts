@@ -5,8 +5,8 @@ import type Docker from 'dockerode';
 import { daemonFault } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
+import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import {
-  directoriesLabel,
   directoryOfSpare,
   isSystemPath,
   isWithin,

@@ -15,10 +15,10 @@ import {
   type ControllerHooks,
   noHooks,
 } from '../actors/agent/ports/hooks.ts';
-import { isAttachment } from '../domain/assign/attachment.ts';
 import { limits } from '../domain/limits.ts';
 import type { NodeDescription, Task } from '../domain/model/objects.ts';
 import { runsPlugin } from '../domain/model/plugin.ts';
+import { isAttachment } from '../domain/network/attachable.ts';
 import { backoffMs, Queue } from '../lib/async.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';

@@ -11,12 +11,12 @@ import type {
   StandInNetworks,
 } from '../actors/agent/ports/networks.ts';
 import type { Unsubscribe } from '../bus/ports.ts';
-import { isAttachment } from '../domain/assign/attachment.ts';
 import { compareText } from '../domain/ids.ts';
 import { limits } from '../domain/limits.ts';
 import type { Task } from '../domain/model/objects.ts';
 import { subnetsOf } from '../domain/model/network.ts';
 import { hostPorts } from '../domain/model/ports.ts';
+import { isAttachment } from '../domain/network/attachable.ts';
 import { ipv6Of } from '../domain/network/dual-stack.ts';
 import type { HeldPort, MeshPort } from '../domain/network/host-listeners.ts';
 import { ipv4Block } from '../domain/ipv4.ts';

@@ -1,12 +1,12 @@
 import { fromCallback } from 'xstate';
 import type { Unsubscribe } from '../../bus/ports.ts';
 import type { Assign, LeaderTerm } from '../../bus/protocol.ts';
-import type { AttachAsk } from '../../domain/assign/attachment.ts';
 import type { EngineTrouble } from '../../domain/assign/engine-status.ts';
 import type { Membership } from '../../domain/ca/membership.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { newestLevel } from '../../domain/format/levels.ts';
 import type { Task } from '../../domain/model/objects.ts';
+import type { AttachAsk } from '../../domain/network/attachable.ts';
 import type { TaskState } from '../../domain/task-state.ts';
 import { pause, timeoutOn } from '../../lib/clock.ts';
 import type { Registry } from '../../supervisors/registry.ts';

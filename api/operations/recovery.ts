@@ -2,7 +2,7 @@ import { nextRun } from '../../actors/manager/leader/next-run.ts';
 import { type Recovery, recoveryOf } from '../../domain/model/recovery.ts';
 import { recoveryFileText } from '../../domain/recovery/file.ts';
 import { accessOf } from '../../domain/recovery/repository.ts';
-import { recoveryStatus } from '../../domain/recovery/status.ts';
+import { recoveryStatus } from '../../domain/problems/recovery-status.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { forward, type Handlers } from './handler.ts';
 

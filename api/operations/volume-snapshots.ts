@@ -5,15 +5,11 @@ import { limits } from '../../domain/limits.ts';
 import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isVolumeName } from '../../domain/spec/volume-labels.ts';
+import { homesOf } from '../../domain/store/homes.ts';
 import { isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
-import {
-  backupJobOf,
-  lastBackupOf,
-  repositorySecret,
-  secretOfBackups,
-} from '../../domain/volumes/backup.ts';
-import { homesOf } from '../../domain/volumes/copies.ts';
+import { lastBackupOf } from '../../domain/volumes/backup-terms.ts';
+import { backupJobOf, repositorySecret, secretOfBackups } from '../../domain/backups/backup.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
 import { findNode, required } from '../resolve.ts';
 import { goTime } from '../view/meta.ts';

@@ -7,7 +7,7 @@ import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.
 import type { View } from '../../domain/store/view.ts';
 import { problems } from '../../domain/problems/problems.ts';
 import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
-import { forecastPlacement } from '../../domain/volumes/forecast.ts';
+import { forecastPlacement } from '../../domain/tracking/forecast.ts';
 import { mountsOf } from '../../domain/volumes/mounts.ts';
 import { type Caller, type Deps, okObjects } from '../call.ts';
 import { findNode, required } from '../resolve.ts';

@@ -1,7 +1,7 @@
-import { isAttachment } from '../../domain/assign/attachment.ts';
 import { entryIn } from '../../domain/maps.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
+import { isAttachment } from '../../domain/network/attachable.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';

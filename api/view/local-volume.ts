@@ -1,16 +1,18 @@
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
 import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
-import { testOf } from '../../domain/recovery/status.ts';
+import { testOf } from '../../domain/problems/recovery-status.ts';
 import { verifierOf } from '../../domain/recovery/verification.ts';
 import { compact } from '../../domain/spec/compact.ts';
+import { isHome } from '../../domain/store/homes.ts';
 import { hostOfNode, isNodeUp } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
-import { backupFailureOf, backupJobOf, lastBackupOf } from '../../domain/volumes/backup.ts';
+import { lastBackupOf } from '../../domain/volumes/backup-terms.ts';
+import { backupFailureOf, backupJobOf } from '../../domain/backups/backup.ts';
 import { isOrphanedVolume, presentUsers } from '../../domain/volumes/claims.ts';
-import { hostOfCopy, isHome, servicesOfCopy } from '../../domain/volumes/copies.ts';
+import { hostOfCopy, servicesOfCopy } from '../../domain/volumes/copies.ts';
 import { pathOfDirectory } from '../../domain/volumes/directories.ts';
-import { awaitsSource } from '../../domain/volumes/erasure.ts';
-import { volumeWarnings } from '../../domain/volumes/warnings.ts';
+import { awaitsSource } from '../../domain/transfers/erasure.ts';
+import { volumeWarnings } from '../../domain/tracking/warnings.ts';
 import { goTime } from './meta.ts';
 
 export function localVolumeView(view: View, home: VolumeHome): LocalVolume {

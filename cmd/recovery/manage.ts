@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { findHost } from '../../client/ask-daemon.ts';
 import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
-import { isBad } from '../../domain/recovery/status.ts';
+import { isBad } from '../../domain/problems/recovery-status.ts';
 import { listed } from '../../domain/words.ts';
 import { isConfirmed } from '../confirm.ts';
 import { VolumeClient } from '../volume/client.ts';

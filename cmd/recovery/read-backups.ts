@@ -13,8 +13,8 @@ import {
 import { type FoundSnapshot, lostVolumes } from '../../domain/recovery/restore-plan.ts';
 import { repositoryLocation } from '../../domain/spec/restic-settings.ts';
 import { Store } from '../../domain/store/store.ts';
-import { repositorySecret, secretOfBackups } from '../../domain/volumes/backup.ts';
-import { completeSnapshots, tagOf } from '../../domain/volumes/snapshots.ts';
+import { repositorySecret, secretOfBackups } from '../../domain/backups/backup.ts';
+import { completeSnapshots, tagOf } from '../../domain/backups/snapshots.ts';
 import { Queue } from '../../lib/async.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { readSnapshot } from '../../storage/recovery/state-store.ts';

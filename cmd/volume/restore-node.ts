@@ -2,7 +2,7 @@ import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { connected } from '../../domain/volumes/mounts.ts';
-import { latestTogether, restorable } from '../../domain/volumes/snapshots.ts';
+import { latestTogether, restorable } from '../../domain/backups/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { isAbsentRepository } from '../../storage/volumes/restic.ts';
 import { restoreImages } from '../recovery/images.ts';

@@ -11,11 +11,11 @@ import { isDone, isWorking, slotsInUse } from '../problems/slots.ts';
 import type { Problem } from '../problems/problem.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { awaitedBy } from '../schedule/start-order.ts';
+import { homesOf } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../task-state.ts';
-import { activeBackupOf } from '../volumes/backup.ts';
-import { homesOf } from '../volumes/copies.ts';
+import { activeBackupOf } from '../backups/backup.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 

@@ -2,38 +2,19 @@ import { daemonFault, Fault } from '../errors.ts';
 import { levelOf, networksLevel, otherNetworksLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { type AddressRange, addressRanges, isOverlay } from '../model/network.ts';
-import type { Network, Task } from '../model/objects.ts';
+import type { Network } from '../model/objects.ts';
+import {
+  type AttachAsk,
+  attachmentRuntime,
+  isAttachment,
+  attachableCalled,
+} from '../network/attachable.ts';
 import { ipv4Of, ipv6Of } from '../network/dual-stack.ts';
 import { ipv4Block, ipv4Number, isIn } from '../ipv4.ts';
 import { levelFor, levelReason } from '../network/level.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-
-/** A node's request to attach a user's container to networks of the cluster. */
-export interface AttachAsk {
-  /** IDs or names of attachable networks. */
-  readonly networks: readonly string[];
-  /** DNS names of the container on these networks. */
-  readonly names: readonly string[];
-  /** The requested address on each of the networks, or one of each family with a space between them; '' for any. */
-  readonly addresses?: readonly string[] | undefined;
-}
-
-const runtime = 'attachment';
-
-/** Attaches a container to networks, as in Swarm: by a task with its own ID in place of a service's. */
-export const isAttachment = ({ spec }: Pick<Task, 'spec'>): boolean => spec.Runtime === runtime;
-
-export function attachableCalled(view: View, word: string): Network {
-  const [network] = [view.get('network', word), ...view.where('network', 'name', word)].filter(
-    (found) => found !== undefined,
-  );
-  if (network === undefined) throw daemonFault('NotFound', `network ${word} not found`);
-  if (!network.spec.Attachable)
-    throw new Fault('PermissionDenied', `network ${network.spec.Name} not manually attachable`);
-  return network;
-}
 
 /**
  * Finds the IPv4 address for those that a user requests, separated by a space. Throws Docker's text for one outside of the
@@ -128,7 +109,12 @@ export function attachmentFor(
     serviceId: id,
     slot: 0,
     nodeId,
-    spec: { ContainerSpec: { Image: '' }, Networks: wanted, ForceUpdate: 0, Runtime: runtime },
+    spec: {
+      ContainerSpec: { Image: '' },
+      Networks: wanted,
+      ForceUpdate: 0,
+      Runtime: attachmentRuntime,
+    },
     specVersion: 0,
     serviceName: '',
     serviceLabels: {},

@@ -9,7 +9,7 @@ import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.
 import { invalid } from '../spec/faults.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { backupSecretNote, withNote } from '../volumes/consequences.ts';
+import { backupSecretNote, withNote } from '../tracking/consequences.ts';
 import { type Command, command, field, specFields } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';
 import { requireFeature } from './feature.ts';

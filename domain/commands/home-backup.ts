@@ -3,22 +3,25 @@ import { copiesLevel, directoriesLevel } from '../format/levels.ts';
 import type { Service } from '../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../model/recovery.ts';
 import type { Mount, ServiceSpec } from '../model/spec.ts';
+import { withSpec } from '../orchestrate/next-version.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { requireNoDrill } from '../recovery/drill.ts';
 import { backupLabels, backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
+import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
+import { retentionIn } from '../volumes/backup-terms.ts';
 import { listed } from '../words.ts';
-import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
-import { awaitsConsent, managedJobOf, ownJobOf, retentionIn } from '../volumes/backup.ts';
-import { copyOn, homesOf, mayKnow, putHome } from '../volumes/copies.ts';
+import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../backups/backup-job.ts';
+import { awaitsConsent, managedJobOf, ownJobOf } from '../backups/backup.ts';
+import { copyOn, mayKnow, putHome } from '../volumes/copies.ts';
 import { isDirectory } from '../volumes/directories.ts';
 import { volumeUses, writtenTogether } from '../volumes/mounts.ts';
 import { type Command, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';
 import { refuse, requireHome, requireLiveCopy, requireStorageNode } from './home-checks.ts';
-import { serviceCreate, serviceUpdate, withSpec } from './service.ts';
+import { serviceCreate, serviceUpdate } from './service.ts';
 
 const backupFields = {
   id: field.id,

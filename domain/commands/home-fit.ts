@@ -4,6 +4,7 @@ import { explainRefusal } from '../schedule/explain.ts';
 import { filtersOf } from '../schedule/filter.ts';
 import { loadedNodes, loadOf } from '../schedule/load.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import {
@@ -15,9 +16,9 @@ import {
   slotsMounting,
   tasksUsing,
 } from '../volumes/claims.ts';
-import { copyOn, type Home, homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { copyOn, hostOfCopy } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
-import { bindObstacle, pinningPaths, repinned } from '../volumes/pins.ts';
+import { bindObstacle, pinningPaths, repinned } from '../transfers/pins.ts';
 import { refuse } from './home-checks.ts';
 
 /** Whether the users of a volume could run on the node to which its data is to go. */

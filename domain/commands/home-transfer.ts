@@ -7,24 +7,17 @@ import type { TransferSource, VolumeTransfer } from '../model/volume-home.ts';
 import { verificationEnded } from '../recovery/verification.ts';
 import { isVolumeName } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { Context, View } from '../store/view.ts';
-import { activeBackupOf, repositorySecret, secretOfBackups } from '../volumes/backup.ts';
-import {
-  copyOn,
-  type Home,
-  homesOf,
-  hostOfCopy,
-  newCopy,
-  putHome,
-  spareName,
-} from '../volumes/copies.ts';
+import { activeBackupOf, repositorySecret, secretOfBackups } from '../backups/backup.ts';
+import { copyOn, hostOfCopy, newCopy, putHome, spareName } from '../volumes/copies.ts';
 import { slotsMounting } from '../volumes/claims.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { staging } from '../volumes/lifecycle.ts';
 import { wayToMove } from '../volumes/outage.ts';
-import { bindObstacle } from '../volumes/pins.ts';
-import { isPastReturn, transferFailed } from '../volumes/transfer.ts';
+import { bindObstacle } from '../transfers/pins.ts';
+import { isPastReturn, transferFailed } from '../transfers/transfer.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { type Command, type Decision, command, field, textFields } from './command.ts';
 import { requireFeature } from './feature.ts';

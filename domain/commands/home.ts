@@ -2,23 +2,16 @@ import { isDown } from '../model/node-state.ts';
 import { type Task, taskName } from '../model/objects.ts';
 import type { VolumeCopy, VolumeTransfer } from '../model/volume-home.ts';
 import { quote } from '../spec/go-text.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
 import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
-import {
-  type Home,
-  homesOf,
-  hostOfCopy,
-  isAdoptable,
-  newCopy,
-  putHome,
-  volumeOfCopy,
-} from '../volumes/copies.ts';
-import { homeAbsence } from '../volumes/erasure.ts';
+import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../volumes/copies.ts';
+import { homeAbsence } from '../transfers/erasure.ts';
 import { adopted, contendersOf, pruned, released, staging } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
-import { pinsFollowing } from '../volumes/pins.ts';
+import { pinsFollowing } from '../transfers/pins.ts';
 import { field } from './command.ts';
 import {
   onVolume,

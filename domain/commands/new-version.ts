@@ -4,6 +4,7 @@ import { dataText, type Dependency, type DependencyKind } from '../model/depende
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
+import { withSpec } from '../orchestrate/next-version.ts';
 import { isGated } from '../orchestrate/release.ts';
 import { fileWarning, passwordWarning, recoveryUsing } from '../recovery/repository.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
@@ -18,7 +19,6 @@ import { type Command, command, field } from './command.ts';
 import { versionsOf } from './dependency.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
-import { withSpec } from './service.ts';
 
 /**
  * Adds a new version of a secret or config under its name. Services that use it are updated by

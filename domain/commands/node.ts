@@ -10,7 +10,7 @@ import { nodeSpecFrom } from '../spec/node.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
-import { nodeLossNote, nodeWarnings, withNote } from '../volumes/consequences.ts';
+import { nodeLossNote, nodeWarnings, withNote } from '../tracking/consequences.ts';
 import { conditionOf } from '../volumes/notices.ts';
 import { type Command, type CommandContext, command, field } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';

@@ -18,7 +18,7 @@ import { never } from '../spec/schedule-labels.ts';
 import { type Change, patchNode, patchOf } from '../store/changes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { awaitsConsent, repositorySecret, secretOfBackups } from '../volumes/backup.ts';
+import { awaitsConsent, repositorySecret, secretOfBackups } from '../backups/backup.ts';
 import { volumeUses } from '../volumes/mounts.ts';
 import { type Command, type CommandContext, command, field, textFields } from './command.ts';
 import { existing } from './faults.ts';

@@ -7,10 +7,10 @@ import { checkSwarmPorts } from '../network/swarm-ports.ts';
 import { invalid } from '../spec/faults.ts';
 import { quote } from '../spec/go-text.ts';
 import { clusterNetworks } from '../spec/networks.ts';
-import { checkPortConflicts } from '../spec/ports.ts';
 import type { View } from '../store/view.ts';
 import { objectNotFound } from './faults.ts';
 import { requireFeature } from './feature.ts';
+import { checkPortConflicts } from './port-conflicts.ts';
 
 export const requireNetworks = (view: View): void =>
   requireFeature(view, networksLevel, 'swarm networks and the routing mesh');

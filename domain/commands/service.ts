@@ -21,6 +21,7 @@ import type { Service } from '../model/objects.ts';
 import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { uncheckedPortWarnings } from '../network/host-listeners.ts';
+import { runFields, type ServiceFields, withFields } from '../orchestrate/next-version.ts';
 import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkVolumeSettings } from '../recovery/volume-labels.ts';
@@ -33,16 +34,16 @@ import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
 import { checkReleaseLabels } from '../spec/release-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
-import { checkSchedule, scheduleOf } from '../spec/schedule-labels.ts';
+import { checkSchedule } from '../spec/schedule-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../spec/service.ts';
 import { checkTmpfsLabel } from '../spec/tmpfs-label.ts';
 import { checkVolumeLabels } from '../spec/volume-labels.ts';
 import { checkUpdateWindows } from '../spec/window-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
-import { serviceRemovalWarnings } from '../volumes/consequences.ts';
+import { serviceRemovalWarnings } from '../tracking/consequences.ts';
 import { checkDirectories } from '../volumes/directories.ts';
-import { startFirstWarnings } from '../volumes/warnings.ts';
+import { startFirstWarnings } from '../tracking/warnings.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import {
   type Command,
@@ -59,19 +60,6 @@ import { withLocalImages } from './local-images.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
 import { claimRoutes } from './route-claims.ts';
 import { routeWarnings, withProxyNetwork } from './service-routes.ts';
-
-/**
- * A job runs when it is created or changed; one with a schedule runs only at its times, or by force.
- * @param before the present service; undefined for a new one
- */
-function runFields(spec: ServiceSpec, before: Service | undefined, now: number) {
-  if (!isJob({ spec })) return {};
-  const isForced = before !== undefined && forcing(spec) > forcing(before.spec);
-  if (scheduleOf(spec) === undefined) return { executedAt: now };
-  if (isForced) return { executedAt: now, runVersion: before.specVersion + 1 };
-  return { runVersion: before === undefined ? 0 : (before.runVersion ?? before.specVersion) };
-}
-const forcing = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpdate;
 
 function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   if (checkReleaseLabels(spec))
@@ -196,9 +184,6 @@ function checkFixed(service: Service, spec: ServiceSpec): void {
     throw new Fault('Unimplemented', 'renaming services is not supported');
 }
 
-type ServicePatch = Extract<Change, { op: 'patch'; kind: 'service' }>;
-type ServiceFields = ServicePatch['fields'];
-
 const requestedRollback = (startedAt: number) =>
   ({ state: 'rollback_started', message: 'manually requested rollback', startedAt }) as const;
 
@@ -225,24 +210,6 @@ function rolledBack(
     ...(!isJob(service) && { updateStatus: requestedRollback(ctx.now) }),
   };
 }
-
-/** Creates the next version of the service, to which its tasks are updated. */
-const withFields = (service: Service, fields: ServiceFields, now: number): ServicePatch => ({
-  op: 'patch',
-  kind: 'service',
-  id: service.id,
-  fields: {
-    updateProgress: undefined,
-    moving: undefined,
-    updateWindow: undefined,
-    scaled: undefined,
-    loadError: undefined,
-    ...fields,
-    specVersion: service.specVersion + 1,
-    ...(isJob(service) && { runVersion: undefined, nextRunAt: undefined }),
-    ...runFields(fields.spec ?? service.spec, service, now),
-  },
-});
 
 /** Rolls a service back to an earlier spec. A job does not run again. */
 export function restoredTo(
@@ -276,9 +243,6 @@ export function recreated(view: View, ctx: CommandContext, id: string, spec: Ser
   };
   return { op: 'put', kind: 'service', object: { id, spec, specVersion, ...own } };
 }
-
-export const withSpec = (service: Service, spec: ServiceSpec, now: number): Change =>
-  withFields(service, updatedTo(service, spec), now);
 
 /**
  * The object is

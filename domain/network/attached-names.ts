@@ -1,7 +1,7 @@
-import { type AttachAsk, attachableCalled } from '../assign/attachment.ts';
 import { daemonFault } from '../errors.ts';
 import type { View } from '../store/view.ts';
 import type { TableRow } from '../model/network-rows.ts';
+import { type AttachAsk, attachableCalled } from './attachable.ts';
 import { tableOf } from './table.ts';
 
 const namesOf = (row: TableRow): readonly string[] =>

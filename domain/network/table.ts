@@ -1,4 +1,3 @@
-import { isAttachment } from '../assign/attachment.ts';
 import { takesClients } from '../model/node-state.ts';
 import { shortIdOf } from '../model/container-id.ts';
 import { isEncrypted, mtuOption } from '../model/network.ts';
@@ -16,6 +15,7 @@ import { publishingOf, splitByBinding } from '../spec/publish-labels.ts';
 import { idleMsOf, isCounted } from '../spec/scale-labels.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { isAttachment } from './attachable.ts';
 import { hostnameOf } from './hostname.ts';
 import {
   type NetworkRow,

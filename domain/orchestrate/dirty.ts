@@ -1,11 +1,11 @@
 import { entryIn } from '../maps.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { EndpointSpec, TaskSpec } from '../model/spec.ts';
-import { withoutBackupLabels } from '../recovery/volume-labels.ts';
 import { sameData } from '../same-data.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { permissionsIn } from '../spec/client-label.ts';
+import { withoutBackupLabels } from '../spec/mount-labels.ts';
 import { isWanted, taskStateRank } from '../task-state.ts';
 
 /** The parts in which a task's spec differs from its service's. */

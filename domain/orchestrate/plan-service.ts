@@ -1,6 +1,6 @@
-import { isAttachment } from '../assign/attachment.ts';
 import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
+import { isAttachment } from '../network/attachable.ts';
 import type { Change } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';

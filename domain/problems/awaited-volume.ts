@@ -1,8 +1,9 @@
 import type { Task } from '../model/objects.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { claimsOf } from '../volumes/claims.ts';
-import { homesOf, hostOfCopy } from '../volumes/copies.ts';
+import { hostOfCopy } from '../volumes/copies.ts';
 import { volumeWord } from '../volumes/directories.ts';
 import { conditionOf } from '../volumes/notices.ts';
 import { volumeSubject } from './problem.ts';

@@ -1,4 +1,5 @@
 import { majorityOf } from '../majority.ts';
+import { isHome } from '../store/homes.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { isVoter, placedManagers } from '../members/form.ts';
@@ -6,7 +7,6 @@ import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { isHome } from '../volumes/copies.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { counted, listed } from '../words.ts';
 import { type Found, namesMax, patienceMs } from './problem.ts';

@@ -1,12 +1,12 @@
 import { outdatedIn } from '../proxy/arguments.ts';
-import { recoveryGaps, recoveryWarnings } from '../recovery/status.ts';
+import { recoveryGaps, recoveryWarnings } from './recovery-status.ts';
 import { isRecoveryOn } from '../model/recovery.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import { isDrill } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { volumeWord } from '../volumes/directories.ts';
-import { reviewVolumes } from '../volumes/review.ts';
-import { volumeWarnings } from '../volumes/warnings.ts';
+import { reviewVolumes } from '../tracking/review.ts';
+import { volumeWarnings } from '../tracking/warnings.ts';
 import { type Found, volumeSubject } from './problem.ts';
 
 /** What still works, but will be missed one day. */

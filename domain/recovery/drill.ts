@@ -1,34 +1,8 @@
 import { daemonFault } from '../errors.ts';
-import { runsPlugin } from '../model/plugin.ts';
-import type { Mount, TaskSpec } from '../model/spec.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
-import { isNodeLocal } from '../spec/volume-labels.ts';
 import { isDrill } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 
 export function requireNoDrill(view: View): void {
   if (isDrill(view))
     throw daemonFault('FailedPrecondition', 'this swarm is a drill, which never writes backups');
-}
-
-function isRemote({ Type, VolumeOptions }: Mount): boolean {
-  const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
-  const isMemory = Options?.['type'] === 'tmpfs';
-  return Type === 'cluster' || (Type === 'volume' && !isMemory && !isNodeLocal(Name, Options));
-}
-
-/** Why a task could reach the real swarm's data although its node forwards none of its packets. */
-export function drillRefusal(view: View, spec: TaskSpec): string | undefined {
-  const bypasses = (id: string): boolean => {
-    const driver = view.get('network', id)?.spec.Driver ?? id;
-    return driver !== 'overlay' && driver !== 'bridge';
-  };
-  const reasons = {
-    backups: backupPlanOf(spec) !== undefined,
-    plugins: runsPlugin(spec),
-    'tasks with network storage': spec.ContainerSpec.Mounts?.some(isRemote),
-    'tasks on the network of their host': spec.Networks?.some(({ Target }) => bypasses(Target)),
-  };
-  const [reason] = Object.entries(reasons).find(([, applies]) => applies) ?? [];
-  return reason && `a drill does not run ${reason}`;
 }

@@ -5,8 +5,8 @@ import type { ContainerSpec } from '../model/spec.ts';
 import { isImageReference } from '../spec/image.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { noImage } from '../volumes/backup-job.ts';
-import type { Snapshot } from '../volumes/snapshots.ts';
+import { noImage } from '../backups/backup-job.ts';
+import type { Snapshot } from '../backups/snapshots.ts';
 
 /** An image that may exist only on the swarm's nodes. */
 export interface ImageNeed {

@@ -1,4 +1,3 @@
-import { withSpec } from '../commands/service.ts';
 import { durationIn } from '../duration.ts';
 import { directoriesLevel, levelOf } from '../format/levels.ts';
 import { groupBy } from '../maps.ts';
@@ -12,24 +11,25 @@ import {
 } from '../model/recovery.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
+import { withSpec } from '../orchestrate/next-version.ts';
 import { sameData } from '../same-data.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import { convertServiceSpec } from '../spec/service.ts';
 import { type Change, patchOf } from '../store/changes.ts';
+import { homesOf } from '../store/homes.ts';
 import type { Context, View } from '../store/view.ts';
-import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../volumes/backup-job.ts';
+import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../backups/backup-job.ts';
+import { backupJobsOf, retentionIn } from '../volumes/backup-terms.ts';
 import {
   awaitsConsent,
-  backupJobsOf,
   consentAdvice,
   hasSchedule,
   managedJobOf,
-  retentionIn,
   scheduledJobOf,
-} from '../volumes/backup.ts';
+} from '../backups/backup.ts';
 import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
-import { homesOf, putHome } from '../volumes/copies.ts';
+import { putHome } from '../volumes/copies.ts';
 import { isDirectory } from '../volumes/directories.ts';
 import { writtenTogether } from '../volumes/mounts.ts';
 import { repositoryProblem } from './repository.ts';

@@ -10,9 +10,9 @@ import {
   parseConstraints,
   satisfiesLabel,
 } from '../spec/constraint.ts';
+import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { homesOf } from '../volumes/copies.ts';
 
 /** Decides which new server stands for which lost nodes. */
 

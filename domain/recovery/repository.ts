@@ -8,7 +8,7 @@ import {
   resticSettings,
 } from '../spec/restic-settings.ts';
 import type { View } from '../store/view.ts';
-import { repositorySecret } from '../volumes/backup.ts';
+import { repositorySecret } from '../backups/backup.ts';
 
 /** The repositories of the state and the images. They lie beside those of the volumes, whose names cannot begin with `_`. */
 

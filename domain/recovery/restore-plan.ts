@@ -1,11 +1,11 @@
 import type { Node } from '../model/objects.ts';
 import type { RestoreVolume } from '../model/swarm-restore.ts';
 import type { VolumeHome } from '../model/volume-home.ts';
+import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
-import { homesOf } from '../volumes/copies.ts';
 import { isDirectory } from '../volumes/directories.ts';
-import { latestTogether, restorable } from '../volumes/snapshots.ts';
+import { latestTogether, restorable } from '../backups/snapshots.ts';
 import { hasData } from './jobs.ts';
 import type { NewServer } from './node-map.ts';
 

@@ -3,23 +3,23 @@ import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
+import { labelsOfMount, volumeBackupLabels } from '../spec/mount-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
-import { isNodeLocal, keepsAnonymous } from '../spec/volume-labels.ts';
+import { directoriesLabel, isNodeLocal, keepsAnonymous } from '../spec/volume-labels.ts';
 import type { View } from '../store/view.ts';
 import { firstSlotOf, stableName, volumePolicyOf } from '../volumes/claims.ts';
 import {
   cleanPath,
   directoriesIn,
-  directoriesLabel,
   directoryOfMount,
   holdsNoData,
   isSystemPath,
   isTrackable,
 } from '../volumes/directories.ts';
 import { mountsOf } from '../volumes/mounts.ts';
-import { pinningPaths } from '../volumes/pins.ts';
+import { pinningPaths } from '../transfers/pins.ts';
 import { verifyPlanOf } from './verify-plan.ts';
-import { excluded, labelsOfMount, volumeBackupLabels } from './volume-labels.ts';
+import { excluded } from './volume-labels.ts';
 
 export interface Gap {
   readonly name: string;

@@ -6,30 +6,16 @@ import type { Labels, Mount, ServiceSpec } from '../model/spec.ts';
 import { didYouMean } from '../nearest.ts';
 import { parseConstraints } from '../spec/constraint.ts';
 import { backupMethods, isKeepRule, keepForm, keepRulesIn } from '../spec/backup-labels.ts';
-import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { labelOf } from '../spec/labels.ts';
+import { volumeBackupLabels, isOwnLabel, labelsOfMount } from '../spec/mount-labels.ts';
 import { never, type NextRun } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 
-/** The labels with which a volume's mount changes the defaults of recovery. */
-export const volumeBackupLabels = {
-  method: 'natswarm.backup',
-  command: 'natswarm.backup.command',
-  service: 'natswarm.backup.service',
-  schedule: 'natswarm.backup.schedule',
-  keep: 'natswarm.backup.keep',
-  maxDowntime: 'natswarm.backup.max-downtime',
-  check: 'natswarm.backup.check',
-  checkTimeout: 'natswarm.backup.check.timeout',
-  verifySchedule: 'natswarm.backup.verify.schedule',
-  verifyConstraint: 'natswarm.backup.verify.constraint',
-} as const;
 type Setting = keyof typeof volumeBackupLabels;
 export type VolumeSettings = { readonly [Name in Setting]?: string };
 
 export const excluded = 'none';
-const isOurs = (name: string): boolean => /^natswarm\./i.test(name);
 const methods: readonly string[] = [...backupMethods, excluded];
 
 /** Throws for a pattern that never runs, with the reason. */
@@ -60,7 +46,7 @@ export function readVolumeLabels(
 ): { readonly settings: VolumeSettings; readonly problems: readonly string[] } {
   const known: readonly string[] = Object.values(volumeBackupLabels);
   const problems = Object.keys(labels)
-    .filter((name) => isOurs(name) && !known.includes(name))
+    .filter((name) => isOwnLabel(name) && !known.includes(name))
     .map((name) => `unknown volume label ${name}${didYouMean(name, known)}`);
   const settings: { [Name in Setting]?: string } = {};
   for (const [name, label] of Object.entries(volumeBackupLabels) as [Setting, string][]) {
@@ -79,22 +65,6 @@ export function readVolumeLabels(
   const { method: ofMethod, command: ofCommand } = volumeBackupLabels;
   const mismatch = `the volume labels ${ofCommand} and ${ofMethod}=dump or dump-tar need each other`;
   return { settings: others, problems: [...problems, mismatch] };
-}
-
-export const labelsOfMount = ({ VolumeOptions }: Mount): Labels => VolumeOptions?.Labels ?? {};
-
-export const hasBackupLabels = (mount: Mount): boolean =>
-  Object.keys(labelsOfMount(mount)).some(isOurs);
-
-export function withoutBackupLabels(mount: Mount): Mount {
-  if (mount?.VolumeOptions === undefined) return mount;
-  const others = Object.entries(labelsOfMount(mount)).filter(([name]) => !isOurs(name));
-  const Labels = others.length > 0 ? Object.fromEntries(others) : undefined;
-  const options = compact({ ...mount.VolumeOptions, Labels });
-  return compact({
-    ...mount,
-    VolumeOptions: Object.keys(options).length > 0 ? options : undefined,
-  });
 }
 
 /** Refuses new mistakes in the labels of a service's volumes, once they have an effect. Earlier versions accepted any. */

@@ -1,15 +1,11 @@
 import { compareText } from '../ids.ts';
 import { entryIn } from '../maps.ts';
+import { hasBackupLabels, labelsOfMount } from '../spec/mount-labels.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
 import { type VolumeUse, type VolumeUses, volumeUses } from '../volumes/mounts.ts';
-import {
-  hasBackupLabels,
-  labelsOfMount,
-  readVolumeLabels,
-  type VolumeSettings,
-} from './volume-labels.ts';
+import { readVolumeLabels, type VolumeSettings } from './volume-labels.ts';
 
 export interface VolumeChoices {
   readonly settings: VolumeSettings;

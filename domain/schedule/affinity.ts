@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import { isHere } from '../model/task-phase.ts';
+import type { Home } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import { dataPathsOf } from '../volumes/bound-data.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
@@ -18,7 +19,7 @@ import {
   tracksVolumes,
   type VolumeClaim,
 } from '../volumes/claims.ts';
-import { copiesIn, type Home } from '../volumes/copies.ts';
+import { copiesIn } from '../volumes/copies.ts';
 import type { HomeDrafts } from '../volumes/drafts.ts';
 import { type Expectations, expectationsOf } from '../volumes/expectations.ts';
 import {

@@ -1,7 +1,6 @@
 /** The labels with settings. Misspelled ones are refused, because a nightly job without its schedule would run at once. */
 import type { Labels, ServiceSpec } from '../model/spec.ts';
 import { meant, nearest } from '../nearest.ts';
-import { volumeBackupLabels } from '../recovery/volume-labels.ts';
 import { satisfiesLabel } from './constraint.ts';
 import { accessLabels } from './access-labels.ts';
 import { backupLabels } from './backup-labels.ts';
@@ -16,14 +15,14 @@ import { invalid } from './faults.ts';
 import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
+import { volumeBackupLabels } from './mount-labels.ts';
 import { publishLabels } from './publish-labels.ts';
 import { releaseLabels } from './release-labels.ts';
 import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
 import { tmpfsLabel } from './tmpfs-label.ts';
-import { volumeLabels } from './volume-labels.ts';
+import { directoriesLabel, volumeLabels } from './volume-labels.ts';
 import { windowLabels } from './window-labels.ts';
-import { directoriesLabel } from '../volumes/directories.ts';
 
 /** The labels that each kind of object accepts. A label without a description does not compile. */
 export const knownLabels = {

@@ -59,3 +59,5 @@ export function anonymousVolumeName(
   const path = target.replaceAll(/[^a-zA-Z0-9/]/g, (sign) => `_${sign.charCodeAt(0).toString(16)}`);
   return `${task.serviceName}.${task.slot}${path.replaceAll('/', '-')}.${task.serviceId.slice(0, 8)}`;
 }
+
+export const directoriesLabel = 'natswarm.directories';

@@ -1,13 +1,14 @@
 import { createOf, updateOf } from '../commands/dependency.ts';
 import { networkCreate } from '../commands/network.ts';
 import { renewOf } from '../commands/new-version.ts';
-import { serviceCreate, serviceRemove, serviceUpdate, withSpec } from '../commands/service.ts';
+import { serviceCreate, serviceRemove, serviceUpdate } from '../commands/service.ts';
 import { listIn } from '../kinds/kind.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { portKey } from '../model/ports.ts';
 import type { ReleaseWork } from '../model/release.ts';
+import { withSpec } from '../orchestrate/next-version.ts';
 import { claimsOf } from '../proxy/routes.ts';
 import { plainFields } from '../same-data.ts';
 import { dependencySpecFrom } from '../spec/dependency.ts';

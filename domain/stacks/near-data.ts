@@ -4,9 +4,9 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { sameData } from '../same-data.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { compact } from '../spec/compact.ts';
+import { homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { anonymousHomesOf, claimantsOf, stableName } from '../volumes/claims.ts';
-import { homesOf } from '../volumes/copies.ts';
 import { mountsOf } from '../volumes/mounts.ts';
 import type { Draft } from './draft.ts';
 

@@ -1,8 +1,8 @@
 import { assert } from '../assert.ts';
 import type { Task } from '../model/objects.ts';
 import { taskStateRank } from '../task-state.ts';
-import { assertCopyRules } from '../volumes/lifecycle.ts';
 import type { Applied } from './changes.ts';
+import { assertCopyRules } from './homes.ts';
 
 /**
  * Checks that a task stays in its place and that its states only advance. Plans check it where they change a task, and the

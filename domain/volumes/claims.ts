@@ -19,9 +19,9 @@ import {
   volumePolicyIn,
 } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
+import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import type { Home } from './copies.ts';
 import { directoryNamesOf } from './directories.ts';
 
 /** A slot's need for a local volume. */

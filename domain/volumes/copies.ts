@@ -1,21 +1,14 @@
 import { directoriesLevel, levelOf } from '../format/levels.ts';
 import type { CopyState, VolumeCopy } from '../model/volume-home.ts';
 import { compact } from '../spec/compact.ts';
-import type { Change, Draft } from '../store/changes.ts';
+import type { Change } from '../store/changes.ts';
+import { type Home, isHome, homesOf } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isOfDirectory } from './directories.ts';
 
-export type Home = Draft<'home'>;
-
 export const copiesIn = (home: Home | undefined, state: CopyState): readonly VolumeCopy[] =>
   home?.copies.filter((copy) => copy.state === state) ?? [];
-
-export const isHome = ({ state }: VolumeCopy): boolean => state === 'live' || state === 'missing';
-
-/** The copies to which tasks are tied, including missing ones. */
-export const homesOf = (home: Home | undefined): readonly VolumeCopy[] =>
-  home?.copies.filter(isHome) ?? [];
 
 export const spareOf = (
   home: Home | undefined,
@@ -27,9 +20,6 @@ export const spareOf = (
 /** The copy that a task on this node would mount. */
 export const copyOn = (home: Home | undefined, nodeId: string): VolumeCopy | undefined =>
   spareOf(home, nodeId, undefined);
-
-export const isSameCopy = (a: VolumeCopy, b: VolumeCopy): boolean =>
-  a.nodeId === b.nodeId && a.volume === b.volume;
 
 /** The engine's name for a copy. */
 export const volumeOfCopy = ({ id }: Home, { volume = id }: VolumeCopy): string => volume;

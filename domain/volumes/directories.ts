@@ -2,13 +2,12 @@ import { limits } from '../limits.ts';
 import type { Labels, Mount } from '../model/spec.ts';
 import { invalid } from '../spec/faults.ts';
 import { itemsOf } from '../spec/labels.ts';
+import { directoriesLabel } from '../spec/volume-labels.ts';
 
 /*
  * A directory or file that services bind-mount is tracked like a volume if their label lists it. The name of its record spells its path,
  * so jobs, transfers and repositories need nothing else.
  */
-
-export const directoriesLabel = 'natswarm.directories';
 
 const prefix = 'natswarm.dir';
 /** Leaves room for the suffix of a spare. */

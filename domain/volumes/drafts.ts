@@ -1,9 +1,10 @@
 import { limits } from '../limits.ts';
 import { sameData } from '../same-data.ts';
 import type { Change } from '../store/changes.ts';
+import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
+import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { bound } from './lifecycle.ts';
 

@@ -2,10 +2,11 @@ import type { Task } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
+import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
-import { backupTermsOf } from './backup.ts';
+import { backupTermsOf } from './backup-terms.ts';
 import { slotNameOf, type VolumeClaim } from './claims.ts';
-import { copyOn, type Home, mayKnow } from './copies.ts';
+import { copyOn, mayKnow } from './copies.ts';
 import { isDirectory } from './directories.ts';
 
 /** What the leader expects of a task's volumes. The task's node compares it with the disk. */

@@ -5,6 +5,7 @@ import { needsOf } from '../spec/needs.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { volumePeersIn } from '../spec/volume-labels.ts';
+import { type Home, homesOf, isHome } from '../store/homes.ts';
 import { hostOfNode, isNodeUp, serviceMeant } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -18,15 +19,7 @@ import {
   tasksUsing,
   type VolumeClaim,
 } from './claims.ts';
-import {
-  copiesIn,
-  copyOn,
-  type Home,
-  homesOf,
-  isHome,
-  isUnfinished,
-  hostOfCopy,
-} from './copies.ts';
+import { copiesIn, copyOn, isUnfinished, hostOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { isRequired } from './expectations.ts';
 import { homeProblem, waysToReplace } from './outage.ts';

@@ -1,4 +1,3 @@
-import { assert } from '../assert.ts';
 import { limits } from '../limits.ts';
 import type {
   CopyState,
@@ -7,17 +6,8 @@ import type {
   VolumeCopy,
   VolumeTransfer,
 } from '../model/volume-home.ts';
-import {
-  copiesIn,
-  copyOn,
-  type Home,
-  homesOf,
-  isHome,
-  isSameCopy,
-  isUnfinished,
-  replacedSets,
-  spareOf,
-} from './copies.ts';
+import { type Home, homesOf, isHome, isSameCopy } from '../store/homes.ts';
+import { copiesIn, copyOn, isUnfinished, replacedSets, spareOf } from './copies.ts';
 
 /*
  * Every transition of a volume's copies. The rules:
@@ -31,22 +21,6 @@ import {
  * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
  *    in the spare. A failed transfer changes neither the home nor the target.
  */
-
-/** Checks rules 1 to 3. The leader calls it for each change of a record, before the commit. */
-export function assertCopyRules(before: Home | undefined, after: Home): void {
-  for (const copy of after.copies) {
-    const where = `the copy of ${after.id} on ${copy.nodeId}`;
-    assert(!(isHome(copy) && copy.isPruned), `${where} is a home, and cannot be erased`);
-    const old = before?.copies.find((one) => isSameCopy(one, copy));
-    if (copy.erasingAt === undefined || copy.erasingAt === old?.erasingAt) continue;
-    const homes = homesOf(after);
-    const isProven =
-      homes.length > 0 &&
-      homes.every((one) => one.state === 'live' && one.seenAt === copy.erasingAt);
-    assert(old?.isPruned === true, `nobody has requested that ${where} be erased`);
-    assert(old.proof === 'none' || isProven, `no home was confirmed in place of ${where}`);
-  }
-}
 
 const withCopy = (home: Home, copy: VolumeCopy): Home => ({
   ...home,

@@ -2,11 +2,12 @@ import type { Node, Service } from '../model/objects.ts';
 import { isManagedJob } from '../model/recovery.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
 import { backupPlanOf, copiesFiles } from '../spec/backup-labels.ts';
+import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { lastBackupOf } from './backup.ts';
+import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy, servicesOfCopy } from './copies.ts';
+import { copiesIn, hostOfCopy, servicesOfCopy } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
 import { wayToMove } from './outage.ts';
 

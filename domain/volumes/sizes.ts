@@ -5,9 +5,10 @@ import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.t
 import { sameData } from '../same-data.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { Change } from '../store/changes.ts';
+import { type Home, isHome, isSameCopy } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { presentUsers, tasksUsing } from './claims.ts';
-import { copiesIn, type Home, isHome, isSameCopy, putHome, recordOf } from './copies.ts';
+import { copiesIn, putHome, recordOf } from './copies.ts';
 import { forgotten, seen, shared, vanished } from './lifecycle.ts';
 
 /** What the nodes have just reported; undefined for a copy whose node has not responded. */

@@ -5,7 +5,7 @@ import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { errorText } from '../../domain/errors.ts';
 import { aliasOf } from '../../domain/images/offer.ts';
 import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
-import { completeSnapshots } from '../../domain/volumes/snapshots.ts';
+import { completeSnapshots } from '../../domain/backups/snapshots.ts';
 import { withTag } from '../../engine/docker-config.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import {

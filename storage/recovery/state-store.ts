@@ -5,7 +5,7 @@ import type { RecoveryStore } from '../../actors/manager/ports.ts';
 import { errorText } from '../../domain/errors.ts';
 import { imageSnapshotIn, imageTag } from '../../domain/recovery/images.ts';
 import { imageRepository, stateRepository } from '../../domain/recovery/repository.ts';
-import { completeSnapshots, expiredSnapshots } from '../../domain/volumes/snapshots.ts';
+import { completeSnapshots, expiredSnapshots } from '../../domain/backups/snapshots.ts';
 import { withPrograms, writeTo } from '../volumes/programs.ts';
 import { isAbsentRepository, Repository } from '../volumes/restic.ts';
 

@@ -10,8 +10,8 @@ import {
 import { assert } from '../../domain/assert.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
 import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
-import { termsFor } from '../../domain/volumes/backup.ts';
-import { runIdOf } from '../../domain/volumes/snapshots.ts';
+import { termsFor } from '../../domain/backups/backup.ts';
+import { runIdOf } from '../../domain/backups/snapshots.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { Queue } from '../../lib/async.ts';

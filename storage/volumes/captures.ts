@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText } from '../../domain/errors.ts';
-import { snapshotTags } from '../../domain/volumes/snapshots.ts';
+import { snapshotTags } from '../../domain/backups/snapshots.ts';
 import { singleFile } from '../../engine/directories.ts';
 import { isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf } from './layout.ts';

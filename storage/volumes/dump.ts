@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { PassThrough, type Writable } from 'node:stream';
 import { errorText } from '../../domain/errors.ts';
 import type { BackupPlan } from '../../domain/spec/backup-labels.ts';
-import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/archive-layout.ts';
+import { ArchiveMatcher, type ArchiveRoot } from '../../domain/transfers/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { execIn } from '../../engine/engine-containers.ts';
 import { within } from '../../lib/async.ts';

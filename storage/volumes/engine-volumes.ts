@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/errors.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
-import { refusals } from '../../domain/volumes/erasure.ts';
+import { refusals } from '../../domain/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';

@@ -6,8 +6,8 @@ import type {
   ArchiveMatcher,
   ArchiveRoot,
   FileEntry,
-} from '../../domain/volumes/archive-layout.ts';
-import { type StoredSnapshot, tagOf } from '../../domain/volumes/snapshots.ts';
+} from '../../domain/transfers/archive-layout.ts';
+import { type StoredSnapshot, tagOf } from '../../domain/backups/snapshots.ts';
 import { launch, type Launched } from './programs.ts';
 
 /** Where a snapshot's files belong in the volume, and who owns the directories above them. Stored in its tags. */

@@ -14,7 +14,7 @@ import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
-import { listedSnapshots, type Snapshot } from '../../domain/volumes/snapshots.ts';
+import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
 import { directoryAt, hadData } from '../../engine/directories.ts';
 import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
 import { mountsBelow } from '../mounts.ts';

@@ -12,7 +12,7 @@ import {
   snapshotTags,
   type StoredSnapshot,
   tagOf,
-} from '../../domain/volumes/snapshots.ts';
+} from '../../domain/backups/snapshots.ts';
 import {
   exitCodeIn,
   launch,

@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import type { JobResult, JobRun } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { isDataId } from '../../domain/spec/volume-labels.ts';
-import { ArchiveMatcher } from '../../domain/volumes/archive-layout.ts';
+import { ArchiveMatcher } from '../../domain/transfers/archive-layout.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import {
   chooseSnapshot,
@@ -12,7 +12,7 @@ import {
   type Snapshot,
   snapshotTags,
   tagOf,
-} from '../../domain/volumes/snapshots.ts';
+} from '../../domain/backups/snapshots.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { extractInto, gunzipped } from './archive.ts';
 import { requireSpace } from './engine-volumes.ts';

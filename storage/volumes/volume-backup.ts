@@ -14,7 +14,7 @@ import {
   type Snapshot,
   surplusRemains,
   tagOf,
-} from '../../domain/volumes/snapshots.ts';
+} from '../../domain/backups/snapshots.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { dataIdOf } from '../../engine/volume-notes.ts';
 import { mountsBelow } from '../mounts.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readState } from '../../cmd/recovery/read-backups.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
-import type { RecoveryStatus } from '../../domain/recovery/status.ts';
+import type { RecoveryStatus } from '../../domain/problems/recovery-status.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';

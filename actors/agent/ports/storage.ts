@@ -1,8 +1,8 @@
 import type { VolumeJob, VolumeOffer } from '../../../bus/storage-bodies.ts';
 import type { DiskUsage, EngineDisks } from '../../../domain/model/disks.ts';
 import type { Observation } from '../../../domain/model/volume-home.ts';
-import type { Snapshot } from '../../../domain/volumes/snapshots.ts';
-import type { StepReport } from '../../../domain/volumes/transfer.ts';
+import type { Snapshot } from '../../../domain/backups/snapshots.ts';
+import type { StepReport } from '../../../domain/transfers/transfer.ts';
 
 export type { ByteStream } from '../../byte-stream.ts';
 

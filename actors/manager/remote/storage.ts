@@ -18,12 +18,13 @@ import { isDown } from '../../../domain/model/node-state.ts';
 import type { Node } from '../../../domain/model/objects.ts';
 import type { Observation, VolumeCopy } from '../../../domain/model/volume-home.ts';
 import { printableLine } from '../../../domain/printable.ts';
+import type { Home } from '../../../domain/store/homes.ts';
 import { isNodeUp } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { type Home, mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
+import { mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
 import { isOfDirectory } from '../../../domain/volumes/directories.ts';
 import type { Reports } from '../../../domain/volumes/sizes.ts';
-import type { Inventories } from '../../../domain/volumes/tracking.ts';
+import type { Inventories } from '../../../domain/tracking/tracking.ts';
 import { Queue } from '../../../lib/async.ts';
 
 export type StorageBus = Pick<Bus, 'request'>;

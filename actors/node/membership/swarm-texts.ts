@@ -1,7 +1,7 @@
 import { majorityOf } from '../../../domain/majority.ts';
 import { isVoter, placedManagers } from '../../../domain/members/form.ts';
 import type { View } from '../../../domain/store/view.ts';
-import { nodeLossNote, swarmLossNote } from '../../../domain/volumes/consequences.ts';
+import { nodeLossNote, swarmLossNote } from '../../../domain/tracking/consequences.ts';
 
 /** Texts of Docker's daemon about a node's membership. */
 export const dockerTexts = {

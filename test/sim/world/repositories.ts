@@ -8,7 +8,7 @@ import {
   nextHistory,
   type Snapshot,
   type StoredSnapshot,
-} from '../../../domain/volumes/snapshots.ts';
+} from '../../../domain/backups/snapshots.ts';
 import type { SimVolumes } from './volumes.ts';
 
 /** The backup repositories of all volumes, in memory. The decisions about them are the product's. */

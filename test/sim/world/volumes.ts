@@ -3,7 +3,7 @@ import type { VolumeJob } from '../../../bus/storage-bodies.ts';
 import { daemonFault, errorText } from '../../../domain/errors.ts';
 import { entryIn } from '../../../domain/maps.ts';
 import { isDirectory } from '../../../domain/volumes/directories.ts';
-import { refusals } from '../../../domain/volumes/erasure.ts';
+import { refusals } from '../../../domain/transfers/erasure.ts';
 import type { SimProcess } from '../../../simulation/process.ts';
 import type { SimRepositories } from './repositories.ts';
 

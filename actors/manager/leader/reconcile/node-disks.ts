@@ -2,8 +2,8 @@ import { isAnyLow, lacksTheSame } from '../../../../domain/model/engine-disk.ts'
 import type { DiskUsage, EngineDisks } from '../../../../domain/model/disks.ts';
 import { copiesLevel, levelOf } from '../../../../domain/format/levels.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
+import { isHome } from '../../../../domain/store/homes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { isHome } from '../../../../domain/volumes/copies.ts';
 import { askStorage, disksOf, type StorageBus } from '../../remote/storage.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 

@@ -11,7 +11,7 @@ import {
   planHomes,
   surveyDue,
   surveyed,
-} from '../../../../domain/volumes/tracking.ts';
+} from '../../../../domain/tracking/tracking.ts';
 import { inventoriesOf, observeCopies, type StorageBus } from '../../remote/storage.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';

@@ -7,15 +7,16 @@ import type {
 } from '../../../../domain/model/volume-home.ts';
 import { compact } from '../../../../domain/spec/compact.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import { homesOf } from '../../../../domain/store/homes.ts';
 import type { View } from '../../../../domain/store/view.ts';
-import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/volumes/backup.ts';
-import { homesOf, volumeOfCopy } from '../../../../domain/volumes/copies.ts';
+import { mayRemoveSnapshots, repositorySecret } from '../../../../domain/backups/backup.ts';
+import { volumeOfCopy } from '../../../../domain/volumes/copies.ts';
 import {
   copyErased,
   dueErasures,
   judgeErasure,
   witnessesOf,
-} from '../../../../domain/volumes/erasure.ts';
+} from '../../../../domain/transfers/erasure.ts';
 import {
   advanceTransfer,
   isPastReturn,
@@ -24,7 +25,7 @@ import {
   transferObstacle,
   type Transferred,
   volumesOfTransfer,
-} from '../../../../domain/volumes/transfer.ts';
+} from '../../../../domain/transfers/transfer.ts';
 import { askStorage, observeCopies } from '../../remote/storage.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';

@@ -26,7 +26,7 @@ import { sameData } from '../../../../domain/same-data.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
-import { repositorySecret, secretOfBackups } from '../../../../domain/volumes/backup.ts';
+import { repositorySecret, secretOfBackups } from '../../../../domain/backups/backup.ts';
 import { askStorage, snapshotsOn } from '../../remote/storage.ts';
 import { nextRun } from '../next-run.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';

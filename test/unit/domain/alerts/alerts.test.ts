@@ -14,7 +14,7 @@ import type { Alert } from '../../../../domain/model/alerting.ts';
 import { Scheduler } from '../../../../domain/schedule/schedule.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
-import { forced } from '../../../../domain/volumes/backup-job.ts';
+import { forced } from '../../../../domain/backups/backup-job.ts';
 import { RecoveryWorld, volume } from '../recovery/world.ts';
 
 /** The open alerts after each period, in minutes. */

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { packedBytes } from '../../../../bus/codec.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
+import { checkPortConflicts } from '../../../../domain/commands/port-conflicts.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { checkPortConflicts } from '../../../../domain/spec/ports.ts';
 import { convertServiceSpec } from '../../../../domain/spec/service.ts';
 import { body, fault, faultOf, options } from '../spec/helpers.ts';
 import { clusterDraft, now, World } from './helpers.ts';

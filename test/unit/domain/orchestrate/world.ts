@@ -3,7 +3,6 @@ import { Allocator } from '../../../../domain/allocate/allocator.ts';
 import { nodeReady, nodesSilent } from '../../../../domain/assign/node-status.ts';
 import type { CommandContext } from '../../../../domain/commands/command.ts';
 import { commands } from '../../../../domain/commands/mod.ts';
-import { withSpec } from '../../../../domain/commands/service.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import { limits } from '../../../../domain/limits.ts';
 import type {
@@ -15,6 +14,7 @@ import type {
   TaskStatus,
 } from '../../../../domain/model/objects.ts';
 import type { ServiceSpec, TaskSpec } from '../../../../domain/model/spec.ts';
+import { withSpec } from '../../../../domain/orchestrate/next-version.ts';
 import type { Plan } from '../../../../domain/orchestrate/plan.ts';
 import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
@@ -32,7 +32,7 @@ import {
   planHomes,
   surveyDue,
   surveyed,
-} from '../../../../domain/volumes/tracking.ts';
+} from '../../../../domain/tracking/tracking.ts';
 
 export const seconds = 1e9;
 

@@ -4,10 +4,11 @@ import { type Recovery, recoveryOf } from '../../../../domain/model/recovery.ts'
 import { specDifference } from '../../../../domain/orchestrate/dirty.ts';
 import { recoveryFileIn, recoveryFileText } from '../../../../domain/recovery/file.ts';
 import { planStateRun, stateRunEnded } from '../../../../domain/recovery/state-runs.ts';
-import { isBad } from '../../../../domain/recovery/status.ts';
+import { isBad } from '../../../../domain/problems/recovery-status.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
-import { backupEnded, backupTermsOf } from '../../../../domain/volumes/backup.ts';
+import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
+import { backupEnded } from '../../../../domain/backups/backup.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { RecoveryWorld, restic, volume } from './world.ts';
 

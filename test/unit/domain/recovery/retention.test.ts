@@ -1,7 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { jobStateOf } from '../../../../domain/schedule/job-state.ts';
 import { hasFailedForGood } from '../../../../domain/spec/backup-labels.ts';
-import { backupTermsOf, mayRemoveSnapshots } from '../../../../domain/volumes/backup.ts';
+import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
+import { mayRemoveSnapshots } from '../../../../domain/backups/backup.ts';
 import { RecoveryWorld, volume } from './world.ts';
 
 function covered(): RecoveryWorld {

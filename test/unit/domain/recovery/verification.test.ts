@@ -17,9 +17,9 @@ import {
 } from '../../../../domain/recovery/verify-job.ts';
 import { verifyPlanOf } from '../../../../domain/recovery/verify-plan.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
-import { backupTermsOf } from '../../../../domain/volumes/backup.ts';
+import { backupTermsOf } from '../../../../domain/volumes/backup-terms.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
-import { expiredSnapshots, latestTogether, runIdOf } from '../../../../domain/volumes/snapshots.ts';
+import { expiredSnapshots, latestTogether, runIdOf } from '../../../../domain/backups/snapshots.ts';
 import { RecoveryWorld, volume } from './world.ts';
 
 function database(labels: Labels = { 'natswarm.backup.check': 'query' }): RecoveryWorld {

@@ -6,7 +6,10 @@ import type { Labels, Mount } from '../../../../domain/model/spec.ts';
 import { templateFrom } from '../../../../domain/model/template.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
 import { planRecoveryJobs } from '../../../../domain/recovery/jobs.ts';
-import { type RecoveryStatus, recoveryStatus } from '../../../../domain/recovery/status.ts';
+import {
+  type RecoveryStatus,
+  recoveryStatus,
+} from '../../../../domain/problems/recovery-status.ts';
 import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';

@@ -11,8 +11,8 @@ import {
   isTrackable,
   pathOfDirectory,
 } from '../../../../domain/volumes/directories.ts';
-import { advanceTransfer } from '../../../../domain/volumes/transfer.ts';
-import { volumeWarnings } from '../../../../domain/volumes/warnings.ts';
+import { advanceTransfer } from '../../../../domain/transfers/transfer.ts';
+import { volumeWarnings } from '../../../../domain/tracking/warnings.ts';
 import { now } from '../commands/helpers.ts';
 import { RecoveryWorld, restic, volume } from '../recovery/world.ts';
 

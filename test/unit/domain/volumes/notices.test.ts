@@ -2,8 +2,9 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import { schedules } from '../../../../actors/manager/leader/reconcile/schedules.ts';
 import type { VolumeCopy } from '../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
-import { nodeLossNote, swarmLossNote } from '../../../../domain/volumes/consequences.ts';
-import { type Home, newCopy, putHome } from '../../../../domain/volumes/copies.ts';
+import type { Home } from '../../../../domain/store/homes.ts';
+import { nodeLossNote, swarmLossNote } from '../../../../domain/tracking/consequences.ts';
+import { newCopy, putHome } from '../../../../domain/volumes/copies.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../orchestrate/world.ts';
 

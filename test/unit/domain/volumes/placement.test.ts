@@ -13,7 +13,7 @@ import { clusterDefaults } from '../../../../domain/spec/cluster.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';
 import { measured } from '../../../../domain/volumes/sizes.ts';
-import { volumeWarnings } from '../../../../domain/volumes/warnings.ts';
+import { volumeWarnings } from '../../../../domain/tracking/warnings.ts';
 import { range } from '../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../orchestrate/world.ts';
 import { problems } from '../../../../domain/problems/problems.ts';

@@ -6,7 +6,7 @@ import type { Labels } from '../../../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../../../domain/spec/volume-labels.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { isOrphanedVolume, tasksUsing } from '../../../../domain/volumes/claims.ts';
-import { advanceTransfer } from '../../../../domain/volumes/transfer.ts';
+import { advanceTransfer } from '../../../../domain/transfers/transfer.ts';
 import {
   clusterOf,
   forever,

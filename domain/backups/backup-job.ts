@@ -3,7 +3,7 @@ import { backupLabels } from '../spec/backup-labels.ts';
 import { never, scheduleLabel } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { repositorySecret } from './backup.ts';
-import { plainName } from './directories.ts';
+import { plainName } from '../volumes/directories.ts';
 
 /** The specs of backup jobs. */
 

@@ -11,8 +11,8 @@ import type { Change } from '../store/changes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import { Store } from '../store/store.ts';
 import type { View } from '../store/view.ts';
-import { localClaimsOf, slotNameOf } from './claims.ts';
-import { isDirectory } from './directories.ts';
+import { localClaimsOf, slotNameOf } from '../volumes/claims.ts';
+import { isDirectory } from '../volumes/directories.ts';
 import { type Inventories, surveyDue, surveyed } from './tracking.ts';
 
 /** Where the stateful tasks of these services would run, by the scheduler's own rules. */

@@ -1,13 +1,14 @@
 import type { Service } from '../model/objects.ts';
 import { isManagedJob, isRecoveryOn } from '../model/recovery.ts';
 import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
+import type { Home } from '../store/homes.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { listed } from '../words.ts';
-import { backupJobOf } from './backup.ts';
-import { claimsOf } from './claims.ts';
-import { copiesIn, type Home } from './copies.ts';
+import { backupJobOf } from '../backups/backup.ts';
+import { claimsOf } from '../volumes/claims.ts';
+import { copiesIn } from '../volumes/copies.ts';
 import {
   bounded,
   holdsData,
@@ -18,7 +19,7 @@ import {
   recordedUsers,
   strandedJob,
   strandedVolume,
-} from './notices.ts';
+} from '../volumes/notices.ts';
 
 /**
  * What a command does to volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response to

@@ -10,13 +10,14 @@ import {
 } from '../model/volume-home.ts';
 import { compact } from '../spec/compact.ts';
 import type { Change } from '../store/changes.ts';
+import { type Home, isHome } from '../store/homes.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { lastBackupOf } from './backup.ts';
-import { evictions, tasksUsing } from './claims.ts';
-import { copyOn, type Home, isHome, newCopy, putHome } from './copies.ts';
-import { aborted, arrived, passed, seen, staging } from './lifecycle.ts';
+import { lastBackupOf } from '../volumes/backup-terms.ts';
+import { evictions, tasksUsing } from '../volumes/claims.ts';
+import { copyOn, newCopy, putHome } from '../volumes/copies.ts';
+import { aborted, arrived, passed, seen, staging } from '../volumes/lifecycle.ts';
 import { pinsFollowing } from './pins.ts';
 
 /** The steps of a move, an import, a restore or the adoption of a spare. Each is recorded before the next begins, so any leader can continue. */

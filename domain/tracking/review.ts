@@ -1,6 +1,6 @@
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import type { View } from '../store/view.ts';
-import { copiesIn } from './copies.ts';
+import { copiesIn } from '../volumes/copies.ts';
 import {
   bounded,
   conditionOf,
@@ -9,7 +9,7 @@ import {
   type Notice,
   strandedJob,
   strandedVolume,
-} from './notices.ts';
+} from '../volumes/notices.ts';
 
 const noticesMax = 200;
 

@@ -8,7 +8,7 @@ import {
   nextHistory,
   type StoredSnapshot,
   surplusRemains,
-} from '../../../../domain/volumes/snapshots.ts';
+} from '../../../../domain/backups/snapshots.ts';
 import { range } from '../../../support/tier.ts';
 
 /** Each row is `id tag…`, one hour after the one before. Its run is its ID unless it names one. */

@@ -1,24 +1,19 @@
 import { daemonFault } from '../errors.ts';
 import { dataText } from '../model/dependency.ts';
 import type { Service, Task } from '../model/objects.ts';
-import type { BackupTerms } from '../model/backup-terms.ts';
 import { isManagedJob, recoveryOf } from '../model/recovery.ts';
 import { endedItself, isHere } from '../model/task-phase.ts';
-import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
-import { compact } from '../spec/compact.ts';
-import { repositoryLocation, resticSettings } from '../spec/restic-settings.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { resticSettings } from '../spec/restic-settings.ts';
 import { never, scheduleOf } from '../spec/schedule-labels.ts';
+import type { Home } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { copyOn, type Home, homesOf } from './copies.ts';
-import { isDirectory } from './directories.ts';
-import { historyBegun } from './lifecycle.ts';
-
-/** At most a user's own job, and the one that recovery manages while the former has no schedule. */
-export const backupJobsOf = (view: View, volume: string): readonly Service[] => [
-  ...view.where('service', 'backup', volume),
-];
+import { backupJobsOf, repositoryOf } from '../volumes/backup-terms.ts';
+import { copyOn } from '../volumes/copies.ts';
+import { isDirectory } from '../volumes/directories.ts';
+import { historyBegun } from '../volumes/lifecycle.ts';
 
 export const ownJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find((job) => !isManagedJob(job));
@@ -48,12 +43,6 @@ export function awaitsConsent(view: View, name: string): boolean {
 }
 export const consentAdvice = 'run "natswarm recovery enable" again to include directories';
 
-/** A restore holds no lock, so retention must keep out of its way. */
-const isRestoredFrom = (view: View, volume: string): boolean =>
-  [...view.list('home')].some(
-    ({ transfer }) => transfer?.source.kind === 'restore' && transfer.source.volume === volume,
-  );
-
 /** Whether a backup that began before the request of a reader may still remove the volume's snapshots. */
 export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
   backupTasksOf(view, volume).some(
@@ -63,12 +52,6 @@ export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
       isNodeUp(view, task.nodeId) &&
       !task.backup?.skipsRetention,
   );
-
-export const retentionIn = (
-  job: Service | undefined,
-  volume: string,
-): readonly string[] | undefined =>
-  backupPlanOf(job?.spec.TaskTemplate)?.volumes.find(({ name }) => name === volume)?.keep;
 
 const backupTasksOf = (view: View, volume: string): readonly Task[] =>
   backupJobsOf(view, volume).flatMap(({ id }) => [...view.tasksOfService(id)]);
@@ -104,44 +87,6 @@ export function secretOfBackups(view: View, volume: string, given: string): stri
     'FailedPrecondition',
     `volume ${volume} has no backup job: name the secret with its repository (--secret)`,
   );
-}
-
-function repositoryOf(view: View, { spec }: Task): string | undefined {
-  const secret = view.get('secret', spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '');
-  return secret && repositoryLocation(dataText(secret.spec.Data));
-}
-
-/** When the volume's present data was last backed up, ms. Backups of the data that it had before do not count. */
-export function lastBackupOf(home: Home): number | undefined {
-  const { dataId } = home.backup ?? {};
-  const homes = homesOf(home);
-  const isPresent =
-    dataId === undefined || homes.length === 0 || homes.some((copy) => copy.dataId === dataId);
-  return isPresent ? home.lastBackupAt : undefined;
-}
-
-export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
-  const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
-  const repository = repositoryOf(view, task);
-  const isNew = home.newHistoryAt !== undefined;
-  const isRepositoryUsed =
-    !isNew &&
-    home.lastBackupAt !== undefined &&
-    (home.backup?.repository ?? repository) === repository;
-  const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
-  const isRead = volumesSavedBy(task.spec).some(
-    (name) => view.get('home', name)?.verification?.request ?? isRestoredFrom(view, name),
-  );
-  const other = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
-  return compact({
-    isRepositoryUsed,
-    mayInherit,
-    mayBranch: isChosen || isNew,
-    dataId,
-    verified: home.verification?.passed,
-    alsoKeep: retentionIn(other, home.id),
-    skipsRetention: isRead || undefined,
-  });
 }
 
 /** Records a backup task that has ended. The consent to a new history ends with it, whatever its result. */

@@ -1,12 +1,12 @@
-import { withSpec } from '../commands/service.ts';
 import type { Service } from '../model/objects.ts';
+import { withSpec } from '../orchestrate/next-version.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { slotsMounting } from './claims.ts';
-import { holdsNoData, isDirectory } from './directories.ts';
-import { mountsOf } from './mounts.ts';
+import { slotsMounting } from '../volumes/claims.ts';
+import { holdsNoData, isDirectory } from '../volumes/directories.ts';
+import { mountsOf } from '../volumes/mounts.ts';
 
 /* `natswarm deploy` pins a service that mounts from its project directory with a constraint that the user never wrote. */
 

@@ -1,11 +1,12 @@
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
+import type { Home } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { listed } from '../words.ts';
-import { awaitsConsent, consentAdvice } from './backup.ts';
-import { localMountsOf, presentUsers, volumePolicyOf } from './claims.ts';
-import { copiesIn, type Home, hostOfCopy, replacedSets } from './copies.ts';
-import { volumeWord } from './directories.ts';
+import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
+import { localMountsOf, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
+import { copiesIn, hostOfCopy, replacedSets } from '../volumes/copies.ts';
+import { volumeWord } from '../volumes/directories.ts';
 
 /** Warns of two writers on one volume during updates. */
 export function startFirstWarnings(view: View, service: Pick<Service, 'spec'>): readonly string[] {

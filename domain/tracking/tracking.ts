@@ -7,14 +7,16 @@ import { backupPlanOf } from '../spec/backup-labels.ts';
 import { engineLabels } from '../spec/engine-labels.ts';
 import {
   anonymousVolumeName,
+  directoriesLabel,
   isVolumeName,
   keepsAnonymous,
   volumeLabels,
 } from '../spec/volume-labels.ts';
 import type { Change } from '../store/changes.ts';
+import { type Home, homesOf } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { backupEnded } from './backup.ts';
+import { backupEnded } from '../backups/backup.ts';
 import {
   evictions,
   localMountsOf,
@@ -24,12 +26,11 @@ import {
   tasksUsing,
   volumeNamesOf,
   volumePolicyOf,
-} from './claims.ts';
-import { copyOn, type Home, homesOf, newCopy } from './copies.ts';
-import { directoriesLabel } from './directories.ts';
-import { HomeDrafts } from './drafts.ts';
-import { needsSurvey, stopsUsers, volumesAround } from './homes.ts';
-import { confirmed, discovered, diverged, forgotten } from './lifecycle.ts';
+} from '../volumes/claims.ts';
+import { copyOn, newCopy } from '../volumes/copies.ts';
+import { HomeDrafts } from '../volumes/drafts.ts';
+import { needsSurvey, stopsUsers, volumesAround } from '../volumes/homes.ts';
+import { confirmed, discovered, diverged, forgotten } from '../volumes/lifecycle.ts';
 
 /** Keeps the records of volumes in line with what tasks do. */
 

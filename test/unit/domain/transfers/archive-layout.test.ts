@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { ArchiveMatcher } from '../../../../domain/volumes/archive-layout.ts';
+import { ArchiveMatcher } from '../../../../domain/transfers/archive-layout.ts';
 
 /** Files are `path` or `path:size`, separated by spaces. */
 function match(archived: string, present: string): unknown {

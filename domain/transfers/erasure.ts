@@ -1,20 +1,12 @@
 import { isDown } from '../model/node-state.ts';
 import type { Observation, VolumeCopy, VolumeHome } from '../model/volume-home.ts';
 import type { Change } from '../store/changes.ts';
+import { type Home, homesOf, isSameCopy } from '../store/homes.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import {
-  copiesIn,
-  type Home,
-  homesOf,
-  hostOfCopy,
-  isSameCopy,
-  isUnfinished,
-  putHome,
-  volumeOfCopy,
-} from './copies.ts';
-import { erasing, forgotten, kept, modified, untouched } from './lifecycle.ts';
-import { observed, type Reports } from './sizes.ts';
+import { copiesIn, hostOfCopy, isUnfinished, putHome, volumeOfCopy } from '../volumes/copies.ts';
+import { erasing, forgotten, kept, modified, untouched } from '../volumes/lifecycle.ts';
+import { observed, type Reports } from '../volumes/sizes.ts';
 import { isPastReturn } from './transfer.ts';
 
 /** Decides whether a pruned copy may be erased now (rule 2 of `lifecycle.ts`). */

@@ -1,0 +1,29 @@
+import { daemonFault, Fault } from '../errors.ts';
+import type { Network, Task } from '../model/objects.ts';
+import type { View } from '../store/view.ts';
+
+/** A node's request to attach a user's container to networks of the cluster. */
+export interface AttachAsk {
+  /** IDs or names of attachable networks. */
+  readonly networks: readonly string[];
+  /** DNS names of the container on these networks. */
+  readonly names: readonly string[];
+  /** The requested address on each of the networks, or one of each family with a space between them; '' for any. */
+  readonly addresses?: readonly string[] | undefined;
+}
+
+export const attachmentRuntime = 'attachment';
+
+/** Attaches a container to networks, as in Swarm: by a task with its own ID in place of a service's. */
+export const isAttachment = ({ spec }: Pick<Task, 'spec'>): boolean =>
+  spec.Runtime === attachmentRuntime;
+
+export function attachableCalled(view: View, word: string): Network {
+  const [network] = [view.get('network', word), ...view.where('network', 'name', word)].filter(
+    (found) => found !== undefined,
+  );
+  if (network === undefined) throw daemonFault('NotFound', `network ${word} not found`);
+  if (!network.spec.Attachable)
+    throw new Fault('PermissionDenied', `network ${network.spec.Name} not manually attachable`);
+  return network;
+}

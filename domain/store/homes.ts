@@ -1,0 +1,30 @@
+import { assert } from '../assert.ts';
+import type { VolumeCopy } from '../model/volume-home.ts';
+import type { Draft } from './changes.ts';
+
+export type Home = Draft<'home'>;
+
+export const isHome = ({ state }: VolumeCopy): boolean => state === 'live' || state === 'missing';
+
+/** The copies to which tasks are tied, including missing ones. */
+export const homesOf = (home: Home | undefined): readonly VolumeCopy[] =>
+  home?.copies.filter(isHome) ?? [];
+
+export const isSameCopy = (a: VolumeCopy, b: VolumeCopy): boolean =>
+  a.nodeId === b.nodeId && a.volume === b.volume;
+
+/** Checks rules 1 to 3 of `domain/volumes/lifecycle.ts`. The leader calls it for each change of a record, before the commit. */
+export function assertCopyRules(before: Home | undefined, after: Home): void {
+  for (const copy of after.copies) {
+    const where = `the copy of ${after.id} on ${copy.nodeId}`;
+    assert(!(isHome(copy) && copy.isPruned), `${where} is a home, and cannot be erased`);
+    const old = before?.copies.find((one) => isSameCopy(one, copy));
+    if (copy.erasingAt === undefined || copy.erasingAt === old?.erasingAt) continue;
+    const homes = homesOf(after);
+    const isProven =
+      homes.length > 0 &&
+      homes.every((one) => one.state === 'live' && one.seenAt === copy.erasingAt);
+    assert(old?.isPruned === true, `nobody has requested that ${where} be erased`);
+    assert(old.proof === 'none' || isProven, `no home was confirmed in place of ${where}`);
+  }
+}

@@ -1,0 +1,65 @@
+/** What a backup's task is told about its volume. The scheduler writes it with the assignment, because it depends on the node's copy. */
+import type { BackupTerms } from '../model/backup-terms.ts';
+import { dataText } from '../model/dependency.ts';
+import type { Service, Task } from '../model/objects.ts';
+import { backupPlanOf, volumesSavedBy } from '../spec/backup-labels.ts';
+import { compact } from '../spec/compact.ts';
+import { repositoryLocation } from '../spec/restic-settings.ts';
+import { type Home, homesOf } from '../store/homes.ts';
+import type { View } from '../store/view.ts';
+import { copyOn } from './copies.ts';
+
+/** At most a user's own job, and the one that recovery manages while the former has no schedule. */
+export const backupJobsOf = (view: View, volume: string): readonly Service[] => [
+  ...view.where('service', 'backup', volume),
+];
+
+/** A restore holds no lock, so retention must keep out of its way. */
+const isRestoredFrom = (view: View, volume: string): boolean =>
+  [...view.list('home')].some(
+    ({ transfer }) => transfer?.source.kind === 'restore' && transfer.source.volume === volume,
+  );
+
+export const retentionIn = (
+  job: Service | undefined,
+  volume: string,
+): readonly string[] | undefined =>
+  backupPlanOf(job?.spec.TaskTemplate)?.volumes.find(({ name }) => name === volume)?.keep;
+
+export function repositoryOf(view: View, { spec }: Task): string | undefined {
+  const secret = view.get('secret', spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '');
+  return secret && repositoryLocation(dataText(secret.spec.Data));
+}
+
+/** When the volume's present data was last backed up, ms. Backups of the data that it had before do not count. */
+export function lastBackupOf(home: Home): number | undefined {
+  const { dataId } = home.backup ?? {};
+  const homes = homesOf(home);
+  const isPresent =
+    dataId === undefined || homes.length === 0 || homes.some((copy) => copy.dataId === dataId);
+  return isPresent ? home.lastBackupAt : undefined;
+}
+
+export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
+  const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
+  const repository = repositoryOf(view, task);
+  const isNew = home.newHistoryAt !== undefined;
+  const isRepositoryUsed =
+    !isNew &&
+    home.lastBackupAt !== undefined &&
+    (home.backup?.repository ?? repository) === repository;
+  const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
+  const isRead = volumesSavedBy(task.spec).some(
+    (name) => view.get('home', name)?.verification?.request ?? isRestoredFrom(view, name),
+  );
+  const other = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
+  return compact({
+    isRepositoryUsed,
+    mayInherit,
+    mayBranch: isChosen || isNew,
+    dataId,
+    verified: home.verification?.passed,
+    alsoKeep: retentionIn(other, home.id),
+    skipsRetention: isRead || undefined,
+  });
+}
