@@ -1,7 +1,7 @@
 import type { ApiInfo } from '../api/view/info.ts';
 import { controllersLevel, copiesLevel, directoriesLevel } from '../domain/format/levels.ts';
 import { limits } from '../domain/limits.ts';
-import type { LocalVolume } from '../domain/model/api-volume.ts';
+import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import type { ApiNode, ApiObject, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { hasEngineLabels } from '../domain/spec/engine-labels.ts';
 import { volumePolicyIn } from '../domain/spec/volume-labels.ts';

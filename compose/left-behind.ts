@@ -1,4 +1,4 @@
-import type { LocalVolume } from '../domain/model/api-volume.ts';
+import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
 import { isSystemPath, isWithin } from '../domain/volumes/directories.ts';
 import { pathOfMount } from './project-path.ts';

@@ -1,7 +1,7 @@
 import { TokenBucket } from '../domain/assign/bucket.ts';
 import { errorText } from '../domain/errors.ts';
 import { matchesFilter } from '../domain/events/filter.ts';
-import { gap } from '../domain/events/id.ts';
+import { gap } from '../domain/model/event-id.ts';
 import { limits } from '../domain/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';

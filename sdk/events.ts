@@ -5,7 +5,7 @@ import {
   matchesFilter,
   unheardIn,
 } from '../domain/events/filter.ts';
-import { gap, gapId, generationOf, isLater, placeAfter } from '../domain/events/id.ts';
+import { gap, gapId, generationOf, isLater, placeAfter } from '../domain/model/event-id.ts';
 import type { RecordPlace } from '../domain/record-place.ts';
 import { SwarmError } from './errors.ts';
 import { warnOfFilter } from './filter-check.ts';

@@ -3,7 +3,7 @@ import {
   type LocalVolume,
   passedVerification,
   type VolumeSnapshot,
-} from '../domain/model/api-volume.ts';
+} from '../domain/operations/local-volume.ts';
 import type { BusOperation, RequestOf, ResponseOf } from '../domain/operations/mod.ts';
 import { volumeMeant } from '../domain/volumes/directories.ts';
 import { callOf, type OptionsOf, type Requester, sleep } from './requester.ts';

@@ -1,7 +1,7 @@
 import type { Bus, Journal, LogGroup, StateLog } from '../../bus/ports.ts';
 import type { Delivery } from '../../domain/alerts/delivery.ts';
 import type { Envelope } from '../../domain/alerts/formats.ts';
-import type { Destination } from '../../domain/alerts/target.ts';
+import type { Destination } from '../../domain/alert-targets/target.ts';
 import type { KnownState } from '../../domain/problems/problem.ts';
 import type { SecretRequest } from '../../domain/assign/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/commands/command.ts';

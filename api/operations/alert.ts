@@ -1,5 +1,5 @@
-import { recipientError } from '../../domain/alerts/recipients.ts';
-import { targetWarnings } from '../../domain/alerts/target.ts';
+import { recipientError } from '../../domain/alert-targets/recipients.ts';
+import { targetWarnings } from '../../domain/alert-targets/target.ts';
 import { alertingOf } from '../../domain/model/alerting.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import type { Handlers } from './handler.ts';

@@ -2,7 +2,7 @@ import { requireStorageNode } from '../../domain/commands/home-checks.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { copiesLevel, levelOf } from '../../domain/format/levels.ts';
 import { limits } from '../../domain/limits.ts';
-import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
+import type { VolumeSnapshot } from '../../domain/operations/local-volume.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { homesOf } from '../../domain/store/homes.ts';

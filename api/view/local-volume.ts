@@ -1,4 +1,4 @@
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
 import { testOf } from '../../domain/problems/recovery-status.ts';
 import { verifierOf } from '../../domain/recovery/verification.ts';

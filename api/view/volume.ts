@@ -1,5 +1,5 @@
 import type { ClusterVolume, VolumePublication } from '../../domain/model/volume.ts';
-import { volumeWait } from '../../domain/model/volume-wait.ts';
+import { volumeWait } from '../../domain/assign/volume-wait.ts';
 import { clusterVolumeType } from '../../domain/spec/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { listIn } from '../../domain/kinds/kind.ts';

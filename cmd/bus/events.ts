@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { isEventId } from '../../domain/events/id.ts';
+import { isEventId } from '../../domain/model/event-id.ts';
 import { kinds as objectKinds } from '../../domain/kinds/table.ts';
 import { meant } from '../../domain/nearest.ts';
 import type { ChangeEvent, Swarm } from '../../sdk/mod.ts';

@@ -6,7 +6,7 @@ import type { DirectoryVolume } from '../../compose/portable-mounts.ts';
 import type { ComposeProject } from '../../compose/stack-file.ts';
 import type { Submission } from '../../compose/submission.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { asNode } from '../../domain/model/api-node.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';

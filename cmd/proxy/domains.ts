@@ -2,8 +2,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { userMessage } from '../../client/user-message.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/words.ts';
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { duration } from '../../dashboard/model/words.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
 import { errorsOf, noNodeText } from '../../domain/proxy/status.ts';
 import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';

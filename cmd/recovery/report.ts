@@ -1,7 +1,7 @@
 import { bytes } from '../../dashboard/model/words.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { isJob } from '../../domain/model/mode.ts';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
 import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { untrackedData } from '../../domain/recovery/uncovered.ts';

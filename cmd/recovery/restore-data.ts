@@ -1,6 +1,6 @@
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
-import { hasTransferEnded, type LocalVolume } from '../../domain/model/api-volume.ts';
+import { hasTransferEnded, type LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import type { VolumeClient } from '../volume/client.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { knownServers } from '../../client/known-servers.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type RecoveryFile, recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isConfirmed } from '../confirm.ts';
 import { progress } from '../migrate/ask.ts';

@@ -1,6 +1,7 @@
 import { duration } from '../../dashboard/model/words.ts';
+import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
 import { printableLine } from '../../domain/printable.ts';
-import type { BackupStatus, RecoveryStatus } from '../../domain/problems/recovery-status.ts';
+import type { BackupStatus } from '../../domain/problems/recovery-status.ts';
 import { counted } from '../../domain/words.ts';
 import { columns } from '../columns.ts';
 

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { buffer, json } from 'node:stream/consumers';
 import { messageIn, openRequest } from '../../client/ask-daemon.ts';
 import { bytes } from '../../dashboard/model/words.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
 import type { Accepted, VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';

@@ -1,6 +1,6 @@
 import { bytes } from '../../dashboard/model/words.ts';
 import { compareText } from '../../domain/ids.ts';
-import { passedVerification } from '../../domain/model/api-volume.ts';
+import { passedVerification } from '../../domain/operations/local-volume.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { TaskSpec } from '../../domain/model/spec.ts';
 import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';

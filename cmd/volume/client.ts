@@ -6,7 +6,7 @@ import {
   hasTransferEnded,
   type LocalVolume,
   type LocalVolumeCopy,
-} from '../../domain/model/api-volume.ts';
+} from '../../domain/operations/local-volume.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { askJson, operationsOf } from '../../client/ask-daemon.ts';

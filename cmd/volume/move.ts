@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';

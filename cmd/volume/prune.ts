@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import type { LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { isDirectory, volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { columns } from '../columns.ts';

@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/model/api-volume.ts';
+import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { connected } from '../../domain/volumes/mounts.ts';
 import { latestTogether, restorable } from '../../domain/backups/snapshots.ts';

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { columns } from '../columns.ts';

@@ -13,8 +13,8 @@ import {
   webhookBody,
 } from '../../domain/alerts/formats.ts';
 import { connectionError, ehloName, errorInBody } from '../../domain/alerts/protocols.ts';
-import { recipientId, type Refusal, refusalText } from '../../domain/alerts/recipients.ts';
-import type { Destination } from '../../domain/alerts/target.ts';
+import { recipientId, type Refusal, refusalText } from '../../domain/alert-targets/recipients.ts';
+import type { Destination } from '../../domain/alert-targets/target.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 

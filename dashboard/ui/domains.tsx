@@ -1,4 +1,4 @@
-import type { ApiDomain } from '../../domain/model/proxy.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { useAnswer } from './answer.ts';
 import { isPast, minute } from './model.ts';
 import { Columns } from './parts.tsx';

@@ -1,4 +1,4 @@
-import type { LocalVolume } from '../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { bytes, moment } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
 import { isPast, minute } from './model.ts';

@@ -2,7 +2,7 @@ import { limits } from '../limits.ts';
 import type { Alert, AlertState, AlertTarget, DeferredMessage } from '../model/alerting.ts';
 import { textDigest } from '../network/table-digest.ts';
 import { compact } from '../spec/compact.ts';
-import { isTemporary, type Refusal, refusalText } from './recipients.ts';
+import { isTemporary, type Refusal, refusalText } from '../alert-targets/recipients.ts';
 
 /** Decides what a target is sent next, and records the result. */
 

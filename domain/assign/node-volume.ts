@@ -2,7 +2,7 @@ import { Fault } from '../errors.ts';
 import { dataText } from '../model/dependency.ts';
 import type { Labels } from '../model/spec.ts';
 import type { ClusterVolume, VolumeAccessMode } from '../model/volume.ts';
-import { volumeWait } from '../model/volume-wait.ts';
+import { volumeWait } from './volume-wait.ts';
 import type { View } from '../store/view.ts';
 
 /** What the CSI plugin of a node needs to mount a volume there. */

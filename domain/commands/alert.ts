@@ -1,4 +1,4 @@
-import { checkSecret, destinationIn, secretText } from '../alerts/target.ts';
+import { checkSecret, destinationIn, secretText } from '../alert-targets/target.ts';
 import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import { type Alerting, alertingId, alertingOf, type AlertTarget } from '../model/alerting.ts';

@@ -1,4 +1,4 @@
-import { targetsUsing } from '../alerts/target.ts';
+import { targetsUsing } from '../alert-targets/target.ts';
 import { Fault } from '../errors.ts';
 import { dependenciesLevel, pluginsLevel } from '../format/levels.ts';
 import type { Dependency, DependencyKind } from '../model/dependency.ts';

@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { ownerOf } from '../assign/client-identity.ts';
 import { Fault } from '../errors.ts';
 import type { EventFilter } from '../events/filter.ts';
-import { isEventId, isLater, placeAfter } from '../events/id.ts';
+import { isEventId, isLater, placeAfter } from '../model/event-id.ts';
 import { controllersLevel } from '../format/levels.ts';
 import { type ConsumerState, type Lease, leaseId, leasePurposes } from '../kinds/lease.ts';
 import { leaseHeldBy, released } from '../leases/holders.ts';

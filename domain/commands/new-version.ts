@@ -1,4 +1,4 @@
-import { checkSecret, targetsUsing } from '../alerts/target.ts';
+import { checkSecret, targetsUsing } from '../alert-targets/target.ts';
 import { versionsLevel } from '../format/levels.ts';
 import { dataText, type Dependency, type DependencyKind } from '../model/dependency.ts';
 import { isJob } from '../model/mode.ts';

@@ -1,6 +1,7 @@
+import { Fault } from '../errors.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
-import type { EndpointSpec } from '../model/spec.ts';
-import { PortConflict, publishedPorts } from '../spec/ports.ts';
+import type { EndpointSpec, PortConfig } from '../model/spec.ts';
+import { publishedPorts } from '../spec/ports.ts';
 import type { View } from '../store/view.ts';
 
 /**
@@ -26,5 +27,14 @@ export function checkPortConflicts(
         `port '${port.PublishedPort}' is already in use by service '${service.spec.Name}' (${service.id}) as ${as}`,
       );
     }
+  }
+}
+
+export class PortConflict extends Fault {
+  readonly port: PortConfig;
+
+  constructor(port: PortConfig, text: string) {
+    super('InvalidArgument', text);
+    this.port = port;
   }
 }

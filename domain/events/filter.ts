@@ -1,6 +1,6 @@
 import type { EventFilter } from '../model/event-filter.ts';
 import { didYouMean } from '../nearest.ts';
-import { gap } from './id.ts';
+import { gap } from '../model/event-id.ts';
 import { type EventKind, eventKinds, type EventType, eventTypes } from './schemas.ts';
 
 /** What `types` may list. */

@@ -1,4 +1,3 @@
-import type { ResponseOf } from '../operations/mod.ts';
 import type { Stored } from './objects.ts';
 
 /** The settings of the HTTPS proxy. They outlive its service, so that enabling it again keeps the ACME account. */
@@ -126,6 +125,3 @@ export const challengePort = 7_949;
 
 /** In the proxy's container. */
 export const proxyFiles = { dir: '/run/natswarm', name: 'routes.yml', user: 65_534 } as const;
-
-/** A routed hostname, as the API shows it. */
-export type ApiDomain = ResponseOf<'proxy.list'>[number];

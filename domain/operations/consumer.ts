@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { isEventId } from '../events/id.ts';
+import { isEventId } from '../model/event-id.ts';
 import { controllersLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { type Definitions, needs, objectOf, takes, text } from './definition.ts';

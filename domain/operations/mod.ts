@@ -1,4 +1,5 @@
 import type * as v from 'valibot';
+import type { Frozen } from '../model/frozen.ts';
 import type { FieldsOf } from '../read-fields.ts';
 import { alertOperations } from './alert.ts';
 import { clientOperations } from './client.ts';
@@ -35,8 +36,6 @@ export type OperationWith<Properties> = {
 export type BusOperation = Exclude<OperationName, OperationWith<{ permission: 'socket' }>>;
 export type HttpOperation = OperationWith<{ http: object }>;
 
-type Frozen<T> = T extends object ? FrozenObject<T> : T;
-type FrozenObject<T> = keyof T extends never ? T : { readonly [Key in keyof T]: Frozen<T[Key]> };
 export type RequestOf<Name extends OperationName> = Frozen<FieldsOf<Operations[Name]['request']>>;
 export type ResponseOf<Name extends OperationName> = Frozen<
   v.InferOutput<Operations[Name]['response']>

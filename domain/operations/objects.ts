@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { serviceReasonCodes, taskReasons } from '../model/convergence.ts';
+import { serviceStatusSchema } from '../model/api-service.ts';
 import type { DependencyKind } from '../model/dependency.ts';
 import {
   changed,
@@ -94,21 +94,7 @@ export const objectOperations = {
     effect: 'read',
     http: { route: 'GET /natswarm/services/{id}/status' },
     request: { id },
-    response: v.object({
-      ID: v.string(),
-      Name: v.string(),
-      Reason: v.picklist(serviceReasonCodes),
-      TaskReason: v.picklist(taskReasons),
-      Running: v.number(),
-      Desired: v.number(),
-      Exited: v.number(),
-      Error: v.exactOptional(v.string()),
-      MonitorMs: v.exactOptional(v.number()),
-      /** The state of its last update. */
-      Update: v.exactOptional(v.string()),
-      /** Explanations for people, as in `service.get`. */
-      Reasons: v.array(v.string()),
-    }),
+    response: serviceStatusSchema,
   },
   'service.create': { ...create('service'), ...forService, isRoot: true },
   'service.update': { ...update('service'), ...forService, isRoot: true },

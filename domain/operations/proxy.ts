@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { proxyLevel } from '../format/levels.ts';
+import { domainSchema } from '../model/api-domain.ts';
 import {
   changed,
   type Definitions,
@@ -11,43 +12,6 @@ import {
   text,
   texts,
 } from './definition.ts';
-
-/** Absent in the responses of earlier versions. */
-const status = v.exactOptional(
-  v.picklist(['ok', 'sleeping', 'unchecked', 'stopped', 'pending', 'error']),
-);
-
-const route = v.object({
-  Path: v.string(),
-  Service: v.string(),
-  Port: v.number(),
-  /** The hostname that its requests are redirected to. */
-  RedirectTo: v.exactOptional(v.string()),
-  Status: status,
-  /** Why its requests reach no task, or do not yet. */
-  Error: v.exactOptional(v.string()),
-  Waiting: v.exactOptional(v.string()),
-  /** The error ends by itself if the application is only slow to start, so a deploy waits for that. */
-  MayPass: v.exactOptional(v.boolean()),
-});
-
-/** Times are in RFC 3339 format. */
-const domain = v.object({
-  /** The hostname. */
-  ID: v.string(),
-  Routes: v.array(route),
-  /** The worst status of its routes, and the reason for one that is not an error. */
-  Status: status,
-  Reason: v.exactOptional(v.string()),
-  /** The secret with the certificate; absent for ACME. */
-  Secret: v.exactOptional(v.string()),
-  /** Absent until there is a certificate. */
-  ExpiresAt: v.exactOptional(v.string()),
-  /** It waits for its certificate, a task or a check, and nothing has failed. */
-  Pending: v.exactOptional(v.boolean()),
-  Error: v.exactOptional(v.string()),
-  RetryAt: v.exactOptional(v.string()),
-});
 
 const change = (verb: string) =>
   ({
@@ -73,7 +37,7 @@ export const newerProxyFields = {
 /** Operations on the HTTPS proxy (docs/https.md). */
 export const proxyOperations = {
   'proxy.list': {
-    ...list('domains of the HTTPS proxy', domain),
+    ...list('domains of the HTTPS proxy', domainSchema),
     ...releasedFor('read'),
     http: { route: 'GET /natswarm/proxy/domains' },
   },

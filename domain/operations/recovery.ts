@@ -1,35 +1,8 @@
 import * as v from 'valibot';
 import { copiesLevel } from '../format/levels.ts';
+import { optionalText, recoveryStatusSchema } from '../model/api-recovery.ts';
 import type { SwarmRestore } from '../model/swarm-restore.ts';
 import { changed, type Definitions, needs, objectOf, takes, text, texts } from './definition.ts';
-
-const optionalText = v.exactOptional(v.string());
-
-export const backupTest = v.object({
-  At: v.string(),
-  /** `restore`: the data was read back. `check`: the service also started on it, and passed the check command. */
-  Level: v.exactOptional(v.picklist(['restore', 'check'])),
-  Snapshot: optionalText,
-  Node: optionalText,
-  /** Absent if it has passed. */
-  Error: optionalText,
-});
-
-/** Times are in RFC 3339 format. */
-const backup = v.object({
-  Kind: v.picklist(['state', 'images', 'volume']),
-  Name: v.string(),
-  /** `pending` until the first backup. */
-  Status: v.picklist(['ok', 'pending', 'overdue', 'failed']),
-  Running: v.boolean(),
-  Method: optionalText,
-  Job: optionalText,
-  Images: v.exactOptional(v.array(v.string())),
-  LastBackupAt: optionalText,
-  NextBackupAt: optionalText,
-  Error: optionalText,
-  LastTest: v.exactOptional(backupTest),
-});
 
 const feature = [copiesLevel, 'backups of the whole swarm'] as const;
 const change = (verb: string) =>
@@ -51,31 +24,7 @@ export const recoveryOperations = {
     feature,
     http: { route: 'GET /natswarm/recovery' },
     request: {},
-    response: v.object({
-      Enabled: v.boolean(),
-      Drill: v.boolean(),
-      Settings: v.exactOptional(
-        v.object({
-          Secret: v.string(),
-          Schedule: v.string(),
-          VerifySchedule: v.string(),
-          Keep: v.string(),
-        }),
-      ),
-      /** A backup of everything was requested, and its jobs have not begun. */
-      Requested: v.boolean(),
-      Backups: v.array(backup),
-      NotCovered: v.array(
-        v.object({
-          Name: v.string(),
-          Reason: v.string(),
-          Remedy: optionalText,
-          /** A user has accepted that, or it is not an application's data. */
-          Excluded: v.exactOptional(v.boolean()),
-        }),
-      ),
-      Warnings: v.array(v.string()),
-    }),
+    response: recoveryStatusSchema,
   },
   'recovery.enable': {
     ...change('enable'),

@@ -1,5 +1,7 @@
 import * as v from 'valibot';
 import { copiesLevel } from '../format/levels.ts';
+import { backupTest } from '../model/api-recovery.ts';
+import { placementSchema } from '../model/api-service.ts';
 import {
   changed,
   type Definitions,
@@ -12,7 +14,6 @@ import {
   takes,
   text,
 } from './definition.ts';
-import { backupTest } from './recovery.ts';
 
 const volumeCopy = v.object({
   NodeID: v.string(),
@@ -242,14 +243,6 @@ export const volumeOperations = {
         'at most 256 specs',
       ),
     },
-    response: v.array(
-      v.object({
-        task: v.string(),
-        node: v.exactOptional(v.string()),
-        reason: v.string(),
-        /** The volumes that no node has yet. */
-        created: v.exactOptional(v.array(v.string())),
-      }),
-    ),
+    response: placementSchema,
   },
 } satisfies Definitions;

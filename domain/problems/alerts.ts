@@ -1,5 +1,5 @@
-import { recipientError } from '../alerts/recipients.ts';
-import { targetWarnings } from '../alerts/target.ts';
+import { recipientError } from '../alert-targets/recipients.ts';
+import { targetWarnings } from '../alert-targets/target.ts';
 import { alertingOf, type AlertTarget } from '../model/alerting.ts';
 import type { View } from '../store/view.ts';
 import type { Found } from './problem.ts';

@@ -1,8 +1,8 @@
+import type { RecoveryStatus } from '../model/api-recovery.ts';
 import { jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { type BackupRecord, isRecoveryOn, type Recovery, recoveryOf } from '../model/recovery.ts';
 import type { VerifyResult, VolumeHome } from '../model/volume-home.ts';
-import type { ResponseOf } from '../operations/mod.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { compact } from '../spec/compact.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
@@ -20,7 +20,6 @@ import { accessOf, fileWarning, repositoryProblem } from '../recovery/repository
 import { type Gap, untrackedData } from '../recovery/uncovered.ts';
 import { VolumeLabels } from '../recovery/volume-settings.ts';
 
-export type RecoveryStatus = ResponseOf<'recovery.status'>;
 export type BackupStatus = RecoveryStatus['Backups'][number];
 
 const timeOf = (at: number | undefined): string | undefined =>

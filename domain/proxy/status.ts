@@ -1,9 +1,10 @@
 /** The one status of a site, for all commands, the dashboard and alerts. */
 import { copiesLevel, levelOf } from '../format/levels.ts';
 import { compareText } from '../ids.ts';
+import type { ApiDomain } from '../model/api-domain.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
-import type { ApiDomain, SiteCheck } from '../model/proxy.ts';
+import type { SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { canEncrypt } from '../schedule/filter.ts';

@@ -5,7 +5,7 @@ import { didYouMean } from '../nearest.ts';
 import { csiPluginOf, type Topology, type VolumeAttachment } from '../model/csi.ts';
 import type { ClusterVolume } from '../model/volume.ts';
 import type { View } from '../store/view.ts';
-import { volumeWait } from '../model/volume-wait.ts';
+import { volumeWait } from '../assign/volume-wait.ts';
 
 /** A task that uses a volume. */
 interface VolumeUser {

@@ -1,5 +1,4 @@
 /** EndpointSpec: published ports and the mode of service discovery. */
-import { Fault } from '../errors.ts';
 import type { Service } from '../model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../model/spec.ts';
@@ -83,13 +82,4 @@ export function withAllocatedPorts(
       ? port
       : { ...port, PublishedPort: kept.PublishedPort };
   });
-}
-
-export class PortConflict extends Fault {
-  readonly port: PortConfig;
-
-  constructor(port: PortConfig, text: string) {
-    super('InvalidArgument', text);
-    this.port = port;
-  }
 }

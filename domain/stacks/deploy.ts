@@ -1,6 +1,7 @@
 import { createOf, updateOf } from '../commands/dependency.ts';
 import { networkCreate } from '../commands/network.ts';
 import { renewOf } from '../commands/new-version.ts';
+import { PortConflict } from '../commands/port-conflicts.ts';
 import { serviceCreate, serviceRemove, serviceUpdate } from '../commands/service.ts';
 import { listIn } from '../kinds/kind.ts';
 import type { DependencyKind } from '../model/dependency.ts';
@@ -14,7 +15,6 @@ import { plainFields } from '../same-data.ts';
 import { dependencySpecFrom } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';
 import { httpLabels } from '../spec/http-labels.ts';
-import { PortConflict } from '../spec/ports.ts';
 import { jobBefore } from '../spec/release-labels.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';

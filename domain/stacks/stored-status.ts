@@ -1,12 +1,12 @@
 // Applies the rule of `service-status.ts` to the store's objects.
 
+import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
 import { reasonOf } from '../model/task-status.ts';
 import { taskTally } from '../model/task-tally.ts';
-import type { ResponseOf } from '../operations/mod.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
@@ -45,11 +45,7 @@ export function apiService(service: Service, tasks: readonly Task[]): ApiService
 }
 
 /** Costs a plan of the service. */
-export function storedStatusOf(
-  view: View,
-  service: Service,
-  now: number,
-): ResponseOf<'service.status'> {
+export function storedStatusOf(view: View, service: Service, now: number): ApiServiceStatus {
   const { id, spec, updateStatus: update } = service;
   // nobody can stop these, so they would be a surplus for a day
   const isLost = ({ desired, status, nodeId }: Task): boolean =>

@@ -1,7 +1,7 @@
+import type { PlacementForecast } from '../model/api-service.ts';
 import type { Task } from '../model/objects.ts';
 import { hostPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import type { ResponseOf } from '../operations/mod.ts';
 import { planService } from '../orchestrate/plan-service.ts';
 import { Scheduler } from '../schedule/schedule.ts';
 import { sidecarLabel } from '../spec/compose-labels.ts';
@@ -21,7 +21,7 @@ export function forecastPlacement(
   specs: readonly ServiceSpec[],
   inventories: Inventories,
   now: number,
-): ResponseOf<'volume.placement'> {
+): PlacementForecast {
   const store = Store.copyOf(view);
   const apply = (changes: readonly Change[]): unknown =>
     store.apply({ index: store.index + 1, at: now, changes });

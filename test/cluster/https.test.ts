@@ -6,7 +6,7 @@ import { createServer, request, type RequestOptions } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {

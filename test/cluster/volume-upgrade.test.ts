@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { VolumeSnapshot } from '../../domain/model/api-volume.ts';
+import type { VolumeSnapshot } from '../../domain/operations/local-volume.ts';
 import type { Daemon } from '../support/daemon.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';

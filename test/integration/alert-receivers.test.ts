@@ -13,7 +13,7 @@ import { Webhook } from 'standardwebhooks';
 import { sendAlert } from '../../daemon/manager/alert-sender.ts';
 import type { Delivery } from '../../domain/alerts/delivery.ts';
 import { ehloName } from '../../domain/alerts/protocols.ts';
-import { destinationIn } from '../../domain/alerts/target.ts';
+import { destinationIn } from '../../domain/alert-targets/target.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
 import { AlertedSwarm } from '../support/alerted-swarm.ts';
 

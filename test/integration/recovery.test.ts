@@ -4,8 +4,8 @@ import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readState } from '../../cmd/recovery/read-backups.ts';
+import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
-import type { RecoveryStatus } from '../../domain/problems/recovery-status.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LocalVolume, VolumeSnapshot } from '../../domain/model/api-volume.ts';
+import type { LocalVolume, VolumeSnapshot } from '../../domain/operations/local-volume.ts';
 import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from './engine.ts';
 import { said } from './swarm-hosts.ts';

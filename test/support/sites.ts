@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http';
 import { request, type RequestOptions } from 'node:https';
 import { dirname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import type { ApiDomain } from '../../domain/model/proxy.ts';
+import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { SLEEP, until } from './engine.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
 import { loadTraefik, through, TRAEFIK, withHeaders } from './https.ts';

@@ -5,9 +5,9 @@ import {
   type Sent,
 } from '../../../domain/alerts/delivery.ts';
 import type { Envelope } from '../../../domain/alerts/formats.ts';
-import { refusalText } from '../../../domain/alerts/recipients.ts';
+import { refusalText } from '../../../domain/alert-targets/recipients.ts';
 import { endingOf } from '../../../domain/alerts/relations.ts';
-import { destinationFor, secretText } from '../../../domain/alerts/target.ts';
+import { destinationFor, secretText } from '../../../domain/alert-targets/target.ts';
 import { errorText } from '../../../domain/errors.ts';
 import { alertingOf, type AlertState, type AlertTarget } from '../../../domain/model/alerting.ts';
 import { isRestoring } from '../../../domain/model/recovery.ts';

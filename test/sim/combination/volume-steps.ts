@@ -1,5 +1,5 @@
 import { localVolumeView } from '../../../api/view/local-volume.ts';
-import type { LocalVolumeCopy } from '../../../domain/model/api-volume.ts';
+import type { LocalVolumeCopy } from '../../../domain/operations/local-volume.ts';
 import { directoryName, isDirectory } from '../../../domain/volumes/directories.ts';
 import { replicas } from '../../unit/domain/orchestrate/world.ts';
 import { type Scenario, uploadsPath } from './scenario.ts';

@@ -12,9 +12,9 @@ import type {
   Why,
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
-import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { ApiDomain } from '../../../domain/model/api-domain.ts';
+import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
 import type { ResponseOf } from '../../../domain/operations/mod.ts';
-import type { ApiDomain } from '../../../domain/model/proxy.ts';
 import { DAY, type Draft, idOf, MINUTE, noon } from './swarm.ts';
 
 const dockerStates = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'running'];

@@ -2,8 +2,8 @@
 
 import type { PastEvent, PageService } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
-import type { LocalVolume } from '../../../domain/model/api-volume.ts';
-import type { ApiDomain } from '../../../domain/model/proxy.ts';
+import type { ApiDomain } from '../../../domain/model/api-domain.ts';
+import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
 import { randomFrom } from './random.ts';
 import {
   addCell,

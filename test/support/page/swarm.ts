@@ -10,9 +10,9 @@ import type {
   Whole,
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
+import type { ApiDomain } from '../../../domain/model/api-domain.ts';
 import { randomFrom } from './random.ts';
-import type { LocalVolume } from '../../../domain/model/api-volume.ts';
-import type { ApiDomain } from '../../../domain/model/proxy.ts';
+import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
 
 /** The time of all scenes. */
 export const noon = Date.UTC(2026, 2, 12, 14, 32, 7);

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { leftBehindWarnings } from '../../../compose/left-behind.ts';
 import type { ComposeMount } from '../../../compose/project-path.ts';
-import type { LocalVolume } from '../../../domain/model/api-volume.ts';
+import type { LocalVolume } from '../../../domain/operations/local-volume.ts';
 import type { ApiService } from '../../../domain/model/docker-api.ts';
 import { volumeMeant } from '../../../domain/volumes/directories.ts';
 

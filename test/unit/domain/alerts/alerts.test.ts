@@ -5,7 +5,7 @@ import {
   ntfyBody,
   slackBody,
 } from '../../../../domain/alerts/formats.ts';
-import { destinationIn } from '../../../../domain/alerts/target.ts';
+import { destinationIn } from '../../../../domain/alert-targets/target.ts';
 import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
 import { lackOf } from '../../../../domain/model/engine-disk.ts';
 import { limits } from '../../../../domain/limits.ts';

@@ -1,6 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { connectionError, ehloName } from '../../../../domain/alerts/protocols.ts';
-import { checkSecret, type Destination, destinationIn } from '../../../../domain/alerts/target.ts';
+import {
+  checkSecret,
+  type Destination,
+  destinationIn,
+} from '../../../../domain/alert-targets/target.ts';
 import { resticSettings } from '../../../../domain/spec/restic-settings.ts';
 import { AlertedSwarm } from '../../../support/alerted-swarm.ts';
 

@@ -1,15 +1,13 @@
 import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
+import type { RecoveryStatus } from '../../../../domain/model/api-recovery.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import { isManagedJob } from '../../../../domain/model/recovery.ts';
 import type { Labels, Mount } from '../../../../domain/model/spec.ts';
 import { templateFrom } from '../../../../domain/model/template.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
 import { planRecoveryJobs } from '../../../../domain/recovery/jobs.ts';
-import {
-  type RecoveryStatus,
-  recoveryStatus,
-} from '../../../../domain/problems/recovery-status.ts';
+import { recoveryStatus } from '../../../../domain/problems/recovery-status.ts';
 import { VolumeLabels } from '../../../../domain/recovery/volume-settings.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../domain/spec/backup-labels.ts';
 import { putHome } from '../../../../domain/volumes/copies.ts';

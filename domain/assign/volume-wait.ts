@@ -1,4 +1,4 @@
-import type { ClusterVolume, VolumePublication } from './volume.ts';
+import type { ClusterVolume, VolumePublication } from '../model/volume.ts';
 import type { View } from '../store/view.ts';
 
 /**

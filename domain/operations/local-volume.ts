@@ -1,4 +1,4 @@
-import type { ResponseOf } from '../operations/mod.ts';
+import type { ResponseOf } from './mod.ts';
 
 /** A local volume, as the API, the bus and the SDK show it. */
 export type LocalVolume = ResponseOf<'volume.get'>;

@@ -1,0 +1,32 @@
+import * as v from 'valibot';
+import { serviceReasonCodes, taskReasons } from './convergence.ts';
+import type { Frozen } from './frozen.ts';
+
+export const serviceStatusSchema = v.object({
+  ID: v.string(),
+  Name: v.string(),
+  Reason: v.picklist(serviceReasonCodes),
+  TaskReason: v.picklist(taskReasons),
+  Running: v.number(),
+  Desired: v.number(),
+  Exited: v.number(),
+  Error: v.exactOptional(v.string()),
+  MonitorMs: v.exactOptional(v.number()),
+  /** The state of its last update. */
+  Update: v.exactOptional(v.string()),
+  /** Explanations for people, as in `service.get`. */
+  Reasons: v.array(v.string()),
+});
+
+export const placementSchema = v.array(
+  v.object({
+    task: v.string(),
+    node: v.exactOptional(v.string()),
+    reason: v.string(),
+    /** The volumes that no node has yet. */
+    created: v.exactOptional(v.array(v.string())),
+  }),
+);
+
+export type ApiServiceStatus = Frozen<v.InferOutput<typeof serviceStatusSchema>>;
+export type PlacementForecast = Frozen<v.InferOutput<typeof placementSchema>>;
