@@ -5,7 +5,7 @@ import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
 import { contentOf } from '../../domain/stacks/content.ts';
-import { nameIn } from '../../domain/stacks/deploy.ts';
+import { nameIn } from '../../domain/commands/stacks/deploy.ts';
 import { currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';

@@ -8,8 +8,8 @@ import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
 import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts';
-import { Deploy } from '../stacks/deploy.ts';
-import { Draft } from '../stacks/draft.ts';
+import { Deploy } from './stacks/deploy.ts';
+import { Draft } from './stacks/draft.ts';
 import {
   attendanceMs,
   authorOf,
@@ -29,8 +29,8 @@ import {
   type OwnFields,
   recordDrift,
   recordFirst,
-} from '../stacks/record.ts';
-import { Restore } from '../stacks/restore.ts';
+} from './stacks/record.ts';
+import { Restore } from './stacks/restore.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';

@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert';
+import { planStack } from '../../../domain/commands/stacks/plan-stack.ts';
 import { Fault } from '../../../domain/errors.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
-import { planStack } from '../../../domain/stacks/plan-release.ts';
 import type { Random } from '../../../simulation/random.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { containersOf, lacksContainers } from './containers.ts';

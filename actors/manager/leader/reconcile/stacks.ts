@@ -1,5 +1,5 @@
+import { needsPlan, planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import { stackOf } from '../../../../domain/spec/stack-label.ts';
-import { needsPlan, planStack } from '../../../../domain/stacks/plan-release.ts';
 import type { ObjectReconciler } from './reconciler.ts';
 
 /** Carries releases through, reviews them, and expires the histories of removed stacks. */

@@ -1,5 +1,5 @@
+import { planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
-import { planStack } from '../../../../domain/stacks/plan-release.ts';
 import { OnCall } from '../../../sim/combination/on-call.ts';
 import { type Fate, forever } from '../orchestrate/world.ts';
 import { Shop } from '../stacks/world.ts';

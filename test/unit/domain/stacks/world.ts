@@ -1,7 +1,7 @@
+import { planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import type { Release } from '../../../../domain/model/release.ts';
 import type { Service } from '../../../../domain/model/objects.ts';
 import { historyOf, unfinishedOf } from '../../../../domain/stacks/history.ts';
-import { planStack } from '../../../../domain/stacks/plan-release.ts';
 import { clusterOf, type Fate, forever } from '../orchestrate/world.ts';
 
 const fates: Readonly<Record<string, Fate>> = {

@@ -1,9 +1,9 @@
-import { assert } from '../assert.ts';
-import type { Command, CommandContext } from '../commands/command.ts';
-import { Fault } from '../errors.ts';
-import type { Change } from '../store/changes.ts';
-import { Store } from '../store/store.ts';
-import type { Context, View } from '../store/view.ts';
+import { assert } from '../../assert.ts';
+import type { Command, CommandContext } from '../command.ts';
+import { Fault } from '../../errors.ts';
+import type { Change } from '../../store/changes.ts';
+import { Store } from '../../store/store.ts';
+import type { Context, View } from '../../store/view.ts';
 
 const unused = (): never => assert(false, 'a release creates no names or keys') as never;
 

@@ -1,13 +1,13 @@
 /** Keeps a restored service with data that has moved since its release. */
-import type { Node } from '../model/objects.ts';
-import type { ServiceSpec } from '../model/spec.ts';
-import { sameData } from '../same-data.ts';
-import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
-import { compact } from '../spec/compact.ts';
-import { homesOf } from '../store/homes.ts';
-import type { View } from '../store/view.ts';
-import { anonymousHomesOf, claimantsOf, stableName } from '../volumes/claims.ts';
-import { mountsOf } from '../volumes/mounts.ts';
+import type { Node } from '../../model/objects.ts';
+import type { ServiceSpec } from '../../model/spec.ts';
+import { sameData } from '../../same-data.ts';
+import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
+import { compact } from '../../spec/compact.ts';
+import { homesOf } from '../../store/homes.ts';
+import type { View } from '../../store/view.ts';
+import { anonymousHomesOf, claimantsOf, stableName } from '../../volumes/claims.ts';
+import { mountsOf } from '../../volumes/mounts.ts';
 import type { Draft } from './draft.ts';
 
 /** The homes of the spec's volumes, or else the nodes on which a service that writes to a mount last ran. */

@@ -1,16 +1,23 @@
-import { isJob } from '../model/mode.ts';
-import type { Release, StackContent } from '../model/release.ts';
-import { earlyCrashMs, exitsIn, mayCrashAgain } from '../orchestrate/exits.ts';
-import { type Slot, slotsOf } from '../orchestrate/slot.ts';
-import { compact } from '../spec/compact.ts';
-import { patchOf, type Draft as Unstored } from '../store/changes.ts';
-import type { View } from '../store/view.ts';
-import { contentOf, driftedIn, hasDrifted, servicesOf } from './content.ts';
+import { isJob } from '../../model/mode.ts';
+import type { Release, StackContent } from '../../model/release.ts';
+import { earlyCrashMs, exitsIn, mayCrashAgain } from '../../orchestrate/exits.ts';
+import { type Slot, slotsOf } from '../../orchestrate/slot.ts';
+import { compact } from '../../spec/compact.ts';
+import { patchOf, type Draft as Unstored } from '../../store/changes.ts';
+import type { View } from '../../store/view.ts';
+import { contentOf, driftedIn, hasDrifted, servicesOf } from '../../stacks/content.ts';
 import type { Draft } from './draft.ts';
-import { currentOf, historyOf, isGood, ranWell, trimmed, unfinishedOf } from './history.ts';
-import { failureOf } from './plan-release.ts';
-import { driftsKept, isReviewed, reviewMs } from './review.ts';
-import { brokenServices, ranForMs } from './standing.ts';
+import {
+  currentOf,
+  historyOf,
+  isGood,
+  ranWell,
+  trimmed,
+  unfinishedOf,
+} from '../../stacks/history.ts';
+import { failureOf } from '../../stacks/plan-release.ts';
+import { driftsKept, isReviewed, reviewMs } from '../../stacks/review.ts';
+import { brokenServices, ranForMs } from '../../stacks/standing.ts';
 
 /** Adds releases to a history, also those that no deploy has made. */
 

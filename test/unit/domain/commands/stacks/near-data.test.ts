@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { newCopy, putHome } from '../../../../domain/volumes/copies.ts';
-import { service, Shop } from './world.ts';
+import { newCopy, putHome } from '../../../../../domain/volumes/copies.ts';
+import { service, Shop } from '../../stacks/world.ts';
 
 function db(Source: string, node: string) {
   const ContainerSpec = { Image: 'db:1', Mounts: [{ Type: 'volume', Source, Target: '/data' }] };

@@ -1,0 +1,98 @@
+import { limits } from '../../limits.ts';
+import type { Release, ReleaseWork, StackContent } from '../../model/release.ts';
+import type { Plan } from '../../orchestrate/plan.ts';
+import { newestOf } from '../../stacks/content.ts';
+import { Draft, inAnyOrder } from './draft.ts';
+import { planExpiry } from '../../stacks/expiry.ts';
+import { historyOf, unfinishedOf } from '../../stacks/history.ts';
+import {
+  clockOf,
+  ended,
+  inStates,
+  noContent,
+  releaseTimeMs,
+  timed,
+  watchRelease,
+} from '../../stacks/plan-release.ts';
+import { Restore } from './restore.ts';
+import { isProgressing, serviceStandings } from '../../stacks/standing.ts';
+import { type Change, patchOf } from '../../store/changes.ts';
+import type { Context, View } from '../../store/view.ts';
+import { removeOf } from '../dependency.ts';
+import { networkRemove } from '../network.ts';
+
+/** Carries the stack's unfinished release one step further. Without one, it reviews the last release, or expires the history of a removed stack. */
+export function planStack(view: View, stack: string, ctx: Context): Plan {
+  const release = unfinishedOf(view, stack);
+  if (release === undefined) return planExpiry(view, stack, ctx.now);
+  const { deadline, changes } = clockOf(view, release, ctx.now);
+  const step = stepOf(view, { ...release, deadline }, ctx);
+  return { changes: [...changes, ...step], wakeAt: ctx.now + releaseTimeMs.look };
+}
+
+function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
+  const { content, outcome, undone, work, deadline = 0 } = release;
+  if (undone) return watchUndo(view, release, ctx);
+  if (!content.services.some(({ id }) => view.service(id)))
+    return [ended(release, 'cancelled', ctx.now)];
+  if (outcome === 'running') return watchRelease(view, release, ctx.now);
+  return ctx.now < deadline ? [] : undo(view, release, work?.before ?? noContent, ctx);
+}
+
+function undo(
+  view: View,
+  release: Release,
+  before: StackContent,
+  ctx: Context,
+): readonly Change[] {
+  const draft = new Draft(view, ctx);
+  const { steps, refusals } = new Restore(draft, release.stack, before);
+  const undone = { steps, errors: refusals.map(({ message }) => message) };
+  return [
+    ...draft.changes,
+    patchOf('release', release.id, { undone, deadline: ctx.now + releaseTimeMs.undo }),
+  ];
+}
+
+function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
+  const { id, undone, work, deadline = 0 } = release;
+  const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
+  // a service that did not run before either may never run, so it is awaited only while its rollback goes well
+  const awaited = open.filter(
+    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name),
+  );
+  const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
+  const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
+  if (!hasRun && !hasFailed && ctx.now < deadline) return changes;
+  const draft = new Draft(view, ctx);
+  const removal = removeCreated(draft, work?.created ?? []);
+  const steps = [...(undone?.steps ?? []), ...removal.steps];
+  const errors = [
+    ...(undone?.errors ?? []),
+    ...open.map(({ name, text }) => `${name}: ${text.slice(0, limits.clientEventTextMax)}`),
+    ...removal.errors,
+  ];
+  const noted = patchOf('release', id, { undone: { steps, errors } });
+  return [
+    ...draft.changes,
+    noted,
+    ended(release, errors.length > 0 ? 'failed' : 'rolled-back', ctx.now),
+  ];
+}
+
+function removeCreated(draft: Draft, created: ReleaseWork['created']) {
+  const steps: string[] = [];
+  const removals = created.flatMap(({ kind, id: own }) => {
+    const name = draft.view.get(kind, own)?.spec.Name;
+    if (name === undefined) return [];
+    const run = (): void => {
+      if (kind === 'network') draft.run(networkRemove, { id: own });
+      else draft.run(removeOf(kind), { id: newestOf(draft.view, kind, name)?.id });
+      steps.push(`${name}: removed`);
+    };
+    return { name, run };
+  });
+  return { errors: inAnyOrder(removals).map(({ message }) => message), steps };
+}
+
+export const needsPlan = (view: View, stack: string): boolean => historyOf(view, stack).length > 0;
