@@ -5,7 +5,7 @@ import { printableText } from '../domain/printable.ts';
 import { ownerNameOf } from '../domain/spec/compose-labels.ts';
 import { volumeSourcesIn } from '../domain/spec/engine-labels.ts';
 import { startsAfter } from '../domain/spec/labels.ts';
-import { jobBefore } from '../domain/spec/release-labels.ts';
+import { jobBefore } from '../domain/spec/gate-labels.ts';
 import type { ServiceProgress } from '../domain/stacks/progress.ts';
 import { hasFailed } from '../domain/stacks/service-status.ts';
 import type { StackApi } from './stack-api.ts';

@@ -1,7 +1,7 @@
 /** Compose allows names such as `wazuh.indexer`, which the services and networks of a swarm cannot have. */
 import { groupBy } from '../domain/maps.ts';
 import { itemsOf, startLabel } from '../domain/spec/labels.ts';
-import { jobBeforeLabel } from '../domain/spec/release-labels.ts';
+import { jobBeforeLabel } from '../domain/spec/gate-labels.ts';
 import { volumeLabels } from '../domain/spec/volume-labels.ts';
 import { builtServices } from './images.ts';
 import { filledOnly, mapped } from './kept-fields.ts';

@@ -48,9 +48,9 @@ function jsonSchemaOf(schema: v.GenericSchema): JsonSchema {
 }
 
 function requestSchema(name: string, definition: Definition): object {
-  const { needsOneOf, released } = definition;
+  const { needsOneOf, ignoresUnknown } = definition;
   const fields = fieldsOn('bus', definition);
-  const request = released === 'everywhere' ? v.object(fields) : v.strictObject(fields);
+  const request = ignoresUnknown === 'everywhere' ? v.object(fields) : v.strictObject(fields);
   const { properties = {}, ...schema } = jsonSchemaOf(request);
   const { spec } = properties;
   return {

@@ -70,7 +70,7 @@ export interface Facts {
 export const factsIn = (output: string): Facts =>
   Object.fromEntries(Array.from(output.matchAll(/^(\w+)=(.*)$/gm), (match) => match.slice(1)));
 
-const oldestReleases = new Map([
+const oldestVersions = new Map([
   ['debian', '12'],
   ['ubuntu', '22.04'],
 ]);
@@ -78,7 +78,7 @@ const oldestReleases = new Map([
 /** Why this version cannot be installed on a server, with the remedy. */
 export function installObstacle(facts: Facts, version: string): string | undefined {
   const { os = 'unknown', release = '', cpu = 'unknown' } = facts;
-  const oldest = oldestReleases.get(os);
+  const oldest = oldestVersions.get(os);
   const manually = 'or install natswarm manually (see docs/install.md)';
   // Debian testing has no release number
   if (oldest === undefined || (release !== '' && isOlder(release, oldest)))

@@ -29,12 +29,12 @@ export const runsVersion = (node: Member, version: string): boolean =>
   versionOf(node) === version.replace('+', '.');
 
 /** The numbers of a version, without its commit. Nodes of the first builds report no version. */
-const releaseOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
+const numberOf = (version: string): string => /^\d+\.\d+\.\d+/.exec(version)?.[0] ?? '0';
 
 /** Why installing `version` on the node would be a downgrade, with the remedy. Builds of one release are not ordered. */
 export function downgradeObstacle(node: Member, version: string): string | undefined {
-  const running = releaseOf(versionOf(node));
-  if (!isOlder(releaseOf(version), running)) return undefined;
+  const running = numberOf(versionOf(node));
+  if (!isOlder(numberOf(version), running)) return undefined;
   return `it runs ${running}, which is later than this client's ${version}; upgrade this client first`;
 }
 

@@ -131,7 +131,7 @@ export function nodeLeft(view: View, nodeId: string): readonly Change[] {
 }
 
 /** Ends a hold or flap cooldown: the node is given up, or gets tasks again. */
-export const nodeReleased = ({ id, status }: Node): Change =>
+export const nodeGivenUp = ({ id, status }: Node): Change =>
   patchNode(id, {
     heldUntil: undefined,
     restUntil: undefined,

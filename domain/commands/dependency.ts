@@ -3,7 +3,7 @@ import { Fault } from '../errors.ts';
 import { dependenciesLevel, pluginsLevel } from '../format/levels.ts';
 import type { Dependency, DependencyKind } from '../model/dependency.ts';
 import type { ServiceSpec } from '../model/spec.ts';
-import { specsInUse } from '../orchestrate/release.ts';
+import { specsInUse } from '../orchestrate/gates.ts';
 import { recoveryUsing } from '../recovery/repository.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';
 import { invalid } from '../spec/faults.ts';

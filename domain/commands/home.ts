@@ -9,7 +9,7 @@ import { listed } from '../words.ts';
 import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
 import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../volumes/copies.ts';
 import { homeAbsence } from '../transfers/erasure.ts';
-import { adopted, contendersOf, pruned, released, staging } from '../volumes/lifecycle.ts';
+import { adopted, contendersOf, pruned, givenUp, staging } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
 import { pinsFollowing } from '../transfers/pins.ts';
 import { field } from './command.ts';
@@ -108,7 +108,7 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
 });
 
 /** Lets the volume's users start on an empty volume. Deletes nothing. */
-export const homeRelease = onVolume('home.release', { node: field.text }, (view, { id }, body) => {
+export const homeGiveUp = onVolume('home.release', { node: field.text }, (view, { id }, body) => {
   const home = requireHome(view, id);
   const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
   const users = usersOf(view, home, homes);
@@ -116,7 +116,7 @@ export const homeRelease = onVolume('home.release', { node: field.text }, (view,
     ({ nodeId, status }) => status.state === 'running' && !isDown(view.node(nodeId)),
   );
   if (running) throw refuse(`${taskName(running)} is running on volume ${id}`);
-  return { changes: [putHome(released(home, homes)), ...evictions(users)], result: {} };
+  return { changes: [putHome(givenUp(home, homes)), ...evictions(users)], result: {} };
 });
 
 /** Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */

@@ -4,7 +4,7 @@ import { isOverlay } from '../model/network.ts';
 import type { Network } from '../model/objects.ts';
 import { usesMesh } from '../model/ports.ts';
 import { levelFor, levelReason } from '../network/level.ts';
-import { specsInUse } from '../orchestrate/release.ts';
+import { specsInUse } from '../orchestrate/gates.ts';
 import { checkLabelNames } from '../spec/known-labels.ts';
 import { existsFault, networkPluginIn, networkSpecFrom } from '../spec/network.ts';
 import { clusterNetworks } from '../spec/networks.ts';

@@ -5,7 +5,7 @@ import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../model/spec.ts';
 import { withSpec } from '../orchestrate/next-version.ts';
-import { isGated } from '../orchestrate/release.ts';
+import { isGated } from '../orchestrate/gates.ts';
 import { fileWarning, passwordWarning, recoveryUsing } from '../recovery/repository.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { checkData, dependencySpecFrom, referencesOf } from '../spec/dependency.ts';

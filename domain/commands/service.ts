@@ -10,7 +10,7 @@ import {
   movesLevel,
   pluginsLevel,
   proxyLevel,
-  releaseLevel,
+  gatesLevel,
   scaleLevel,
   sentLoadLevel,
 } from '../format/levels.ts';
@@ -22,7 +22,7 @@ import { runsPlugin } from '../model/plugin.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { uncheckedPortWarnings } from '../network/host-listeners.ts';
 import { runFields, type ServiceFields, withFields } from '../orchestrate/next-version.ts';
-import { isGated, rollbackSpecOf, scaledDuringRelease, updatedTo } from '../orchestrate/release.ts';
+import { isGated, rollbackSpecOf, scaledDuringRollout, updatedTo } from '../orchestrate/gates.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { checkVolumeSettings } from '../recovery/volume-labels.ts';
 import { backupPlanOf, checkBackupLabels } from '../spec/backup-labels.ts';
@@ -32,7 +32,7 @@ import { envSecretsOf } from '../spec/env-secrets.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
-import { checkReleaseLabels } from '../spec/release-labels.ts';
+import { checkGateLabels } from '../spec/gate-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
 import { checkSchedule } from '../spec/schedule-labels.ts';
 import { checkServiceSpec, convertServiceSpec } from '../spec/service.ts';
@@ -62,8 +62,8 @@ import { claimRoutes } from './route-claims.ts';
 import { routeWarnings, withProxyNetwork } from './service-routes.ts';
 
 function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
-  if (checkReleaseLabels(spec))
-    requireFeature(view, releaseLevel, 'updates gated on a job or a URL check');
+  if (checkGateLabels(spec))
+    requireFeature(view, gatesLevel, 'updates gated on a job or a URL check');
   const used = [
     checkVolumeLabels(spec.Labels),
     checkComposeLabels(spec),
@@ -275,7 +275,7 @@ export const serviceUpdate: Command = command('service.update', updateFields, (v
     ? rolledBack(view, service, spec, ctx)
     : { ...updatedTo(service, spec), ...claims };
   checkSpecVersion(service, body.version);
-  const scaled = rollback ? undefined : scaledDuringRelease(service, spec);
+  const scaled = rollback ? undefined : scaledDuringRollout(service, spec);
   const change: Change = scaled
     ? { op: 'patch', kind: 'service', id, fields: scaled }
     : withFields(service, next, ctx.now);

@@ -14,7 +14,7 @@ export const imagesLevel = 10;
 export const scaleLevel = 11;
 export const subnetsLevel = 12;
 export const pluginsLevel = 13;
-export const releaseLevel = 14;
+export const gatesLevel = 14;
 export const localImagesLevel = 15;
 export const volumesLevel = 16;
 export const connectionsLevel = 17;
@@ -48,7 +48,7 @@ export const featureLevels: readonly { readonly level: number; readonly adds: st
   { level: scaleLevel, adds: 'autoscaling' },
   { level: subnetsLevel, adds: 'networks with several subnets or with IPv6' },
   { level: pluginsLevel, adds: 'secrets from drivers, and Docker plugins as services' },
-  { level: releaseLevel, adds: 'pre-update jobs and update checks' },
+  { level: gatesLevel, adds: 'pre-update jobs and update checks' },
   { level: localImagesLevel, adds: 'pinned local images' },
   { level: volumesLevel, adds: 'CSI volumes' },
   { level: connectionsLevel, adds: 'autoscaling on connections, and scale to zero' },

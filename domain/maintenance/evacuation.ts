@@ -1,7 +1,7 @@
 import type { Service } from '../model/objects.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
 import { loopIn } from '../orchestrate/exits.ts';
-import { isGated } from '../orchestrate/release.ts';
+import { isGated } from '../orchestrate/gates.ts';
 import { slotsOf } from '../orchestrate/slot.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { isJob } from '../model/mode.ts';

@@ -84,7 +84,7 @@ export function enterGeneration(view: View, self: string, form: LogForm): readon
   const left = form.form === 'several' ? [] : placedManagers(view).filter(({ id }) => id !== self);
   return [
     { op: 'patch', kind: 'cluster', id: cluster.id, fields: { log: form } },
-    ...left.map((node) => releaseOf(node, staysManager(node) ? node.spec : worker)),
+    ...left.map((node) => membershipEnded(node, staysManager(node) ? node.spec : worker)),
   ];
 }
 
@@ -98,7 +98,7 @@ const staysManager = ({ spec, manager }: PlacedManager): boolean =>
  * Ends a manager's log membership. The node becomes a worker, or a manager without membership. An unchanged spec is not written, so that
  * clients which have just read it can still change it.
  */
-export const releaseOf = ({ id, spec }: Node, as: Pick<NodeSpec, 'Role'> = spec): Change =>
+export const membershipEnded = ({ id, spec }: Node, as: Pick<NodeSpec, 'Role'> = spec): Change =>
   patchNode(id, {
     role: as.Role,
     ...(as.Role !== spec.Role && { spec: { ...spec, Role: as.Role } }),

@@ -104,7 +104,7 @@ function planSeveral(
   if (left !== undefined) return wait({ kind: 'log-server-stopping', node: left.nodeId });
   const letGo = inOrder(going, survey).map((node): MemberStep => {
     const others = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
-    return others.length === 1 ? { step: 'close', form: 'alone' } : planRelease(node, survey);
+    return others.length === 1 ? { step: 'close', form: 'alone' } : planDeparture(node, survey);
   });
   const [first, ...more] = letGo;
   if (first !== undefined && first.step !== 'wait') return first;
@@ -131,7 +131,7 @@ function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep
  * Plans the end of a manager's membership. The other servers must have a majority and complete copies without it. Its server leaves the
  * group first, so the group never depends on a server of a worker.
  */
-function planRelease(node: PlacedManager, survey: LogSurvey): MemberStep {
+function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
   const own = survey.servers.find(({ nodeId }) => nodeId === node.id);
   if (own === undefined) return { step: 'release', nodeId: node.id };
   const members = survey.servers.length;

@@ -4,7 +4,7 @@ import {
   id,
   needs,
   objectOf,
-  releasedFor,
+  lenientFor,
   takes,
   text,
   whole,
@@ -32,8 +32,8 @@ const grant = v.object({
   Servers: strings,
 });
 const keyRequest = 'a certificate request (PKCS#10, PEM) for its key';
-const onSocket = releasedFor('socket');
-const own = { ...releasedFor('any'), effect: 'read' } as const;
+const onSocket = lenientFor('socket');
+const own = { ...lenientFor('any'), effect: 'read' } as const;
 
 /** The management of bus clients, and what each client may ask about itself. */
 export const clientOperations = {

@@ -28,7 +28,7 @@ export interface Definition {
   readonly isList?: true;
   readonly http?: HttpBinding;
   /** Where earlier releases ignored its unknown fields. Elsewhere they are refused. */
-  readonly released?: 'everywhere' | 'http';
+  readonly ignoresUnknown?: 'everywhere' | 'http';
   /** The feature level that it needs, and the feature's name in the plural. */
   readonly feature?: readonly [level: number, name: string];
 }
@@ -45,8 +45,8 @@ export interface HttpBinding {
 }
 
 /** For the operations of earlier releases. */
-export const releasedFor = <Permission extends Definition['permission']>(permission: Permission) =>
-  ({ released: 'everywhere', permission }) as const;
+export const lenientFor = <Permission extends Definition['permission']>(permission: Permission) =>
+  ({ ignoresUnknown: 'everywhere', permission }) as const;
 
 /** A required field of a request. */
 export const needs = <Schema extends v.GenericSchema>(schema: Schema, description: string) =>

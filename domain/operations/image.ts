@@ -6,7 +6,7 @@ import {
   flag,
   list,
   needs,
-  releasedFor,
+  lenientFor,
   takes,
   text,
   texts,
@@ -47,7 +47,7 @@ const registry = needs(text, 'the registry’s host');
 /** Operations on the nodes' images, and on registry logins (docs/images.md). */
 export const imageOperations = {
   'image.list': {
-    ...releasedFor('socket'),
+    ...lenientFor('socket'),
     summary: 'the images of all nodes',
     effect: 'read',
     http: { route: 'GET /natswarm/images' },
@@ -55,7 +55,7 @@ export const imageOperations = {
     response: imagesOfNodes,
   },
   'image.prune': {
-    ...releasedFor('socket'),
+    ...lenientFor('socket'),
     summary: 'remove the unused images that natswarm has added to nodes',
     effect: 'destroy',
     http: { route: 'POST /natswarm/images/prune', isCapitalized: true },
@@ -67,7 +67,7 @@ export const imageOperations = {
       'distribute an image to nodes. Repeat it, with each returned `Pin`, until no `State` is `fetching`',
     permission: 'admin',
     effect: 'change',
-    released: 'http',
+    ignoresUnknown: 'http',
     http: { route: 'POST /natswarm/images/push', isCapitalized: true },
     request: {
       image: needs(text, 'the name of an image that was built or loaded on a node'),
@@ -81,11 +81,11 @@ export const imageOperations = {
   },
   'registry.list': {
     ...list('registry logins', login),
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     http: { route: 'GET /natswarm/registries' },
   },
   'registry.login': {
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'verify and store the swarm’s credential for the registry `id`',
     effect: 'change',
     feature: [proxyLevel, 'registry logins'],
@@ -98,7 +98,7 @@ export const imageOperations = {
     response: changed,
   },
   'registry.logout': {
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'remove the credential for the registry `id`',
     effect: 'destroy',
     http: { route: 'POST /natswarm/registries/logout' },

@@ -10,7 +10,7 @@ import {
   list,
   needs,
   objectOf,
-  releasedFor,
+  lenientFor,
   takes,
   text,
   texts,
@@ -26,9 +26,9 @@ const version = needs(whole, 'of the object, as it was when the client looked at
 /** Docker's response, which may be empty. */
 const done = v.looseObject({ Warnings: v.exactOptional(v.nullable(v.array(v.string()))) });
 const network = v.looseObject({ Id: v.string() });
-const forAdmin = releasedFor('admin');
-const forReaders = releasedFor('read');
-const forService = releasedFor('service');
+const forAdmin = lenientFor('admin');
+const forReaders = lenientFor('read');
+const forService = lenientFor('service');
 const serviceChange = { ...forService, effect: 'change', response: changed } as const;
 
 const get = (noun: string) =>
@@ -61,7 +61,7 @@ const rotate = (kind: DependencyKind) =>
     permission: 'admin',
     isRoot: true,
     effect: 'destroy',
-    released: 'http',
+    ignoresUnknown: 'http',
     http: { route: `POST /natswarm/renew/${kind}`, body: 'spec' },
     request: {
       spec: needs(objectOf(), 'its `Name`, and the new `Data` in base64'),
@@ -131,7 +131,7 @@ export const objectOperations = {
     request: { id },
   },
   'service.logs': {
-    ...releasedFor('logs'),
+    ...lenientFor('logs'),
     summary:
       'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` says where to continue',
     effect: 'read',
@@ -154,7 +154,7 @@ export const objectOperations = {
     summary: 'move tasks to better nodes; returns the `Moves`, and the services that `Refused`',
     permission: 'admin',
     effect: 'destroy',
-    released: 'http',
+    ignoresUnknown: 'http',
     http: { route: 'POST /natswarm/rebalance', isCapitalized: true },
     request: {
       services: takes(texts, 'IDs or names; default: all'),

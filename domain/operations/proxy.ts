@@ -7,7 +7,7 @@ import {
   flag,
   list,
   needs,
-  releasedFor,
+  lenientFor,
   takes,
   text,
   texts,
@@ -38,7 +38,7 @@ export const newerProxyFields = {
 export const proxyOperations = {
   'proxy.list': {
     ...list('domains of the HTTPS proxy', domainSchema),
-    ...releasedFor('read'),
+    ...lenientFor('read'),
     http: { route: 'GET /natswarm/proxy/domains' },
   },
   'proxy.get': {
@@ -58,7 +58,7 @@ export const proxyOperations = {
   },
   'proxy.enable': {
     ...change('enable'),
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'start the HTTPS proxy, or change its settings; `ID` is its service',
     isRoot: true,
     request: {
@@ -76,13 +76,13 @@ export const proxyOperations = {
   },
   'proxy.disable': {
     ...change('disable'),
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'stop the HTTPS proxy',
     request: {},
   },
   'proxy.retry': {
     ...change('retry'),
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'repeat the failed certificate order of the hostname `id` now',
     request: { id: needs(text, 'the hostname') },
   },

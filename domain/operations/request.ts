@@ -77,10 +77,10 @@ function unknownFields(
   given: Given,
   inQuery: readonly string[],
 ): readonly string[] {
-  const { request, released, effect, needsOneOf = [], http } = definition;
+  const { request, ignoresUnknown, effect, needsOneOf = [], http } = definition;
   const fields = Object.keys(request).map((field) => nameOn(transport, definition, field));
   const warnings: string[] = [];
-  const isLenient = released === 'everywhere' || released === transport;
+  const isLenient = ignoresUnknown === 'everywhere' || ignoresUnknown === transport;
   const isSet = (field: string): boolean => given[field] !== undefined;
   const absent = fields.filter(
     (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),

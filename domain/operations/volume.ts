@@ -10,7 +10,7 @@ import {
   list,
   needs,
   objectOf,
-  releasedFor,
+  lenientFor,
   takes,
   text,
 } from './definition.ts';
@@ -104,7 +104,7 @@ const secret = takes(text, 'name of the secret with the settings of restic');
 
 const change = (verb: string) =>
   ({
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     effect: 'destroy',
     http: { route: `POST /natswarm/volumes/{id}/${verb}` },
     response: changed,
@@ -114,11 +114,11 @@ const change = (verb: string) =>
 export const volumeOperations = {
   'volume.list': {
     ...list('volumes', volume),
-    ...releasedFor('read'),
+    ...lenientFor('read'),
     http: { route: 'GET /natswarm/volumes' },
   },
   'volume.get': {
-    ...releasedFor('read'),
+    ...lenientFor('read'),
     summary: 'one volume with its copies, users and transfers',
     effect: 'read',
     http: { route: 'GET /natswarm/volumes/{id}' },
@@ -209,7 +209,7 @@ export const volumeOperations = {
     response: changed,
   },
   'volume.snapshots': {
-    ...releasedFor('admin'),
+    ...lenientFor('admin'),
     summary: 'the newest 1,000 backups in the repository of a volume, the oldest first',
     // it hands a secret to a node, which the permission to view volumes does not cover
     effect: 'read',
@@ -223,7 +223,7 @@ export const volumeOperations = {
     response: v.array(snapshot),
   },
   'volume.notices': {
-    ...releasedFor('socket'),
+    ...lenientFor('socket'),
     summary:
       'volumes and backup jobs that have lost their node or service and raise no alert, each with `Name`, `Message` and `Remedy`',
     effect: 'read',
@@ -232,7 +232,7 @@ export const volumeOperations = {
     response: v.array(v.object({ Name: v.string(), Message: v.string(), Remedy: v.string() })),
   },
   'volume.placement': {
-    ...releasedFor('socket'),
+    ...lenientFor('socket'),
     summary:
       'where the stateful tasks of these service specs would run; a task without `node` would wait',
     effect: 'read',

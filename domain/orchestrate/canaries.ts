@@ -1,10 +1,10 @@
 import type { Service, Task } from '../model/objects.ts';
 import type { Template } from '../model/template.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
-import { updateCheckOf } from '../spec/release-labels.ts';
+import { updateCheckOf } from '../spec/gate-labels.ts';
 import { isWanted } from '../task-state.ts';
 import { isUnprepared } from './job-before.ts';
-import { isGated, stableTemplateOf, stableVersionOf } from './release.ts';
+import { isGated, stableTemplateOf, stableVersionOf } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import type { Slot } from './slot.ts';
 import { stopUpdate } from './update-failure.ts';

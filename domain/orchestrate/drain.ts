@@ -6,7 +6,7 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Task } from '../model/objects.ts';
 import { isWanted } from '../task-state.ts';
-import { isGated } from './release.ts';
+import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import type { Slot } from './slot.ts';
 import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './update-state.ts';

@@ -1,10 +1,10 @@
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { jobStateOf } from '../schedule/job-state.ts';
-import { jobBefore } from '../spec/release-labels.ts';
+import { jobBefore } from '../spec/gate-labels.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import { serviceMeant } from '../store/lookups.ts';
-import { isGated } from './release.ts';
+import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';
 import { isActive, rolloutOf } from './update-state.ts';

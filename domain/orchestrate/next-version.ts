@@ -3,7 +3,7 @@ import type { Service } from '../model/objects.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { Change } from '../store/changes.ts';
-import { updatedTo } from './release.ts';
+import { updatedTo } from './gates.ts';
 
 /**
  * A job runs when it is created or changed; one with a schedule runs only at its times, or by force.

@@ -1,4 +1,4 @@
-import { nodeReleased } from '../assign/node-status.ts';
+import { nodeGivenUp } from '../assign/node-status.ts';
 import { limits } from '../limits.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
@@ -32,7 +32,7 @@ export function planNode(view: View, nodeId: string, ctx: Context): Plan {
   // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
   const isCleared = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
   if (ctx.now >= until || (isCleared && node.heldUntil !== undefined))
-    return { changes: [nodeReleased(node)], wakeAt: ctx.now };
+    return { changes: [nodeGivenUp(node)], wakeAt: ctx.now };
   const plan = planStanding(view, node, ctx);
   const wakeAt = Math.min(until, plan.wakeAt ?? until);
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;

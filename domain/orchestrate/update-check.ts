@@ -1,5 +1,5 @@
 import type { Task } from '../model/objects.ts';
-import { type UpdateCheck, updateCheckOf } from '../spec/release-labels.ts';
+import { type UpdateCheck, updateCheckOf } from '../spec/gate-labels.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';

@@ -3,7 +3,7 @@ import type { Service, Task, UpdateState } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { isWanted } from '../task-state.ts';
-import { isGated, rollbackSpecOf } from './release.ts';
+import { isGated, rollbackSpecOf } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, isRollback, type Rollout, rolloutOf, updateVersionOf } from './update-state.ts';
 

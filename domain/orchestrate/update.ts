@@ -1,7 +1,7 @@
 import type { Task } from '../model/objects.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
-import { isGated } from './release.ts';
+import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from './slot.ts';
 import { rollbackMessage, setStatus, stopUpdate } from './update-failure.ts';

@@ -9,13 +9,13 @@ import { compact } from '../spec/compact.ts';
 import { exposedIn, type HttpRoute, httpRoutesOf, routeLabel } from '../spec/http-labels.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
-type Release = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
+type TaskVersion = Pick<ServiceSpec, 'Labels'> & { readonly EndpointSpec?: Task['endpoint'] };
 
 const httpPort = 80;
 const sshPort = 22;
 
 /** While an update changes the port or the scheme with the image, old tasks keep theirs. */
-function releaseOf(service: Service, task: Task): Release {
+function versionOf(service: Service, task: Task): TaskVersion {
   if (task.specVersion === service.specVersion || !specDifference(service, task).rest)
     return service.spec;
   const { previousSpec: spec } = service;
@@ -24,12 +24,12 @@ function releaseOf(service: Service, task: Task): Release {
 }
 
 /** The port that `expose`, else `ports`, else the image names. Undefined if the first of them that names any has several. */
-function namedPort(release: Release, exposed: readonly number[] = []): number | undefined {
-  const published = (release.EndpointSpec?.Ports ?? []).flatMap(({ Protocol, TargetPort }) =>
+function namedPort(version: TaskVersion, exposed: readonly number[] = []): number | undefined {
+  const published = (version.EndpointSpec?.Ports ?? []).flatMap(({ Protocol, TargetPort }) =>
     Protocol === 'tcp' ? TargetPort : [],
   );
   const [port, other] =
-    [exposedIn(release.Labels ?? {}), published, exposed]
+    [exposedIn(version.Labels ?? {}), published, exposed]
       .map((ports) => [...new Set(ports)].filter((one) => one !== sshPort))
       .find((ports) => ports.length > 0) ?? [];
   return other === undefined ? port : undefined;
@@ -42,14 +42,14 @@ const keepsHttpPort = ({ foundPort: last }: Service, named: number | undefined):
 /** Port 80 wins whenever it is open, and also while it is not open yet if it has won before. */
 function detected(service: Service, task: Task): FoundPort {
   const { open = [httpPort], exposed = [] } = task.sockets ?? {};
-  const named = namedPort(releaseOf(service, task), exposed);
+  const named = namedPort(versionOf(service, task), exposed);
   const isUsual = open.includes(httpPort) || keepsHttpPort(service, named);
   return compact({ port: isUsual ? httpPort : (named ?? httpPort), named, open, exposed });
 }
 
 /** The route as the task's own version has it. */
 const ownRoute = (route: ServiceRoute, task: Task): HttpRoute =>
-  httpRoutesOf(releaseOf(route.service, task).Labels)?.find(({ name }) => name === route.name) ??
+  httpRoutesOf(versionOf(route.service, task).Labels)?.find(({ name }) => name === route.name) ??
   route;
 
 const labelledPort = (route: ServiceRoute, task: Task): number | undefined =>

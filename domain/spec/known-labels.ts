@@ -17,7 +17,7 @@ import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
 import { volumeBackupLabels } from './mount-labels.ts';
 import { publishLabels } from './publish-labels.ts';
-import { releaseLabels } from './release-labels.ts';
+import { gateLabels } from './gate-labels.ts';
 import { scaleLabels } from './scale-labels.ts';
 import { scheduleLabels } from './schedule-labels.ts';
 import { tmpfsLabel } from './tmpfs-label.ts';
@@ -31,7 +31,7 @@ export const knownLabels = {
     ...windowLabels,
     ...canaryLabels,
     ...publishLabels,
-    ...releaseLabels,
+    ...gateLabels,
     ...scaleLabels,
     placementLabel,
     priorityLabel,

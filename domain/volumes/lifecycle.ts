@@ -198,7 +198,7 @@ export const contendersOf = ({ copies }: Home): readonly VolumeCopy[] =>
   );
 
 /** The users of these homes may start on an empty volume. */
-export function released(home: Home, homes: readonly VolumeCopy[]): Home {
+export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
   const former = [...homes, ...copiesIn(home, 'found')];
   return { ...retired(superseded(home), former, 'replaced'), isReleased: true, survey: undefined };
 }

@@ -12,7 +12,7 @@ import { unconverged } from './check/converged.ts';
 import { digest } from './check/digest.ts';
 import { ImageCheck } from './check/images.ts';
 import { ReasonCheck } from './check/reasons.ts';
-import { ReleaseCheck } from './check/releases.ts';
+import { ReleaseCheck } from './check/gates.ts';
 import { checkResources } from './check/resources.ts';
 import { checkRolling } from './check/rolling.ts';
 import { checkJobs } from './check/jobs.ts';

@@ -17,8 +17,8 @@ function fieldsOf({ request, needsOneOf = [] }: Definition): string {
 }
 
 /** Marks the name or the route under which the operation refuses unknown fields. */
-const strictMark = ({ released }: Definition, transport: 'bus' | 'http'): string =>
-  released === 'everywhere' || released === transport ? '' : ' †';
+const strictMark = ({ ignoresUnknown }: Definition, transport: 'bus' | 'http'): string =>
+  ignoresUnknown === 'everywhere' || ignoresUnknown === transport ? '' : ' †';
 
 function routeOf(definition: Definition): string {
   const { http } = definition;

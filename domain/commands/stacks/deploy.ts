@@ -15,7 +15,7 @@ import { plainFields } from '../../same-data.ts';
 import { dependencySpecFrom } from '../../spec/dependency.ts';
 import { invalid } from '../../spec/faults.ts';
 import { httpLabels } from '../../spec/http-labels.ts';
-import { jobBefore } from '../../spec/release-labels.ts';
+import { jobBefore } from '../../spec/gate-labels.ts';
 import { stackLabel, stackOf } from '../../spec/stack-label.ts';
 import type { View } from '../../store/view.ts';
 import { newestOf, servicesOf } from '../../stacks/content.ts';

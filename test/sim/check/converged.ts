@@ -2,7 +2,7 @@ import { isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
-import { jobBefore } from '../../../domain/spec/release-labels.ts';
+import { jobBefore } from '../../../domain/spec/gate-labels.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';
 import { behaviourOf, runsWell } from '../workload/specs.ts';

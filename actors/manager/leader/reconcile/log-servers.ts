@@ -1,5 +1,10 @@
 import { BusError, type LogGroup } from '../../../../bus/ports.ts';
-import { formOf, isVoter, placedManagers, releaseOf } from '../../../../domain/members/form.ts';
+import {
+  formOf,
+  isVoter,
+  placedManagers,
+  membershipEnded,
+} from '../../../../domain/members/form.ts';
 import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/members/plan.ts';
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
 import { type Applied, type Change, patchNode, patchOf } from '../../../../domain/store/changes.ts';
@@ -123,7 +128,7 @@ export class LogServersReconciler implements ClusterReconciler {
         report('manager_released', { member: step.nodeId });
         return this.#commit(survey, step, (view) => {
           const node = view.node(step.nodeId);
-          return node === undefined ? [] : [releaseOf(node)];
+          return node === undefined ? [] : [membershipEnded(node)];
         });
       case 'forget':
         report('log_server_forgotten', { server: step.server });

@@ -15,7 +15,9 @@ import { Consumers } from '../../../../api/clients/consumers.ts';
 
 /** The others refuse the shared body below; rights.test.ts and integration/operations have them. */
 const operations = new Map(
-  [...busOperations].filter(([, one]) => one.permission !== 'any' && one.released === 'everywhere'),
+  [...busOperations].filter(
+    ([, one]) => one.permission !== 'any' && one.ignoresUnknown === 'everywhere',
+  ),
 );
 
 const stack = { 'com.docker.stack.namespace': 'shop' };

@@ -3,7 +3,7 @@ import {
   bestInformedFirst,
   enterGeneration,
   leavesLead,
-  releaseOf,
+  membershipEnded,
 } from '../../../../domain/members/form.ts';
 import {
   type LogServer,
@@ -294,7 +294,7 @@ describe('a manager whose place is given up, and that is wanted again', () => {
     const { store, apply } = withMembers({ ...three, c: { leaving: true } });
     const c = store.node('c');
     if (c === undefined) throw new Error('no node c');
-    apply([releaseOf(c)]);
+    apply([membershipEnded(c)]);
     expect(store.node('c')).toMatchObject({ role: 'manager', spec: { Role: 'manager' } });
     expect(store.node('c')?.manager).toBeUndefined();
   });
@@ -303,7 +303,7 @@ describe('a manager whose place is given up, and that is wanted again', () => {
     const { store, apply } = withMembers({ ...three, c: { leaving: true } });
     const c = store.node('c');
     if (c === undefined) throw new Error('no node c');
-    apply([releaseOf(c)]);
+    apply([membershipEnded(c)]);
     const after = store.node('c');
     expect(after?.meta.versionOfSpec).toBe(c.meta.versionOfSpec);
     expect(after?.meta.version).toBeGreaterThan(c.meta.version);

@@ -4,7 +4,7 @@ import type { Committer } from '../../../../../../actors/manager/leader/committe
 import { UpdateChecks } from '../../../../../../actors/manager/leader/reconcile/update-checks.ts';
 import type { BusMessage } from '../../../../../../bus/ports.ts';
 import { subjects } from '../../../../../../bus/subjects.ts';
-import { releaseLevel } from '../../../../../../domain/format/levels.ts';
+import { gatesLevel } from '../../../../../../domain/format/levels.ts';
 import { limits } from '../../../../../../domain/limits.ts';
 import { MemoryHub } from '../../../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
@@ -63,7 +63,7 @@ test('errors are those of the node, and an older node says that it is one', asyn
   expect(state()).toMatchObject({ error: 'connect ECONNREFUSED' });
   const { description } = world.store.node('n1') ?? {};
   if (description === undefined) throw new Error('no node');
-  const older = { ...description, featureLevel: releaseLevel - 1 };
+  const older = { ...description, featureLevel: gatesLevel - 1 };
   world.apply([{ op: 'patch', kind: 'node', id: 'n1', fields: { description: older } }]);
   await plan();
   expect(state()).toMatchObject({ error: 'node n1 runs an older natswarm' });

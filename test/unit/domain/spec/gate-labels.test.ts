@@ -1,12 +1,12 @@
 import { expect, test } from '@jest/globals';
-import { checkReleaseLabels, updateCheckOf } from '../../../../domain/spec/release-labels.ts';
+import { checkGateLabels, updateCheckOf } from '../../../../domain/spec/gate-labels.ts';
 import { body, faultOf, serviceSpecFrom } from './helpers.ts';
 
 const before = 'natswarm.update.before';
 const check = 'natswarm.update.check';
 const timeout = 'natswarm.update.check.timeout';
 const refusal = (Labels: Record<string, string>, more: object = {}): string =>
-  faultOf(() => checkReleaseLabels(serviceSpecFrom(body({}, {}, { Labels, ...more }))));
+  faultOf(() => checkGateLabels(serviceSpecFrom(body({}, {}, { Labels, ...more }))));
 
 test('an address has a host, or is one of the tasks themselves', () => {
   const of = (url: string) => updateCheckOf({ [check]: url, [timeout]: '2m' });

@@ -2,7 +2,7 @@ import { isJob, jobRunOf } from '../../../domain/model/mode.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import { DirtyCheck } from '../../../domain/orchestrate/dirty.ts';
 import { canaryOf } from '../../../domain/spec/canary-labels.ts';
-import { jobBefore, updateCheckOf } from '../../../domain/spec/release-labels.ts';
+import { jobBefore, updateCheckOf } from '../../../domain/spec/gate-labels.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { statusOf } from '../workload/specs.ts';
 import type { Seen } from './audit.ts';

@@ -1,5 +1,5 @@
 // Gates are what an update waits for before it reaches all slots: a pre-update job, canaries and a check. Until they have passed,
-// `previousSpec` remains the last release that passed its own, whatever other updates arrive.
+// `previousSpec` remains the last version that passed its own, whatever other updates arrive.
 
 import { withNewerAuth } from '../images/credentials.ts';
 import type { Service } from '../model/objects.ts';
@@ -7,7 +7,7 @@ import type { ServiceSpec } from '../model/spec.ts';
 import { type Template, templateFrom } from '../model/template.ts';
 import { sameData } from '../same-data.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
-import { jobBefore, updateCheckOf } from '../spec/release-labels.ts';
+import { jobBefore, updateCheckOf } from '../spec/gate-labels.ts';
 import { isAsleep, scaleRuleOf } from '../spec/scale-labels.ts';
 import { specDifference } from './dirty.ts';
 import { isActive, isPaused, isRollback } from './update-state.ts';
@@ -34,10 +34,10 @@ export const stableTemplateOf = (service: Service): Template | undefined =>
 export const specsInUse = (service: Service): readonly ServiceSpec[] =>
   isGated(service) && service.previousSpec ? [service.spec, service.previousSpec] : [service.spec];
 
-const isSameRelease = (spec: ServiceSpec, other: ServiceSpec): boolean =>
+const isSameVersion = (spec: ServiceSpec, other: ServiceSpec): boolean =>
   !specDifference({ spec }, templateFrom({ id: '', spec: other, specVersion: 0 })).rest;
 
-const isReleasing = (service: Service): boolean =>
+const isRollingOut = (service: Service): boolean =>
   hasGates(service.spec) &&
   service.moving === undefined &&
   (isActive(service) || isPaused(service));
@@ -45,16 +45,16 @@ const isReleasing = (service: Service): boolean =>
 /** The fields of a service that an update to `spec` replaces. */
 export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;
-  const isSame = isSameRelease(spec, service.spec);
+  const isSame = isSameVersion(spec, service.spec);
   const continues =
-    isSame && !isGated(service) && (isReleasing(service) || progress?.hasPassed === true);
+    isSame && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
   const kept =
     isGated(service) || (continues && !isRollback(service)) ? service.previousSpec : undefined;
   const previousSpec = kept ? withNewerAuth(kept, service.spec) : service.spec;
   const fields = { spec, previousSpec, updateStatus: undefined };
   if (!hasGates(spec) || (isSame && !continues && kept === undefined))
     return { ...fields, updateProgress: undefined };
-  const isReturn = !isSame && isSameRelease(spec, fields.previousSpec);
+  const isReturn = !isSame && isSameVersion(spec, fields.previousSpec);
   const updateProgress = {
     failed: 0,
     total: 0,
@@ -66,19 +66,19 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
 }
 
 /**
- * The fields for an update that only scales a service during a release with gates: it neither restarts nor resumes the release, and
+ * The fields for an update that only scales a service during an update with gates: it neither restarts nor resumes the update, and
  * a rollback keeps the new size. Undefined for other updates.
  */
-export function scaledDuringRelease(service: Service, spec: ServiceSpec) {
+export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   const { Mode } = spec;
-  if (!(isGated(service) || isReleasing(service)) || sameData(Mode, service.spec.Mode))
+  if (!(isGated(service) || isRollingOut(service)) || sameData(Mode, service.spec.Mode))
     return undefined;
   if (!sameData(templateFrom({ ...service, spec }), templateFrom(service))) return undefined;
   const previousSpec = service.previousSpec && { ...service.previousSpec, Mode };
   return { spec, previousSpec, scaled: undefined };
 }
 
-/** The spec that a rollback restores: the previous release, at the size that autoscaling has reached since, with the newest credential. */
+/** The spec that a rollback restores: the previous version, at the size that autoscaling has reached since, with the newest credential. */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
   const resized = { ...previousSpec, Mode: spec.Mode };

@@ -12,7 +12,7 @@ const names = {
   timeout: 'natswarm.update.check.timeout',
 } as const;
 export const jobBeforeLabel = names.before;
-export const releaseLabels = Object.values(names);
+export const gateLabels = Object.values(names);
 const timeoutMs = { default: 60_000, least: 1_000, most: 24 * 3_600_000 } as const;
 
 /** The name of the job that runs before the service is updated. */
@@ -32,9 +32,9 @@ export function updateCheckOf(labels: Labels): UpdateCheck | undefined {
 }
 
 /** Returns whether an update of the service waits for something else. Throws for invalid labels. */
-export function checkReleaseLabels(spec: ServiceSpec): boolean {
+export function checkGateLabels(spec: ServiceSpec): boolean {
   const { Labels, Name } = spec;
-  const given = releaseLabels.find((name) => labelOf(Labels, name) !== undefined);
+  const given = gateLabels.find((name) => labelOf(Labels, name) !== undefined);
   if (given === undefined) return false;
   if (isJob({ spec })) throw invalid(`label ${given} is not supported for jobs`);
   const job = jobBefore(Labels);
