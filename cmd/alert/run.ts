@@ -1,11 +1,10 @@
 import { operationsAt } from '../../client/ask-daemon.ts';
+import { waitFor } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { durationIn } from '../../domain/duration.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
 import { printableLine } from '../../domain/printable.ts';
-import { columns } from '../columns.ts';
-import { waitFor } from '../migrate/ask.ts';
-import { section } from '../recovery/status.ts';
+import { columns, section } from '../../lib/columns.ts';
 
 export interface AlertOptions {
   readonly host?: string;

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { nearest } from '../../domain/nearest.ts';
 import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import type { Swarm } from '../../sdk/mod.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
 import { bodyFrom } from './body-words.ts';
 

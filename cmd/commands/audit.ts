@@ -6,7 +6,7 @@ import { printableJson } from '../../domain/printable.ts';
 import { getJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {

@@ -5,9 +5,9 @@ import { counted } from '../../domain/words.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { followPush, type NodePush as Push } from '../../sdk/image-push.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { isConfirmed } from '../confirm.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { reporting } from '../reporting.ts';
 import { userMessage } from '../../client/user-message.ts';
 

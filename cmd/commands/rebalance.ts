@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { operationsAt } from '../../client/ask-daemon.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 

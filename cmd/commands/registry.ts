@@ -2,8 +2,8 @@ import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { operationsAt } from '../../client/ask-daemon.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { columns } from '../columns.ts';
-import { readPassword } from '../confirm.ts';
+import { columns } from '../../lib/columns.ts';
+import { readPassword } from '../../client/confirm.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 

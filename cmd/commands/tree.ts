@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { getJson } from '../../client/ask-daemon.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 

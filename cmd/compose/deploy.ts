@@ -12,7 +12,7 @@ import type { ApplyOptions } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
 import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
-import { Interruption } from './interruption.ts';
+import { Interruption } from '../../client/interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 import { warn } from '../release/follow.ts';

@@ -20,7 +20,7 @@ import {
   untilEnded,
   warn,
 } from '../release/follow.ts';
-import type { Interruption } from './interruption.ts';
+import type { Interruption } from '../../client/interruption.ts';
 
 interface Releasing extends ApplyOptions, StackDeployOptions {
   readonly replace?: boolean;

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { connect } from 'nats';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { Swarm } from '../../sdk/mod.ts';
-import type { Finding } from './finding.ts';
 import { portFinding } from './others.ts';
 
 const renew = 'on a manager: natswarm client renew DIR, or create another one';

@@ -1,5 +1,5 @@
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import type { Finding } from './finding.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 
 /** Certificates are backdated, so a few seconds do not matter. */
 const skewMs = { warning: 5_000, bad: 60_000 } as const;

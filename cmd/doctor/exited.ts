@@ -1,9 +1,9 @@
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { askJson } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exitedServices, mayHaveExited } from '../../domain/stacks/progress.ts';
-import type { Finding } from './finding.ts';
 
 const timeoutMs = 10_000;
 /** Their IDs must fit in one URL. */

@@ -1,21 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-
-/** `bad`: a function does not work. `unknown`: the check was not possible. */
-export type FindingLevel = 'ok' | 'warning' | 'bad' | 'unknown';
-
-export interface Check {
-  /** Names the check for programs, and never changes. A check of several objects has a finding for each. */
-  readonly id: string;
-  /** What was checked. */
-  readonly of: string;
-}
-
-export interface Finding extends Check {
-  readonly verdict: FindingLevel;
-  readonly said: string;
-  /** What to do; absent if nothing needs to be done. */
-  readonly todo?: string;
-}
+import type { FindingLevel, Finding } from '../../domain/model/finding.ts';
 
 /** A rejection handler for a check that could not run. */
 export const unchecked =

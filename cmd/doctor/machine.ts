@@ -1,11 +1,12 @@
 import { readdir } from 'node:fs/promises';
 import { roomOf } from '../../domain/disk-room.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { endText } from '../../domain/problems/cluster.ts';
 import { certificateTimes } from '../../daemon/node-figures.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { spaceOf } from '../../storage/disk-space.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
-import { type Finding, unchecked } from './finding.ts';
+import { unchecked } from './finding.ts';
 import { networksFindings } from './networks.ts';
 
 export const machineFindings = async (stateDir: string): Promise<readonly Finding[]> => [

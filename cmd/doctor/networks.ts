@@ -3,6 +3,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { errorText } from '../../domain/errors.ts';
+import type { Check, Finding } from '../../domain/model/finding.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { HostFirewall } from '../../netplane/firewall/host-firewall.ts';
@@ -14,7 +15,7 @@ import { changeText, loadText, type Shape } from '../../netplane/firewall/rulese
 import { ifNoRules, isInconclusive, run } from '../../netplane/run.ts';
 import { Tunnel } from '../../netplane/links/wireguard.ts';
 import { isLocal } from '../../daemon/node/addresses.ts';
-import { type Check, type Finding, unchecked } from './finding.ts';
+import { unchecked } from './finding.ts';
 
 /** The checks leave nothing behind: the namespace ends with the program. */
 const apart = ['unshare', '--net'] as const;

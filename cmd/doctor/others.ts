@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { readdir } from 'node:fs/promises';
 import { request } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
+import type { Finding } from '../../domain/model/finding.ts';
 import { ClusterNames } from '../../domain/network/names.ts';
 import type { NodeRow } from '../../domain/model/network-rows.ts';
 import { ifMissing } from '../../lib/missing.ts';
@@ -11,7 +12,6 @@ import { linuxMachine } from '../../netplane/linux.ts';
 import { TableFiles } from '../../netplane/tables/table-files.ts';
 import { TableStore } from '../../netplane/tables/tables.ts';
 import { clockFinding } from './clocks.ts';
-import type { Finding } from './finding.ts';
 import { rangeFindings } from './ranges.ts';
 
 const patienceMs = 3_000;

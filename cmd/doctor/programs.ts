@@ -1,7 +1,7 @@
 import { bundledProgram } from '../../daemon/bundled-programs.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { isOlder, type Requirement, requirements, versionIn } from '../../domain/requirements.ts';
 import { isInconclusive, run } from '../../netplane/run.ts';
-import type { Finding } from './finding.ts';
 
 export const restic: Requirement = {
   id: 'restic',

@@ -1,8 +1,8 @@
+import type { Finding } from '../../domain/model/finding.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, overlap } from '../../domain/ipv4.ts';
 import type { NetworkRow } from '../../domain/model/network-rows.ts';
 import type { Way } from '../../netplane/ports.ts';
-import type { Finding } from './finding.ts';
 
 /** Networks whose addresses this machine also reaches elsewhere: their containers cannot. */
 export const rangeFindings = (

@@ -1,10 +1,11 @@
 import type { Whole } from '../../api/watch/rows.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { Daemon } from '../../client/daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exitedFindings } from './exited.ts';
-import { type Finding, unchecked } from './finding.ts';
+import { unchecked } from './finding.ts';
 import { proxyFindings } from './proxy.ts';
 import { volumeFindings } from './volumes.ts';
 

@@ -1,7 +1,7 @@
+import type { Finding } from '../../domain/model/finding.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { operationsOf, unlessTooOld } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import type { Finding } from './finding.ts';
 
 const timeoutMs = 10_000;
 

@@ -3,7 +3,7 @@ import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
-import { fromFlag, newHostFlag } from './ask.ts';
+import { fromFlag, newHostFlag } from './flags.ts';
 import type { ExportOptions, FromOptions, SwitchOptions } from './run.ts';
 
 /** What the commands do, loaded by the one that runs. */

@@ -1,10 +1,12 @@
 import { existsSync } from 'node:fs';
+import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker, attempt, progress } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
+import { attempt } from './attempt.ts';
 import { readExport } from './folder.ts';
 import type { ApiCluster, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
 import { replaceIngress } from './ingress.ts';

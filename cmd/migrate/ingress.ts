@@ -1,6 +1,8 @@
+import { waitFor } from '../../client/wait.ts';
 import type { ApiNetwork } from '../../domain/model/docker-api.ts';
 import { vniOption } from '../../domain/model/network.ts';
-import { type Ask, attempt, waitFor } from './ask.ts';
+import type { Ask } from '../../client/client.ts';
+import { attempt } from './attempt.ts';
 import type { FoundSwarm } from './found.ts';
 import { lostFields } from './lost-fields.ts';
 import { swarmNetworks } from './read.ts';

@@ -1,7 +1,9 @@
 import type { ApiInfo } from '../../api/view/info.ts';
+import { progress } from '../../client/progress.ts';
+import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker, progress, waitFor } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';

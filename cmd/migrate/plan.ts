@@ -1,5 +1,5 @@
 import { counted } from '../../domain/words.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import type { FoundSwarm } from './found.ts';
 import { fittingNodes, isPresent, type ServiceHold } from './hold.ts';

@@ -1,7 +1,7 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import {
   filtered,
   type ApiCluster,

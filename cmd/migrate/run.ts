@@ -1,12 +1,14 @@
 import { readFileSync } from 'node:fs';
+import { progress } from '../../client/progress.ts';
 import { meant } from '../../domain/nearest.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
-import { type Ask, asker, newHost, oldHost, progress } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, type ServiceHold } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
+import { newHost, oldHost } from './hosts.ts';
 import { importSwarm } from './import.ts';
 import { awaitNodes } from './nodes.ts';
 import { orderOf, planLines } from './plan.ts';

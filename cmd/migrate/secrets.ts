@@ -1,12 +1,14 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { ApiInfo } from '../../api/view/info.ts';
+import { progress } from '../../client/progress.ts';
+import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { askHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker, progress, waitFor } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import {
   type ApiFile,
   type ApiNode,

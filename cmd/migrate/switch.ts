@@ -1,13 +1,15 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
+import { during, progress } from '../../client/progress.ts';
+import { waitFor } from '../../client/wait.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { runProcess } from '../../lib/process.ts';
 import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { type Ask, asker, during, progress, waitFor } from './ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';

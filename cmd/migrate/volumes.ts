@@ -1,6 +1,7 @@
 import { volumeSpecFrom } from '../../domain/spec/volume.ts';
-import { type Ask, attempt } from './ask.ts';
+import type { Ask } from '../../client/client.ts';
 import type { ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
+import { attempt } from './attempt.ts';
 import type { FoundSwarm } from './found.ts';
 import { isPresent } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';

@@ -1,10 +1,11 @@
+import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/errors.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
-import { type Ask, asker, progress } from '../migrate/ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';

@@ -1,7 +1,7 @@
 import { defaultSocket } from '../../client/host.ts';
+import { progress } from '../../client/progress.ts';
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { type Outcome, runProcess } from '../../lib/process.ts';
-import { progress } from '../migrate/ask.ts';
 
 const dockerContext = (...args: readonly string[]): Promise<Outcome> =>
   runProcess(['docker', 'context', ...args]).catch(() => {

@@ -2,7 +2,7 @@ import { operationsAt } from '../../client/ask-daemon.ts';
 import { bytes, percent } from '../../dashboard/model/words.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { printableLine } from '../../domain/printable.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 
 export interface DfOptions {
   readonly host?: string;

@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/errors.ts';
-import type { Ask } from '../migrate/ask.ts';
+import type { Ask } from '../../client/client.ts';
 import { destinationLabel, isReachable, type Member } from './members.ts';
 import { swarmAt } from './record.ts';
 import type { Server } from './server.ts';

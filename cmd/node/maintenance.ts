@@ -1,6 +1,8 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
+import { progress } from '../../client/progress.ts';
+import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { groupBy } from '../../domain/maps.ts';
 import { type ApiService, type ApiTask, filtered } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
@@ -8,7 +10,7 @@ import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mo
 import { type Extent, extentOf, provenMs, RunWatch } from '../../domain/stacks/run-watch.ts';
 import { isJob, type ServiceStatus, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { counted, listed } from '../../domain/words.ts';
-import { type Ask, asker, progress, waitFor, WaitTimeout } from '../migrate/ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 
 export interface MaintenanceOptions {

@@ -1,7 +1,7 @@
 import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
-import { isConfirmed } from '../confirm.ts';
-import type { Ask } from '../migrate/ask.ts';
+import { isConfirmed } from '../../client/confirm.ts';
+import type { Ask } from '../../client/client.ts';
 import {
   labelCommand,
   type Member,

@@ -1,9 +1,10 @@
 import { findHost } from '../../client/ask-daemon.ts';
+import { progress } from '../../client/progress.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
+import { waitFor } from '../../client/wait.ts';
 import { rebootLabels } from '../../domain/spec/reboot-labels.ts';
 import { counted, listed } from '../../domain/words.ts';
-import { Interruption } from '../compose/interruption.ts';
-import { progress, waitFor } from '../migrate/ask.ts';
+import { Interruption } from '../../client/interruption.ts';
 import { Maintenance, type MaintenanceOptions, ManagerAccess } from './maintenance.ts';
 import {
   type Member,

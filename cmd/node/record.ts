@@ -2,8 +2,9 @@ import type { swarmView } from '../../api/view/cluster.ts';
 import type { ApiInfo } from '../../api/view/info.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { knownServers } from '../../client/known-servers.ts';
+import { progress } from '../../client/progress.ts';
 import { destinationOf, isSsh, sshAddress } from '../../client/ssh-address.ts';
-import { type Ask, progress } from '../migrate/ask.ts';
+import type { Ask } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
 

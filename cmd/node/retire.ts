@@ -1,12 +1,13 @@
 import { relative } from 'node:path';
 import { findHost } from '../../client/ask-daemon.ts';
 import { knownServers } from '../../client/known-servers.ts';
+import { progress } from '../../client/progress.ts';
+import { waitFor } from '../../client/wait.ts';
 import { printableLine } from '../../domain/printable.ts';
+import { section } from '../../lib/columns.ts';
 import { pushLine } from '../commands/image.ts';
 import { followPush } from '../../sdk/image-push.ts';
-import { isConfirmed } from '../confirm.ts';
-import { progress, waitFor } from '../migrate/ask.ts';
-import { section } from '../recovery/status.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { targetsBeside, moveVolumes } from '../volume/move.ts';
 import { VolumeClient } from '../volume/client.ts';
 import {

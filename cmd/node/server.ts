@@ -1,12 +1,13 @@
 import { createInterface } from 'node:readline';
 import type { ApiInfo } from '../../api/view/info.ts';
+import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { destinationOf, printable, type SshAddress } from '../../client/ssh-address.ts';
-import type { Finding } from '../doctor/finding.ts';
-import { type Ask, asker, progress } from '../migrate/ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { installerLibrary, programArchive } from './archive.ts';
 import { type Facts, factsIn, factsScript, loginScript, obstaclesScript } from './facts.ts';

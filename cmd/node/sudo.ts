@@ -1,4 +1,4 @@
-import { readPassword } from '../confirm.ts';
+import { readPassword } from '../../client/confirm.ts';
 import { outcomeOf, type SshConnection } from '../../client/ssh.ts';
 import type { Child } from '../../lib/process.ts';
 

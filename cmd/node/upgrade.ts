@@ -1,7 +1,7 @@
 import { version } from '../../daemon/version.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
-import { type Ask, asker } from '../migrate/ask.ts';
+import { type Ask, asker } from '../../client/client.ts';
 import { installObstacle } from './facts.ts';
 import { type Member, planUpgrade, runsVersion } from './members.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';

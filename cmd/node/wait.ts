@@ -1,5 +1,6 @@
+import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/errors.ts';
-import { type Ask, waitFor } from '../migrate/ask.ts';
+import type { Ask } from '../../client/client.ts';
 import { isHealthy, type Member } from './members.ts';
 import type { Server } from './server.ts';
 

@@ -2,7 +2,7 @@ import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { askHost, findHost, operationsOf } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';

@@ -5,10 +5,10 @@ import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
 import { errorsOf, noNodeText } from '../../domain/proxy/status.ts';
 import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import { converged } from '../../compose/convergence.ts';
 import { StackApi } from '../../compose/stack-api.ts';
-import { isConfirmed } from '../confirm.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { reasonOf, settledDomains } from './domains.ts';
 
 export interface ProxyOptions {

@@ -5,7 +5,7 @@ import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isBad } from '../../domain/problems/recovery-status.ts';
 import { listed } from '../../domain/words.ts';
-import { isConfirmed } from '../confirm.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { VolumeClient } from '../volume/client.ts';
 import { statusText } from './status.ts';
 

@@ -1,10 +1,11 @@
 import { operationsOf } from '../../client/ask-daemon.ts';
+import { during } from '../../client/progress.ts';
+import { waitFor } from '../../client/wait.ts';
 import { version } from '../../daemon/version.ts';
 import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import type { RecoveryFile } from '../../domain/recovery/file.ts';
 import { mapNodes, restoreServers } from '../../domain/recovery/node-map.ts';
 import { restoreVolumes } from '../../domain/recovery/restore-plan.ts';
-import { during, waitFor } from '../migrate/ask.ts';
 import { installObstacle } from '../node/facts.ts';
 import { addressObstacle, hostnameObstacle } from '../node/identity.ts';
 import { membersAt } from '../node/join.ts';

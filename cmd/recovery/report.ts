@@ -8,13 +8,12 @@ import { untrackedData } from '../../domain/recovery/uncovered.ts';
 import { drillRefusal } from '../../domain/schedule/drill.ts';
 import { counted } from '../../domain/words.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
-import { columns } from '../columns.ts';
+import { columns, section } from '../../lib/columns.ts';
 import type { Server } from '../node/server.ts';
 import type { Prepared } from './prepare.ts';
 import type { SavedState } from './read-backups.ts';
 import { isLost } from './restore-data.ts';
 import type { ServiceState } from './services.ts';
-import { section } from './status.ts';
 
 /** The plan of a restore and its result, for people. */
 

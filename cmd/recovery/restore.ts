@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { knownServers } from '../../client/known-servers.ts';
+import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type RecoveryFile, recoveryFileIn } from '../../domain/recovery/file.ts';
-import { isConfirmed } from '../confirm.ts';
-import { progress } from '../migrate/ask.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { prepareContext } from '../node/context.ts';
 import { checkHealth, isConnection } from '../node/health.ts';
 import { join, register } from '../node/join.ts';

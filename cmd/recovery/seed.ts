@@ -1,11 +1,11 @@
 import { packBackup } from '../../actors/manager/replica/backup.ts';
 import { decodeCheckpoint, encodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
 import { outcomeOf } from '../../client/ssh.ts';
+import { waitFor } from '../../client/wait.ts';
 import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import { restoredState } from '../../domain/recovery/restored-state.ts';
 import { formatUnlockKey, newKey } from '../../pki/mod.ts';
 import { sealBackup } from '../backup/backup.ts';
-import { waitFor } from '../migrate/ask.ts';
 import { installLock, outputOf, type Server } from '../node/server.ts';
 import type { SavedState } from './read-backups.ts';
 

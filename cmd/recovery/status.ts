@@ -3,7 +3,7 @@ import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { BackupStatus } from '../../domain/problems/recovery-status.ts';
 import { counted } from '../../domain/words.ts';
-import { columns } from '../columns.ts';
+import { columns, section } from '../../lib/columns.ts';
 
 const ago = (time: string, now: number): string =>
   `${duration(Math.max(0, now - Date.parse(time)))} ago`;
@@ -26,9 +26,6 @@ function headline({ Enabled, Drill, Settings }: RecoveryStatus): string {
     return 'Recovery is not enabled. Run "natswarm recovery enable --secret NAME --output recovery.json".';
   return `Backups: ${Settings.Schedule} (UTC), with secret ${Settings.Secret}. Tests: ${Settings.VerifySchedule}.`;
 }
-
-export const section = (title: string, lines: readonly string[]): readonly string[] =>
-  lines.length > 0 ? ['', title, ...lines.map((line) => `  ${line}`)] : [];
 
 export function statusText(status: RecoveryStatus, now: number): string {
   const { Backups, NotCovered, Warnings } = status;

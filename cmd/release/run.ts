@@ -4,11 +4,10 @@ import { duration, releaseNote } from '../../dashboard/model/words.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { printableLine } from '../../domain/printable.ts';
 import type { StackHistory } from '../../sdk/release.ts';
-import { columns } from '../columns.ts';
-import { Interruption } from '../compose/interruption.ts';
-import { isConfirmed } from '../confirm.ts';
+import { columns, section } from '../../lib/columns.ts';
+import { Interruption } from '../../client/interruption.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { siteLines } from '../proxy/domains.ts';
-import { section } from '../recovery/status.ts';
 import { submitter } from './author.ts';
 import { patiently, say, untilEnded, warn } from './follow.ts';
 

@@ -5,7 +5,7 @@ import { type ApiService, type ApiTask, filtered } from '../../domain/model/dock
 import type { TaskSpec } from '../../domain/model/spec.ts';
 import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
-import { columns } from '../columns.ts';
+import { columns } from '../../lib/columns.ts';
 import type { VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 

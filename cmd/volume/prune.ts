@@ -2,8 +2,8 @@ import { errorText } from '../../domain/errors.ts';
 import type { LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { isDirectory, volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { columns } from '../columns.ts';
-import { isConfirmed } from '../confirm.ts';
+import { columns } from '../../lib/columns.ts';
+import { isConfirmed } from '../../client/confirm.ts';
 import { isLeftover, liveCopies, sizeOfCopy, type VolumeClient } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 

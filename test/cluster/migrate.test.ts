@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { socketHost } from '../../client/ask-daemon.ts';
-import { asker } from '../../cmd/migrate/ask.ts';
+import { asker } from '../../client/client.ts';
 import { lostFields } from '../../cmd/migrate/lost-fields.ts';
 import { readSwarm } from '../../cmd/migrate/read.ts';
 import { dockerCli, until } from '../support/engine.ts';

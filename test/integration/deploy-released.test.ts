@@ -3,7 +3,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Finding } from '../../cmd/doctor/finding.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { builtEntry, type Daemon, startDaemon } from '../support/daemon.ts';
 import {
   type CommandResult,

@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Finding } from '../../cmd/doctor/finding.ts';
 import {
   nodeFinding,
   restic,
@@ -9,6 +8,7 @@ import {
   rsyncFinding,
   supportedNode,
 } from '../../cmd/doctor/programs.ts';
+import type { Finding } from '../../domain/model/finding.ts';
 import { requirements } from '../../domain/requirements.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run } from '../support/engine.ts';

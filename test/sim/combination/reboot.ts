@@ -2,7 +2,7 @@ import { strict as assert } from 'node:assert';
 import type { Deps } from '../../../api/call.ts';
 import { maintenanceHandlers } from '../../../api/operations/maintenance.ts';
 import { nodeView } from '../../../api/view/node.ts';
-import { WaitTimeout } from '../../../cmd/migrate/ask.ts';
+import { WaitTimeout } from '../../../client/wait.ts';
 import { Maintenance, type SwarmAccess } from '../../../cmd/node/maintenance.ts';
 import type { Member } from '../../../cmd/node/members.ts';
 import { RebootTurn } from '../../../cmd/node/reboot-turn.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { Ask } from '../../../../cmd/migrate/ask.ts';
+import type { Ask } from '../../../../client/client.ts';
 import { networksLeft } from '../../../../cmd/migrate/switch.ts';
 
 /** An engine that lists the network `back` so many times. */

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { Ask } from '../../../../cmd/migrate/ask.ts';
+import type { Ask } from '../../../../client/client.ts';
 import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
 import type { ApiVolume } from '../../../../domain/model/docker-api.ts';
 import { translate } from '../../../../cmd/migrate/translate.ts';

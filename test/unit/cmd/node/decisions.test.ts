@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
 import { dockerHint } from '../../../../cmd/docker-compat.ts';
-import type { Finding } from '../../../../cmd/doctor/finding.ts';
 import { factsIn, installObstacle } from '../../../../cmd/node/facts.ts';
 import { relevantFindings } from '../../../../cmd/node/health.ts';
 import { addressObstacle, hostnameObstacle, namesakes } from '../../../../cmd/node/identity.ts';
@@ -12,6 +11,7 @@ import {
   quorumObstacle,
 } from '../../../../cmd/node/members.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
+import type { Finding } from '../../../../domain/model/finding.ts';
 import { versionShown } from '../../../../domain/version.ts';
 
 const version = '1.2.0+abcdef0';

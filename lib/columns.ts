@@ -13,3 +13,6 @@ export function columns(
       .trimEnd(),
   );
 }
+
+export const section = (title: string, lines: readonly string[]): readonly string[] =>
+  lines.length > 0 ? ['', title, ...lines.map((line) => `  ${line}`)] : [];

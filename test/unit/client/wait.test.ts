@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { Unresponsive } from '../../../../client/ask-daemon.ts';
-import { waitFor } from '../../../../cmd/migrate/ask.ts';
+import { Unresponsive } from '../../../client/ask-daemon.ts';
+import { waitFor } from '../../../client/wait.ts';
 
 function failingOnce(error: Error): () => Promise<string> {
   let looks = 0;

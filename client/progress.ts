@@ -1,0 +1,23 @@
+/** Writes progress to stderr; the command's result goes to stdout. */
+export const progress = (text: string): boolean => process.stderr.write(`${text}\n`);
+
+/** Time until a wait is first reported, ms; doubles each time. */
+const silenceMs = 2_000;
+
+/** Reports work that takes long while it lasts. */
+export async function during<T>(what: string, work: Promise<T>): Promise<T> {
+  const began = performance.now();
+  let timer: NodeJS.Timeout | undefined;
+  const reportAfter = (ms: number): void => {
+    timer = setTimeout(() => {
+      progress(`… ${what}, ${Math.round((performance.now() - began) / 1_000)} s`);
+      reportAfter(2 * ms);
+    }, ms);
+  };
+  reportAfter(silenceMs);
+  try {
+    return await work;
+  } finally {
+    clearTimeout(timer);
+  }
+}
