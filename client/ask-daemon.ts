@@ -2,8 +2,6 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { errorText } from '../domain/errors.ts';
-import { callOver } from '../domain/operations/http-call.ts';
-import type { Call, HttpOperation } from '../domain/operations/mod.ts';
 import { engineApiMinor } from '../domain/requirements.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
@@ -168,14 +166,6 @@ async function askBytes(host: DaemonHost, asked: DaemonRequest): Promise<Buffer>
   );
 }
 
-/** The typed client of a daemon's operations. */
-export const operationsOf = (host: DaemonHost, signal?: AbortSignal): Call<HttpOperation> =>
-  callOver((asked) => askJson(host, { ...asked, ...(signal && { signal }) }));
-
-/** The same for the daemon that `--host` selects. */
-export const operationsAt = (flag: string | undefined): Call<HttpOperation> =>
-  callOver(async (asked) => askJson(await findHost(flag), asked));
-
 /** A rejection handler: undefined if the daemon is too old for the route, or the swarm for the feature. */
 export function unlessTooOld(error: unknown): undefined {
   if (error instanceof HttpError && [400, 404].includes(error.status)) return undefined;
@@ -199,9 +189,6 @@ export async function findHost(flag: string | undefined): Promise<DaemonHost> {
 /** Resolves with the answer's body. Rejects with the daemon's error. */
 export const askDaemon = async (flag: string | undefined, asked: DaemonRequest): Promise<Buffer> =>
   askBytes(await findHost(flag), asked);
-
-export const getJson = async <T>(flag: string | undefined, path: string): Promise<T> =>
-  askJson(await findHost(flag), { method: 'GET', path });
 
 const notThere = ({ url, from }: DaemonHost): string =>
   `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +

@@ -21,3 +21,13 @@ export async function during<T>(what: string, work: Promise<T>): Promise<T> {
     clearTimeout(timer);
   }
 }
+
+let lastStatus = '';
+
+/** Writes progress unless it repeats the last status, so that a poll may call it each time. */
+export function showStatus(line: string): void {
+  if (line !== lastStatus) progress(line);
+  lastStatus = line;
+}
+
+export const showWarning = (text: string): void => showStatus(`Warning: ${text}`);

@@ -1,32 +1,69 @@
+/** How commands wait: `poll` for a result, and `retry` for a swarm that is briefly away. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hasReason } from '../domain/fault-reasons.ts';
+import { HttpError } from '../lib/http-error.ts';
 import { Unresponsive } from './ask-daemon.ts';
 import { during } from './progress.ts';
 
-const lookEveryMs = 300;
+/** Repeats `look` until it has a result, or rejects. */
+export async function poll<T>(look: () => Promise<T | undefined>, everyMs = 500): Promise<T> {
+  for (; ; await sleep(everyMs)) {
+    const found = await look();
+    if (found !== undefined) return found;
+  }
+}
+
+export interface Patience {
+  readonly limitMs: number;
+  /** The other errors that may pass by themselves. */
+  readonly mayPass?: (error: unknown) => boolean;
+  readonly onRetry?: (error: unknown) => unknown;
+}
+
+/** An election, or a daemon that is too busy to respond, as it is right after its server has booted. No wait ends for that. */
+const isBrief = (error: unknown): boolean =>
+  error instanceof Unresponsive || hasReason(error, 'no-leader', 'lost-leadership', 'no-answer');
+
+/** The daemon is not there, or not ready. Docker's API sends some final refusals with other statuses from 500 on. */
+export const isUnavailable = (error: unknown): boolean =>
+  !(error instanceof HttpError) || error.status === 503;
+
+export const anyError = (): boolean => true;
+
+/** Repeats a request that fails for a reason that may pass. At the limit, it rejects with the last error. */
+export async function retry<T>(
+  request: () => Promise<T>,
+  { limitMs, mayPass, onRetry }: Patience,
+): Promise<T> {
+  const end = performance.now() + limitMs;
+  const { value } = await poll(async () => {
+    try {
+      return { value: await request() };
+    } catch (error) {
+      if (performance.now() >= end || !(isBrief(error) || mayPass?.(error))) throw error;
+      onRetry?.(error);
+      return undefined;
+    }
+  }, 300);
+  return value;
+}
 
 export class WaitTimeout extends Error {}
 
-/**
- * Repeats a check until it has a result. Rejects with a `WaitTimeout` after `limitS` seconds. Within that limit, a daemon
- * may be too busy to respond, as it is right after its server has booted.
- */
+/** Polls, and shows what it waits for. Rejects with a `WaitTimeout` after `limitS` seconds. */
 export function waitFor<T>(
   what: string,
   look: () => Promise<T | undefined>,
   limitS = Number.POSITIVE_INFINITY,
 ): Promise<T> {
   const end = performance.now() + limitS * 1_000;
-  const untilFound = async (): Promise<T> => {
-    for (;;) {
-      const found = await look().catch((error: unknown) => {
-        if (error instanceof Unresponsive && Number.isFinite(end) && performance.now() < end)
-          return undefined;
-        throw error;
-      });
-      if (found !== undefined) return found;
-      if (performance.now() > end) throw new WaitTimeout(`waited ${limitS} s for ${what}`);
-      await sleep(lookEveryMs);
-    }
+  const lookInTime = async (): Promise<T | undefined> => {
+    // without a limit, nothing would end the wait for a daemon that hangs
+    const limitMs = Number.isFinite(end) ? end - performance.now() : 0;
+    const found = await retry(look, { limitMs });
+    if (found === undefined && performance.now() > end)
+      throw new WaitTimeout(`waited ${limitS} s for ${what}`);
+    return found;
   };
-  return during(`waiting for ${what}`, untilFound());
+  return during(`waiting for ${what}`, poll(lookInTime, 300));
 }

@@ -77,7 +77,7 @@ async function remove(
   { say, warn }: Applying,
 ): Promise<void> {
   say(`Removing service ${Spec.Name}`);
-  const reply = await api.send<{ readonly Warnings?: readonly string[] }>(
+  const reply = await api.ask<{ readonly Warnings?: readonly string[] }>(
     'DELETE',
     `/services/${ID}`,
   );

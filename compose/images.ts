@@ -56,7 +56,7 @@ export async function withBuiltImages(
     if (built === undefined) continue;
     const { repo, tag } = contentName(service.image, built.Id);
     const query = new URLSearchParams({ repo, tag, 'natswarm-prunable': '1' }).toString();
-    if (!isDryRun) await api.send('POST', `/images/${built.Id}/tag?${query}`);
+    if (!isDryRun) await api.ask('POST', `/images/${built.Id}/tag?${query}`);
     services[name] = { ...service, image: `${repo}:${tag}` };
   }
   return { ...project, services };

@@ -35,7 +35,7 @@ const update = (
   spec: object,
   query = '',
 ): Promise<void> =>
-  api.send('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
+  api.ask('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
 
 /**
  * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
@@ -75,7 +75,7 @@ export async function rollBack(
     (a, b) => rank(a) - rank(b),
   )) {
     const spec = old.get(ID);
-    if (spec === undefined) await step(Spec.Name, 'removed', api.send('DELETE', `/services/${ID}`));
+    if (spec === undefined) await step(Spec.Name, 'removed', api.ask('DELETE', `/services/${ID}`));
     else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
   }
   for (const noun of contents)
@@ -107,7 +107,7 @@ async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Pro
 async function remove(api: StackApi, path: string): Promise<void> {
   for (let tries = 30; ; tries--) {
     try {
-      return await api.send('DELETE', path);
+      return await api.ask('DELETE', path);
     } catch (error) {
       if (tries === 0) throw error;
       await wait(1_000);

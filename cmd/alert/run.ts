@@ -1,4 +1,4 @@
-import { operationsAt } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/client.ts';
 import { waitFor } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { durationIn } from '../../domain/duration.ts';

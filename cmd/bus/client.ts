@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { operationsAt } from '../../client/client.ts';
 import { rightsThereAre } from '../../domain/clients/rights.ts';
-import { operationsAt } from '../../client/ask-daemon.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';

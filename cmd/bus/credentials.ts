@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { getJson, operationsAt } from '../../client/client.ts';
 import { rootRightsIn } from '../../domain/clients/rights.ts';
 import {
   createRequest,
@@ -9,7 +10,6 @@ import {
   privateKeyToPem,
   readCertificate,
 } from '../../pki/mod.ts';
-import { getJson, operationsAt } from '../../client/ask-daemon.ts';
 import { clientFindings } from '../doctor/client.ts';
 import { renderFindings } from '../doctor/finding.ts';
 import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/new-file.ts';

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
 import type { PastPage } from '../../api/watch/past.ts';
+import { getJson } from '../../client/client.ts';
 import { kinds } from '../../domain/kinds/table.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/printable.ts';
-import { getJson } from '../../client/ask-daemon.ts';
 import { placeText } from '../../dashboard/server/event-cache.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { findHost, operationsAt, operationsOf } from '../../client/ask-daemon.ts';
+import { Client, operationsAt } from '../../client/client.ts';
 import { entryIn } from '../../domain/maps.ts';
 import { counted } from '../../domain/words.ts';
 import { HttpError } from '../../lib/http-error.ts';
@@ -112,7 +112,7 @@ export async function pushToNodes(
     return true;
   };
   const options = { nodes: to, onProgress: (push: Push) => tell(push.NodeID, pushLine(push)) };
-  const ended = await followPush(operationsOf(await findHost(host)), Image, options, isOutage);
+  const ended = await followPush((await Client.at(host)).call, Image, options, isOutage);
   const failed = ended.filter(({ State }) => State === 'failed');
   if (failed.length > 0)
     throw new Error(`${failed.length} of ${ended.length} nodes did not receive ${Image}`);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { operationsAt } from '../../client/client.ts';
 import { type DependencyKind, dependencyKinds } from '../../domain/model/dependency.ts';
-import { operationsAt } from '../../client/ask-daemon.ts';
 import { hostFlag } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 

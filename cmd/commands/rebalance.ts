@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { operationsAt } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/client.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';

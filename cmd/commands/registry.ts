@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { operationsAt } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/client.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { readPassword } from '../../client/confirm.ts';

@@ -1,9 +1,10 @@
 import type { Command } from 'commander';
+import { getJson } from '../../client/client.ts';
 import { hasReason } from '../../domain/fault-reasons.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { meant } from '../../domain/nearest.ts';
-import { askDaemon, getJson } from '../../client/ask-daemon.ts';
+import { askDaemon } from '../../client/ask-daemon.ts';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';

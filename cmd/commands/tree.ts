@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
-import { getJson } from '../../client/ask-daemon.ts';
+import { getJson } from '../../client/client.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';

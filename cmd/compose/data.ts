@@ -2,6 +2,8 @@ import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { ApiInfo } from '../../api/view/info.ts';
+import type { Client } from '../../client/client.ts';
+import { showStatus, showWarning } from '../../client/progress.ts';
 import type { DirectoryVolume } from '../../compose/portable-mounts.ts';
 import type { ComposeProject } from '../../compose/stack-file.ts';
 import type { Submission } from '../../compose/submission.ts';
@@ -15,12 +17,12 @@ import { directoriesIn } from '../../domain/volumes/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { failureOf, startProcess } from '../../lib/process.ts';
 import { importArchive } from '../volume/archive.ts';
-import { isLeftover, type VolumeClient } from '../volume/client.ts';
+import { changeVolume, isLeftover } from '../volume/client.ts';
 
 /* What a deploy does about data before its services start. */
 
 export interface DataSteps {
-  readonly client: VolumeClient;
+  readonly client: Client;
   readonly stack: string;
   readonly project: ComposeProject;
   readonly tracked: readonly LocalVolume[];
@@ -69,7 +71,7 @@ export async function prepareVolumes(
       (created ?? reason.match(/(?<=\bnew volume )[^,]+/g))?.includes(name),
     )?.node;
   for (const name of external.filter(nodeFor))
-    client.warn(
+    showWarning(
       `no node has the external volume ${name}, so it is created empty. Docker Compose would refuse that.`,
     );
   for (const volume of unfilled) {
@@ -82,7 +84,7 @@ export async function prepareVolumes(
         `cannot choose a node for the files of ${dir}, because ${waiting.task} would wait: ${waiting.reason}`,
       );
     if (node === undefined) continue;
-    client.progress(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
+    showStatus(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
     if (dryRun) continue;
     const archive = Readable.from(archiveOf(volume, tempDir));
     await importArchive(client, name, archive, { to: node }).catch((error: unknown) => {
@@ -150,15 +152,15 @@ export async function followPins({
         ? ` Get its data back with "natswarm volume restore ${Path} --overwrite".`
         : '';
       if (isEmpty && home.Users.length === 0 && node.ID === hereId)
-        client.warn(`${Path} is empty, although a service has used it before.${restore}`);
+        showWarning(`${Path} is empty, although a service has used it before.${restore}`);
       continue;
     }
     // the services wait for a restore, unless the user has brought the data
     const isAwaited = !home.Available && isEmpty;
     if (isAwaited || homes.some(({ Users }) => Users.some((user) => !own.has(user)))) continue;
-    client.warn(
+    showWarning(
       `the data in ${Path} on node ${home.Hostname} is left behind, and that on ${node.Description.Hostname} is used from now on.`,
     );
-    await client.send('volume.adopt', { id: ID, node: node.ID });
+    await changeVolume(client, 'volume.adopt', { id: ID, node: node.ID });
   }
 }

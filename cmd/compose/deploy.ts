@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Client } from '../../client/client.ts';
 import { generalRemarks } from '../../compose/pitfalls.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { traefikLabelWarnings } from '../../domain/proxy/traefik-labels.ts';
@@ -17,7 +18,6 @@ import { StackApi } from '../../compose/stack-api.ts';
 import { stackFile } from '../../compose/stack-file.ts';
 import { warn } from '../release/follow.ts';
 import { rehearse, rehearsedSubmission } from '../../compose/submission.ts';
-import { VolumeClient } from '../volume/client.ts';
 import { followPins, prepareVolumes } from './data.ts';
 import { sendStack } from './send.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
@@ -91,7 +91,7 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const write = (part: object): void => writeFileSync(file, JSON.stringify(part), { mode: 0o600 });
   const planned = { ...options, composeFile: [file] };
   write(made.stack);
-  const data = { client: new VolumeClient(host), stack, project, tracked: tracked ?? [], nodes };
+  const data = { client: new Client(host), stack, project, tracked: tracked ?? [], nodes };
   const submission = async () =>
     rehearsedSubmission(stack, (await rehearse(host, stack, planned)).steps);
   if (tracked) await prepareVolumes(data, volumes, submission, { dryRun, tempDir: dir });

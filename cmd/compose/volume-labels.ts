@@ -1,5 +1,5 @@
 import { nextRun } from '../../actors/manager/leader/next-run.ts';
-import { operationsOf } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { readVolumeLabels } from '../../domain/recovery/volume-labels.ts';
@@ -16,7 +16,7 @@ export async function checkVolumeLabels(
     })),
   );
   if (found.length === 0) return [];
-  const status = await operationsOf(host)('recovery.status', {}).catch(() => undefined);
+  const status = await new Client(host).call('recovery.status', {}).catch(() => undefined);
   const added = found.find(({ problem }) => !status?.Warnings.some((one) => one.endsWith(problem)));
   if (status?.Enabled && added) throw new Error(added.text);
   return found.map(({ text }) => text);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findHost } from '../../client/ask-daemon.ts';
 import { actorLog, createLogger } from '../../daemon/log.ts';
-import { Daemon } from '../../client/daemon.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 import { startProcess } from '../../lib/process.ts';
@@ -43,7 +43,7 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
   const tls = tlsDir === undefined ? undefined : readTls(tlsDir);
   const token = tokenFile === undefined ? newToken() : keptToken(tokenFile);
   const server = createDashboard({
-    daemon: new Daemon(await findHost(host)),
+    daemon: new DashboardSource(await findHost(host)),
     files: readPageFiles(pageDir),
     token,
     names: [

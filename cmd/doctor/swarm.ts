@@ -2,7 +2,7 @@ import type { Whole } from '../../api/watch/rows.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/parse-json.ts';
-import { Daemon } from '../../client/daemon.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exitedFindings } from './exited.ts';
 import { unchecked } from './finding.ts';
@@ -40,7 +40,7 @@ async function ofEarlierManager(host: DaemonHost): Promise<readonly Finding[]> {
 async function wholeState(host: DaemonHost): Promise<Whole> {
   const scope = timeoutSignal(patienceMs);
   try {
-    for await (const line of new Daemon(host).watch(undefined, scope))
+    for await (const line of new DashboardSource(host).watch(undefined, scope))
       return parseJson(line) as Whole;
   } catch (error) {
     if (!scope.aborted) throw error;

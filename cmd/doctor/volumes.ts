@@ -1,13 +1,14 @@
+import { Client } from '../../client/client.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { operationsOf, unlessTooOld } from '../../client/ask-daemon.ts';
+import { unlessTooOld } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 
 const timeoutMs = 10_000;
 
 /** Returns the volumes and backup jobs that have lost their node or service, the data that recovery misses, and the warnings of all volumes. */
 export async function volumeFindings(host: DaemonHost): Promise<readonly Finding[]> {
-  const call = operationsOf(host, timeoutSignal(timeoutMs));
+  const { call } = new Client(host, timeoutSignal(timeoutMs));
   const [notices = [], volumes = [], recovery] = await Promise.all([
     call('volume.notices', {}).catch(unlessTooOld),
     call('volume.list', {}).catch(unlessTooOld),

@@ -5,7 +5,7 @@ import { hasReason } from '../../domain/fault-reasons.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { takeOverLabel } from '../../domain/spec/publish-labels.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { attempt } from './attempt.ts';
 import { readExport } from './folder.ts';
 import type { ApiCluster, ApiNetwork, ApiService } from '../../domain/model/docker-api.ts';
@@ -19,7 +19,7 @@ import { makeVolumes } from './volumes.ts';
 /** Creates the objects that the swarm does not have; can be repeated. Returns what could not be created. */
 export async function importSwarm(host: DaemonHost, dir: string): Promise<readonly string[]> {
   const moved = readExport(dir);
-  const ask = asker(host);
+  const { ask } = new Client(host);
   await managerInfo(host);
   const cluster = await ask<ApiCluster>('GET', '/swarm');
   if (cluster.ID === moved.Cluster.ID)

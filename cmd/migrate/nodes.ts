@@ -3,7 +3,7 @@ import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { readExport } from './folder.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -37,7 +37,7 @@ export async function labelNodes(
 /** Prints the commands for the nodes that are still in the old swarm, and labels each node as it joins. */
 export async function awaitNodes(host: DaemonHost, dir: string): Promise<void> {
   const { Nodes, Volumes = [] } = readExport(dir);
-  const ask = asker(host);
+  const { ask } = new Client(host);
   let missing = await labelNodes(ask, Nodes);
   if (missing.length > 0) await showNext(ask, host, dir, missing);
   while (missing.length > 0) {

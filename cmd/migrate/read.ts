@@ -1,7 +1,7 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import {
   filtered,
   type ApiCluster,
@@ -17,7 +17,7 @@ import { helperName } from './secrets.ts';
 
 /** Rejects if the node is not a manager, with the reason. */
 export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
-  const info = await asker(host)<ApiInfo>('GET', '/info');
+  const info = await new Client(host).ask<ApiInfo>('GET', '/info');
   const { LocalNodeState: state, ControlAvailable, Error: complaint } = info.Swarm;
   if (ControlAvailable) return info;
   const why =

@@ -4,7 +4,7 @@ import { meant } from '../../domain/nearest.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, type ServiceHold } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -40,7 +40,7 @@ export interface SwitchOptions {
 async function look(from: string | undefined, once: readonly string[] = []) {
   const host = await withTunnel(oldHost(from), '/run/docker.sock');
   const info = await managerInfo(host);
-  const found = await readSwarm(asker(host));
+  const found = await readSwarm(new Client(host).ask);
   const names = found.services.map(({ Spec }) => Spec.Name);
   const unknown = once.find((name) => !names.includes(name));
   if (unknown !== undefined)
@@ -70,7 +70,7 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   const contents = secrets ? await readSecrets(host, info, readable) : new Map<string, Buffer>();
   // before the old swarm is changed
   requireNoConflict(dir, contents);
-  const ask = asker(host);
+  const { ask } = new Client(host);
   for (const hold of holds) await keep(ask, hold);
   const { moved } = translate(holds.length === 0 ? found : await readSwarm(ask));
   writeExport(dir, moved, contents);

@@ -8,7 +8,7 @@ import { framesOf } from '../../engine/docker-logs.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { askHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import {
   type ApiFile,
   type ApiNode,
@@ -33,7 +33,7 @@ export async function readSecrets(
   // containers receive the evaluated template
   const plain = secrets.filter(({ Spec }) => Spec.Driver === undefined && !Spec.Templating);
   if (plain.length === 0) return read;
-  const ask = asker(host);
+  const { ask } = new Client(host);
   if (!host.url.startsWith('unix:'))
     throw new Error('secrets are read on the manager itself: run this there, or use --no-secrets');
   const node = await ask<ApiNode>('GET', `/nodes/${Swarm.NodeID}`);
@@ -101,7 +101,7 @@ async function helperTask(ask: Ask): Promise<string | undefined> {
 }
 
 async function contentOf(host: DaemonHost, container: string, secretId: string): Promise<Buffer> {
-  const ask = asker(host);
+  const { ask } = new Client(host);
   const Cmd = ['/bin/cat', `/run/secrets/${secretId}`];
   const made = await ask<{ readonly Id: string }>('POST', `/containers/${container}/exec`, {
     AttachStdout: true,

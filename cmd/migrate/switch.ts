@@ -9,7 +9,7 @@ import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -32,13 +32,13 @@ export interface Switch {
 
 /** Each step first checks whether it is done, so the same command continues after an interruption. */
 export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promise<void> {
-  const { Name, Swarm } = await asker(old)<ApiInfo>('GET', '/info');
+  const { Name, Swarm } = await new Client(old).ask<ApiInfo>('GET', '/info');
   const state = Swarm.LocalNodeState;
   if (state !== 'inactive' && state !== 'active')
     throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
   const AdvertiseAddr = rest.advertiseAddr || Swarm.NodeAddr;
   const DataPathAddr =
-    rest.dataPathAddr || (state === 'active' ? await dataPathOf(asker(old)) : '');
+    rest.dataPathAddr || (state === 'active' ? await dataPathOf(new Client(old).ask) : '');
   if (state === 'active') {
     if (DataPathAddr !== '')
       progress(
@@ -46,11 +46,11 @@ export async function switchNode({ old, natswarm, aim, ...rest }: Switch): Promi
       );
     requireExport(Swarm, aim);
     // on the way back the new swarm is Docker's, which has no such check
-    if ('manager' in aim && !(await runsNatswarm(asker(old))))
+    if ('manager' in aim && !(await runsNatswarm(new Client(old).ask)))
       await requireManager(aim.manager, aim.token);
     await leave(old, { Name, Swarm }, rest.isForced);
   }
-  const ask = asker(natswarm);
+  const { ask } = new Client(natswarm);
   await startDaemon();
   const info = await waitFor(`natswarm daemon at ${natswarm.url} (start it now)`, () =>
     ask<ApiInfo>('GET', '/info').catch(() => undefined),
@@ -115,7 +115,7 @@ async function leave(
   { Name, Swarm }: Pick<ApiInfo, 'Name' | 'Swarm'>,
   isForced: boolean,
 ): Promise<void> {
-  const ask = asker(old);
+  const { ask } = new Client(old);
   for (const line of await attachedContainers(ask)) progress(line);
   const isLast = Swarm.ControlAvailable && !(await stepDown(old, Swarm.NodeID, isForced));
   progress(`${Name} leaves the old swarm: its containers stop`);
@@ -182,7 +182,7 @@ async function requireLast(ask: Ask, id: string): Promise<void> {
 
 /** Returns whether the node became a worker: the other managers then keep their majority. */
 async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise<boolean> {
-  const ask = asker(old);
+  const { ask } = new Client(old);
   const nodes = await ask<ApiNode[]>('GET', '/nodes');
   const self = nodes.find((node) => node.ID === id);
   if (!othersOf(nodes, id).some(({ Spec }) => Spec.Role === 'manager')) {

@@ -5,7 +5,7 @@ import { hasReason } from '../../domain/fault-reasons.ts';
 import { levelBefore } from '../../domain/format/levels.ts';
 import { counted } from '../../domain/words.ts';
 import { findHost } from '../../client/ask-daemon.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { prepareContext } from './context.ts';
 import { installObstacle } from './facts.ts';
@@ -93,7 +93,7 @@ interface Target {
 async function currentSwarm(flag: string | undefined): Promise<Target> {
   try {
     const host = await findHost(flag);
-    const manager = asker(host);
+    const manager = new Client(host).ask;
     const members = await membersAt(manager);
     await recordHost(host, members, manager);
     return { manager, members };

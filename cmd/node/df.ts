@@ -1,4 +1,4 @@
-import { operationsAt } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/client.ts';
 import { bytes, percent } from '../../dashboard/model/words.ts';
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { printableLine } from '../../domain/printable.ts';

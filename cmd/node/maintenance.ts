@@ -1,6 +1,4 @@
 import type { ApiInfo } from '../../api/view/info.ts';
-import { operationsOf } from '../../client/ask-daemon.ts';
-import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { groupBy } from '../../domain/maps.ts';
@@ -10,7 +8,7 @@ import type { Call, HttpOperation, ResponseOf } from '../../domain/operations/mo
 import { type Extent, extentOf, provenMs, RunWatch } from '../../domain/stacks/run-watch.ts';
 import { isJob, type ServiceStatus, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { counted, listed } from '../../domain/words.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 
 export interface MaintenanceOptions {
@@ -47,18 +45,10 @@ export interface SwarmAccess {
   readonly now: () => number;
 }
 
-export class ManagerAccess implements SwarmAccess {
-  /** It changes when that manager is rebooted or retired. */
-  host: DaemonHost;
-  readonly ask: Ask = (method, path, body) => asker(this.host)(method, path, body);
-  readonly call: Call<HttpOperation> = (name, request) => operationsOf(this.host)(name, request);
+export class ManagerAccess extends Client implements SwarmAccess {
   readonly waitFor = waitFor;
   readonly progress = progress;
   readonly now = Date.now;
-
-  constructor(host: DaemonHost) {
-    this.host = host;
-  }
 }
 
 /** The steps that a reboot and a retirement share. Each can be repeated. */

@@ -1,7 +1,8 @@
 import { relative } from 'node:path';
 import { findHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import { knownServers } from '../../client/known-servers.ts';
-import { progress } from '../../client/progress.ts';
+import { progress, showStatus } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { section } from '../../lib/columns.ts';
@@ -9,7 +10,6 @@ import { pushLine } from '../commands/image.ts';
 import { followPush } from '../../sdk/image-push.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { targetsBeside, moveVolumes } from '../volume/move.ts';
-import { VolumeClient } from '../volume/client.ts';
 import {
   type Dependents,
   Maintenance,
@@ -150,7 +150,7 @@ async function empty(
   images: readonly string[],
   options: RetireOptions,
 ): Promise<void> {
-  const client = new VolumeClient(swarm.access.host);
+  const client = new Client(swarm.access.host);
   const [heir] = await targetsBeside(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
   const dependents = await swarm.call('node.dependents', { id: node.ID });
@@ -159,7 +159,7 @@ async function empty(
   for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
   if (node.Spec.Availability === 'active') await swarm.update(node, { Availability: 'pause' });
   for (const image of images) {
-    client.progress(`copying image ${image}`);
+    showStatus(`copying image ${image}`);
     const failed = (await followPush(swarm.call, image, { nodes: [heir] }, () => false)).find(
       ({ State }) => State === 'failed',
     );

@@ -7,7 +7,7 @@ import { parseJson } from '../../lib/parse-json.ts';
 import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { destinationOf, printable, type SshAddress } from '../../client/ssh-address.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { installerLibrary, programArchive } from './archive.ts';
 import { type Facts, factsIn, factsScript, loginScript, obstaclesScript } from './facts.ts';
@@ -48,7 +48,7 @@ export class Server {
     this.name = name;
     this.facts = facts;
     this.host = host;
-    this.ask = asker(host);
+    this.ask = new Client(host).ask;
     this.start = start;
   }
 
@@ -77,7 +77,7 @@ export class Server {
     const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name, isBatch);
     const tunnel = await ssh.relay(defaultSocket, asRoot);
     const host = { url: defaultSocket, from: name, tunnel };
-    const info = await asker(host)<ApiInfo>('GET', '/info').catch(() => undefined);
+    const info = await new Client(host).ask<ApiInfo>('GET', '/info').catch(() => undefined);
     const { NodeID: nodeId, NodeAddr: nodeAddr = '' } = info?.Swarm ?? {};
     const facts = {
       ...login,

@@ -1,7 +1,6 @@
 import { version } from '../../daemon/version.ts';
 import { counted } from '../../domain/words.ts';
-import { findHost } from '../../client/ask-daemon.ts';
-import { type Ask, asker } from '../../client/client.ts';
+import { type Ask, Client } from '../../client/client.ts';
 import { installObstacle } from './facts.ts';
 import { type Member, planUpgrade, runsVersion } from './members.ts';
 import { beforeRestart, reachAll, unlock } from './reach.ts';
@@ -21,7 +20,7 @@ export async function upgradeNodes(
   names: readonly string[],
   { host, reinstall, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
-  const manager = asker(await findHost(host));
+  const manager = (await Client.at(host)).ask;
   const nodes = await manager<readonly Member[]>('GET', '/nodes');
   const steps = planUpgrade(nodes, names, version, reinstall);
   if (steps.length === 0) return `Nothing to upgrade: already running natswarm ${version}.`;

@@ -1,4 +1,5 @@
-import { askJson, operationsOf, unlessTooOld } from '../../client/ask-daemon.ts';
+import { askJson, unlessTooOld } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
 import type { PlanRow } from '../../compose/plan/plan.ts';
@@ -25,7 +26,7 @@ export async function checkRelease(daemon: DaemonHost, request: Submission): Pro
   const tooLarge = unchecked('the stack is too large for a release');
   if (exceedsRelease(request)) return tooLarge;
   try {
-    const { Warnings = [] } = await operationsOf(daemon)('release.check', request);
+    const { Warnings = [] } = await new Client(daemon).call('release.check', request);
     return { warnings: Warnings };
   } catch (error) {
     if (isTooLarge(error)) return tooLarge;

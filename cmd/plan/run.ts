@@ -1,6 +1,7 @@
+import { Client } from '../../client/client.ts';
 import { compareText } from '../../domain/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
-import { askHost, findHost, operationsOf } from '../../client/ask-daemon.ts';
+import { askHost, findHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
@@ -52,7 +53,7 @@ async function placementLines(
   steps: readonly RehearsedCall[],
 ): Promise<readonly string[]> {
   const services = steps.flatMap(({ noun, body }) => (noun === 'service' && body ? [body] : []));
-  const tasks = await operationsOf(daemon)('volume.placement', { services });
+  const tasks = await new Client(daemon).call('volume.placement', { services });
   const rows = tasks
     .toSorted((a, b) => compareText(a.task, b.task))
     .map(({ task, node = '(waits)', reason }) => [task, node, reason]);

@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
+import { operationsAt } from '../../client/client.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
 import { errorsOf, noNodeText } from '../../domain/proxy/status.ts';
-import { findHost, operationsAt, unlessTooOld } from '../../client/ask-daemon.ts';
+import { findHost, unlessTooOld } from '../../client/ask-daemon.ts';
 import { columns } from '../../lib/columns.ts';
 import { converged } from '../../compose/convergence.ts';
 import { StackApi } from '../../compose/stack-api.ts';

@@ -1,12 +1,13 @@
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { findHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
+import { showStatus } from '../../client/progress.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isBad } from '../../domain/problems/recovery-status.ts';
 import { listed } from '../../domain/words.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { VolumeClient } from '../volume/client.ts';
+import { untilResult } from '../volume/client.ts';
 import { statusText } from './status.ts';
 
 export interface RecoveryOptions {
@@ -23,9 +24,6 @@ export interface RecoveryOptions {
   readonly format?: string;
 }
 
-const connect = async ({ host }: RecoveryOptions): Promise<VolumeClient> =>
-  new VolumeClient(await findHost(host));
-
 /** The file of another swarm may be the only key to its backups. */
 function isFileOf(file: string, repositoryId: string | undefined): boolean {
   try {
@@ -37,7 +35,7 @@ function isFileOf(file: string, repositoryId: string | undefined): boolean {
 
 export async function enable(options: RecoveryOptions): Promise<string> {
   const { secret, schedule, verifySchedule, keep, output } = options;
-  const client = await connect(options);
+  const client = await Client.at(options.host);
   const { RepositoryID } = await client.call('recovery.progress', {});
   if (output === undefined && RepositoryID === undefined)
     throw new Error('add --output FILE: nothing can be restored without the recovery file');
@@ -48,7 +46,7 @@ export async function enable(options: RecoveryOptions): Promise<string> {
   await client.call('recovery.enable', { secret, schedule, verifySchedule, keep });
   if (output !== undefined) {
     writeOwnFile(output, (await client.call('recovery.export', {})).File, isReplacing);
-    client.progress(
+    showStatus(
       `Wrote ${output}. It gives access to all data and secrets: keep it safe, and outside of the swarm.`,
     );
   }
@@ -58,17 +56,17 @@ export async function enable(options: RecoveryOptions): Promise<string> {
 }
 
 export async function backUp(options: RecoveryOptions): Promise<string> {
-  const client = await connect(options);
+  const client = await Client.at(options.host);
   await client.call('recovery.backup', {});
   return options.detach
     ? 'The backups have begun. See "natswarm recovery status".'
     : untilBackedUp(client);
 }
 
-async function untilBackedUp(client: VolumeClient): Promise<string> {
+async function untilBackedUp(client: Client): Promise<string> {
   // a frequent schedule may begin the next run before the last backup has ended
   const done = new Set<string>();
-  const ended = await client.poll(
+  const ended = await untilResult(
     () => client.call('recovery.status', {}),
     (now) => {
       if (now.Requested) return undefined;
@@ -76,7 +74,7 @@ async function untilBackedUp(client: VolumeClient): Promise<string> {
         if (!Running || Status === 'overdue') done.add(`${Kind} ${Name}`);
       const open = now.Backups.filter(({ Kind, Name }) => !done.has(`${Kind} ${Name}`));
       if (open.length === 0) return now;
-      client.progress(`backing up ${listed(open.map(({ Name }) => Name))}`);
+      showStatus(`backing up ${listed(open.map(({ Name }) => Name))}`);
       return undefined;
     },
   );
@@ -86,14 +84,14 @@ async function untilBackedUp(client: VolumeClient): Promise<string> {
 }
 
 export async function status(options: RecoveryOptions): Promise<string> {
-  const found = await (await connect(options)).call('recovery.status', {});
+  const found = await (await Client.at(options.host)).call('recovery.status', {});
   const hasGap = options.strict && found.NotCovered.some(({ Excluded }) => !Excluded);
   if (found.Backups.some(isBad) || !found.Enabled || hasGap) process.exitCode = 1;
   return options.format === 'json' ? JSON.stringify(found) : statusText(found, Date.now());
 }
 
 export async function disable(options: RecoveryOptions): Promise<string> {
-  const client = await connect(options);
+  const client = await Client.at(options.host);
   const consequence =
     'The state, the images and all volumes without their own job will no longer be backed up.';
   if (!options.force && !(await isConfirmed(consequence, 'stop the backups')))

@@ -1,4 +1,4 @@
-import { operationsOf } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import { during } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { version } from '../../daemon/version.ts';
@@ -121,9 +121,9 @@ async function begunPlan(
     () => membersAt(manager.ask).catch(() => undefined),
     leaderLimitS,
   );
-  const { RepositoryID, Plan } = await operationsOf(manager.host)('recovery.progress', {}).catch(
-    () => Promise.reject(foreign(manager)),
-  );
+  const { RepositoryID, Plan } = await new Client(manager.host)
+    .call('recovery.progress', {})
+    .catch(() => Promise.reject(foreign(manager)));
   const leave = `first run "${manager.docker} swarm leave --force"`;
   const live = 'it belongs to the real swarm: a drill needs spare servers';
   if (RepositoryID !== file.repositoryId) throw foreign(manager);

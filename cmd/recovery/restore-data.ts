@@ -1,9 +1,11 @@
+import type { Client } from '../../client/client.ts';
+import { showStatus, showWarning } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import { hasTransferEnded, type LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
-import type { VolumeClient } from '../volume/client.ts';
+import { changeVolume, untilResult } from '../volume/client.ts';
 
 const reportEveryMs = 2_000;
 
@@ -15,22 +17,24 @@ export const isLost = ({ Copies }: LocalVolume): boolean => Copies.some(({ Lost 
  * @param nodes the node of each destination
  */
 export async function restoreData(
-  client: VolumeClient,
+  client: Client,
   planned: readonly RestoreVolume[],
   nodes: ReadonlyMap<string, string>,
   overwrite: boolean | undefined,
 ): Promise<ReadonlyMap<string, string>> {
   const errors = new Map<string, string>();
   const transfers = new Map<string, { readonly id: string; readonly total: number }>();
-  const present = new Map((await client.list()).map((volume) => [volume.ID, volume]));
+  const present = new Map(
+    (await client.call('volume.list', {})).map((volume) => [volume.ID, volume]),
+  );
   for (const { name, destination, snapshot } of planned) {
     const volume = present.get(name);
     if (snapshot === undefined || volume === undefined || !isLost(volume)) continue;
     const request = { id: name, node: nodes.get(destination), snapshot: snapshot.id, overwrite };
     try {
-      const id = volume.Transfer?.ID ?? (await client.send('volume.restore', request));
+      const id = volume.Transfer?.ID ?? (await changeVolume(client, 'volume.restore', request));
       transfers.set(name, { id, total: snapshot.bytes });
-      client.progress(`${volumeWord(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
+      showStatus(`${volumeWord(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
     } catch (error) {
       errors.set(name, errorText(error));
     }
@@ -47,12 +51,12 @@ export async function restoreData(
         const copied = volume.Transfer?.CopiedBytes ?? 0;
         if (hasTransferEnded(volume, id)) {
           transfers.delete(name);
-          client.progress(`${volumeWord(name)}: restored`);
+          showStatus(`${volumeWord(name)}: restored`);
           if (volume.LastTransfer?.Warning)
-            client.warn(`${volumeWord(name)}: ${volume.LastTransfer.Warning}`);
+            showWarning(`${volumeWord(name)}: ${volume.LastTransfer.Warning}`);
         } else if (isDue && copied > (said.get(name) ?? 0)) {
           said.set(name, copied);
-          client.progress(`${volumeWord(name)}: ${bytes(copied)} of ${bytes(total)}`);
+          showStatus(`${volumeWord(name)}: ${bytes(copied)} of ${bytes(total)}`);
         }
       } catch (error) {
         transfers.delete(name);
@@ -60,6 +64,6 @@ export async function restoreData(
       }
     return transfers.size === 0 || undefined;
   };
-  await client.poll(() => client.list(), follow);
+  await untilResult(() => client.call('volume.list', {}), follow);
   return errors;
 }

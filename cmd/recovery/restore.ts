@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { Client } from '../../client/client.ts';
 import { knownServers } from '../../client/known-servers.ts';
 import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
@@ -11,7 +12,7 @@ import { join, register } from '../node/join.ts';
 import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
 import { record } from '../node/record.ts';
 import { Server } from '../node/server.ts';
-import { VolumeClient } from '../volume/client.ts';
+import { untilResult } from '../volume/client.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
 import { planText, resultText } from './report.ts';
@@ -123,7 +124,7 @@ async function fill(
 ): Promise<string> {
   const servers = [...nodes.keys()];
   const [founder] = servers as [Server];
-  const client = new VolumeClient(founder.host);
+  const client = new Client(founder.host);
   const ids = new Map([...nodes].map(([{ name }, { ID }]) => [name, ID]));
   const [volumeErrors, imageError] = await Promise.all([
     restoreData(client, plan.volumes, ids, overwrite),
@@ -144,7 +145,7 @@ async function fill(
       facts.sshAddress || Status.Addr || '',
     ]),
   );
-  const volumes = await client.list();
+  const volumes = await client.call('volume.list', {});
   const isEarlier = before !== undefined;
   const { text, isComplete } = resultText(
     { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder, isEarlier },
@@ -154,9 +155,9 @@ async function fill(
   return text;
 }
 
-function checkedDomains(client: VolumeClient): Promise<readonly ApiDomain[]> {
+function checkedDomains(client: Client): Promise<readonly ApiDomain[]> {
   const end = Date.now() + siteLimitMs;
-  return client.poll(
+  return untilResult(
     () => client.call('proxy.list', {}),
     (domains) =>
       domains.some(({ Status }) => Status === 'pending') && Date.now() < end ? undefined : domains,

@@ -1,8 +1,10 @@
+import type { Client } from '../../client/client.ts';
+import { showStatus } from '../../client/progress.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { RunWatch } from '../../domain/stacks/run-watch.ts';
 import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { listed } from '../../domain/words.ts';
-import type { VolumeClient } from '../volume/client.ts';
+import { untilResult } from '../volume/client.ts';
 
 export interface ServiceState {
   readonly name: string;
@@ -43,7 +45,7 @@ function stateOf(service: ApiService, tasks: readonly ApiTask[], watch: RunWatch
 }
 
 /** Waits until all services run, or the others cannot. Jobs are not awaited. */
-export function untilRunning(client: VolumeClient): Promise<readonly ServiceState[]> {
+export function untilRunning(client: Client): Promise<readonly ServiceState[]> {
   const beganAt = Date.now();
   let movedAt = beganAt;
   const watch = new RunWatch();
@@ -52,7 +54,7 @@ export function untilRunning(client: VolumeClient): Promise<readonly ServiceStat
       client.get<readonly ApiService[]>('/services?status=true'),
       client.get<readonly ApiTask[]>('/tasks'),
     ]);
-  return client.poll(read, ([services, tasks]) => {
+  return untilResult(read, ([services, tasks]) => {
     const states = services
       .filter(({ Spec }) => Spec.Mode.Replicated ?? Spec.Mode.Global)
       .map((service) =>
@@ -69,7 +71,7 @@ export function untilRunning(client: VolumeClient): Promise<readonly ServiceStat
       patienceMs[open.some(({ isRecovering }) => isRecovering) ? 'recovering' : 'stuck'];
     const isOver = Date.now() - movedAt > stuckMs || Date.now() - beganAt > patienceMs.starting;
     if (open.length === 0 || isOver) return states;
-    client.progress(`waiting for ${listed(open.map(({ name }) => name))} to run`);
+    showStatus(`waiting for ${listed(open.map(({ name }) => name))} to run`);
     return undefined;
   });
 }

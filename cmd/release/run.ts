@@ -1,4 +1,5 @@
-import { findHost, operationsAt } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/ask-daemon.ts';
+import { operationsAt } from '../../client/client.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { duration, releaseNote } from '../../dashboard/model/words.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { findHost } from '../../client/ask-daemon.ts';
-import { Daemon } from '../../client/daemon.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import type { State } from '../../dashboard/model/state.ts';
 import { verdictOf } from '../../dashboard/model/verdict.ts';
 import { Relay } from '../../dashboard/server/relay.ts';
@@ -21,7 +21,7 @@ export function addTopCommand(program: Command): void {
     )
     .action(({ host }: { readonly host?: string }) =>
       reporting(async () => {
-        const daemon = new Daemon(await findHost(host));
+        const daemon = new DashboardSource(await findHost(host));
         const { stdin, stdout, env } = process;
         const isLive = stdin.isTTY && stdout.isTTY && env['TERM'] !== 'dumb';
         return isLive ? live(daemon) : once(daemon);
@@ -31,7 +31,7 @@ export function addTopCommand(program: Command): void {
 
 /** Calls `onSeen` after each change, and when the connection is lost; `fail` if there is no state. Returns how to end that. */
 function follow(
-  daemon: Daemon,
+  daemon: DashboardSource,
   onSeen: (seen: Seen) => void,
   fail: (error: Error) => void,
 ): () => void {
@@ -52,7 +52,7 @@ function follow(
 }
 
 /** Resolves with one table. */
-async function once(daemon: Daemon): Promise<string> {
+async function once(daemon: DashboardSource): Promise<string> {
   let close = (): void => undefined;
   let timer: NodeJS.Timeout | undefined;
   try {
@@ -77,7 +77,7 @@ const isMeasured = ({ nodes, load }: State): boolean =>
   nodes.every((node, number) => node?.state !== 'ready' || load.has(number));
 
 /** Draws until the user quits. */
-async function live(daemon: Daemon): Promise<undefined> {
+async function live(daemon: DashboardSource): Promise<undefined> {
   const screen = new Screen();
   let close = (): void => undefined;
   try {

@@ -2,14 +2,16 @@ import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { buffer, json } from 'node:stream/consumers';
 import { messageIn, openRequest } from '../../client/ask-daemon.ts';
+import type { Client } from '../../client/client.ts';
+import { showStatus } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
-import type { Accepted, VolumeClient } from './client.ts';
+import { type Accepted, accepted, followTransfer } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 export async function openArchive(
-  client: VolumeClient,
+  client: Client,
   name: string,
   query: Record<string, string>,
   upload?: Readable,
@@ -22,7 +24,7 @@ export async function openArchive(
 
 /** Passes a stream through, and reports its length every few seconds. */
 export async function* counting(
-  client: VolumeClient,
+  client: Client,
   name: string,
   stream: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer> {
@@ -32,17 +34,17 @@ export async function* counting(
     length += chunk.length;
     if (Date.now() - saidAt < 2_000) continue;
     saidAt = Date.now();
-    client.progress(`${name}: copying ${bytes(length)}`);
+    showStatus(`${name}: copying ${bytes(length)}`);
   }
 }
 
 export async function importArchive(
-  client: VolumeClient,
+  client: Client,
   name: string,
   archive: AsyncIterable<Buffer>,
   { to: node = '', overwrite = false }: VolumeOptions,
 ): Promise<LocalVolume> {
   const upload = Readable.from(counting(client, name, archive));
   const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
-  return client.follow(name, client.accepted((await json(response)) as Accepted));
+  return followTransfer(client, name, accepted((await json(response)) as Accepted));
 }

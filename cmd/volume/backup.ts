@@ -1,3 +1,5 @@
+import type { Client } from '../../client/client.ts';
+import { showStatus, showWarning } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { compareText } from '../../domain/ids.ts';
 import { passedVerification } from '../../domain/operations/local-volume.ts';
@@ -6,7 +8,7 @@ import type { TaskSpec } from '../../domain/model/spec.ts';
 import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../../lib/columns.ts';
-import type { VolumeClient } from './client.ts';
+import { changeVolume, interruptible, untilResult } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 function methodIn({ pause, stop, live, dump, dumpTar }: VolumeOptions): string | undefined {
@@ -16,13 +18,13 @@ function methodIn({ pause, stop, live, dump, dumpTar }: VolumeOptions): string |
 }
 
 export async function backUp(
-  client: VolumeClient,
+  client: Client,
   name: string,
   options: VolumeOptions,
 ): Promise<string> {
   const { secret, schedule, keep, service, dump, dumpTar, maxDowntime, newHistory } = options;
   const settings = { secret, schedule, keep, service, maxDowntime, newHistory };
-  const id = await client.send('volume.backup', {
+  const id = await changeVolume(client, 'volume.backup', {
     id: name,
     ...settings,
     method: methodIn(options),
@@ -41,8 +43,8 @@ export async function backUp(
     running: 'storing the snapshot, and removing expired ones',
   };
   const path = filtered('/tasks', { service: [id] });
-  return client.interruptible('backup', name, () =>
-    client.poll(
+  return interruptible('backup', name, () =>
+    untilResult(
       () => client.get<readonly ApiTask[]>(path),
       (tasks) => {
         const states = tasks
@@ -59,10 +61,10 @@ export async function backUp(
         if (State === 'failed' || State === 'rejected')
           throw new Error(`the backup of ${name} failed: ${Err}`);
         if (State === 'complete') {
-          if (Err) client.warn(Err);
+          if (Err) showWarning(Err);
           return `Backed up ${volumes.map((volume) => volumeWord(volume.name)).join(', ')}.`;
         }
-        if (Err ?? phases[State]) client.progress(`${name}: ${Err ?? phases[State]}`);
+        if (Err ?? phases[State]) showStatus(`${name}: ${Err ?? phases[State]}`);
         return undefined;
       },
     ),
@@ -70,7 +72,7 @@ export async function backUp(
 }
 
 export async function listSnapshots(
-  client: VolumeClient,
+  client: Client,
   name: string,
   { secret, node, format, all }: VolumeOptions,
 ): Promise<string> {
@@ -87,23 +89,23 @@ export async function listSnapshots(
 }
 
 export async function verify(
-  client: VolumeClient,
+  client: Client,
   name: string,
   { check, node }: VolumeOptions,
 ): Promise<string> {
-  const id = await client.send('volume.verify', { id: name, check, node });
+  const id = await changeVolume(client, 'volume.verify', { id: name, check, node });
   const {
     Level,
     Snapshot = '',
     Node,
-  } = await client.interruptible('verification', name, () =>
-    client.poll(
-      () => client.volume(name),
+  } = await interruptible('verification', name, () =>
+    untilResult(
+      () => client.call('volume.get', { id: name }),
       (volume) => {
         const result = passedVerification(volume, id);
         const { Node: host } = volume.Verification ?? {};
         if (!result)
-          client.progress(
+          showStatus(
             `${name}: ${host ? `testing a copy on ${host}` : 'choosing a snapshot and a node'}`,
           );
         return result;

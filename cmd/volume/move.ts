@@ -1,14 +1,16 @@
+import type { Client } from '../../client/client.ts';
+import { showStatus } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { pushToNodes } from '../commands/image.ts';
-import { liveCopies, type VolumeClient } from './client.ts';
+import { changeVolume, followTransfer, liveCopies } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 export async function moveVolumes(
-  client: VolumeClient,
+  client: Client,
   name: string,
   options: VolumeOptions,
 ): Promise<string> {
@@ -18,11 +20,14 @@ export async function moveVolumes(
   const nodeId = from && (await client.get<ApiNode>(`/nodes/${encodeURIComponent(from)}`)).ID;
   const isThere = (volume: LocalVolume): boolean =>
     !volume.Orphaned && liveCopies(volume).some(({ NodeID }) => NodeID === nodeId);
-  const names = name === '' ? (await client.list()).filter(isThere).map(({ ID }) => ID) : [name];
+  const names =
+    name === ''
+      ? (await client.call('volume.list', {})).filter(isThere).map(({ ID }) => ID)
+      : [name];
   if (names.length === 0) return `Node ${from} is the home of no volume.`;
   const failures: string[] = [];
   for (const one of names) {
-    const volume = await client.volume(one);
+    const volume = await client.call('volume.get', { id: one });
     // it may have moved together with an earlier one
     if (name === '' && !isThere(volume)) continue;
     const targets = to === undefined ? await targetsBeside(client, nodeId) : [to];
@@ -36,10 +41,10 @@ export async function moveVolumes(
 
 /** The other active nodes, the one with the least data first. */
 export async function targetsBeside(
-  client: VolumeClient,
+  client: Client,
   nodeId: string | undefined,
 ): Promise<readonly string[]> {
-  const copies = (await client.list()).flatMap(liveCopies);
+  const copies = (await client.call('volume.list', {})).flatMap(liveCopies);
   const dataOn = (id: string): number =>
     copies.reduce((sum, { NodeID, Size = 1 }) => sum + (NodeID === id ? Size : 0), 0);
   return (await client.get<readonly ApiNode[]>('/nodes'))
@@ -51,7 +56,7 @@ export async function targetsBeside(
 
 /** Uses the first target that the swarm accepts. */
 async function moveTo(
-  client: VolumeClient,
+  client: Client,
   volume: LocalVolume,
   [node, ...others]: readonly string[],
   options: VolumeOptions,
@@ -61,7 +66,7 @@ async function moveTo(
   await sendImages(client, volume, node, options);
   let id: string;
   try {
-    id = await client.send('volume.move', {
+    id = await changeVolume(client, 'volume.move', {
       id: volume.ID,
       node,
       from: options.from,
@@ -71,14 +76,14 @@ async function moveTo(
     if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
     return moveTo(client, volume, others, options);
   }
-  await client.follow(volume.ID, id);
-  for (const { ID, LastTransfer } of await client.list())
+  await followTransfer(client, volume.ID, id);
+  for (const { ID, LastTransfer } of await client.call('volume.list', {}))
     if (LastTransfer?.ID === id) process.stdout.write(`Moved ${ID} to ${Description.Hostname}.\n`);
 }
 
 /** Otherwise the target would download them while the services are stopped. */
 async function sendImages(
-  client: VolumeClient,
+  client: Client,
   volume: LocalVolume,
   node: string,
   { host }: VolumeOptions,
@@ -86,9 +91,9 @@ async function sendImages(
   for (const user of new Set(liveCopies(volume).flatMap(({ Users }) => Users))) {
     const { Image = '' } =
       (await client.get<ApiService>(`/services/${user}`)).Spec.TaskTemplate.ContainerSpec ?? {};
-    client.progress(`${user}: sending its image`);
+    showStatus(`${user}: sending its image`);
     await pushToNodes(Image, compact({ host, to: [node] })).catch(() =>
-      client.progress(`${user}: the target will pull the image itself`),
+      showStatus(`${user}: the target will pull the image itself`),
     );
   }
 }

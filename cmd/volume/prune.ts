@@ -1,20 +1,25 @@
+import type { Client } from '../../client/client.ts';
+import { showStatus } from '../../client/progress.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { isDirectory, volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { isLeftover, liveCopies, sizeOfCopy, type VolumeClient } from './client.ts';
+import { changeVolume, isLeftover, liveCopies, sizeOfCopy, untilResult } from './client.ts';
 import type { VolumeOptions } from './options.ts';
 
 type Chosen = LocalVolumeCopy & { readonly ID: string };
 
 export async function prune(
-  client: VolumeClient,
+  client: Client,
   name: string,
   { node, copy, force }: VolumeOptions,
 ): Promise<string> {
-  const volumes = name === '' ? await client.list() : [await client.volume(name)];
+  const volumes =
+    name === ''
+      ? await client.call('volume.list', {})
+      : [await client.call('volume.get', { id: name })];
   const chosen = volumes.flatMap(({ ID, Copies, Orphaned }) =>
     Copies.filter((one) => Orphaned || (name === '' ? one.State === 'moved' : isLeftover(one)))
       .filter(({ NodeID, Hostname }) => [undefined, NodeID, Hostname].includes(node))
@@ -25,7 +30,11 @@ export async function prune(
     // acknowledges data that a slot has left in a copy which others still use
     for (const { NodeID } of name === '' ? [] : volumes.flatMap(liveCopies))
       if (node === undefined && copy === undefined)
-        await client.send('volume.prune', { id: name, node: NodeID, copy: volumeMeant(name) });
+        await changeVolume(client, 'volume.prune', {
+          id: name,
+          node: NodeID,
+          copy: volumeMeant(name),
+        });
     const others = name === '' && volumes.some(({ Copies }) => Copies.some(isLeftover));
     return `Nothing to delete.${others ? ' Other leftover copies are deleted only by "natswarm volume prune VOLUME".' : ''}`;
   }
@@ -35,7 +44,7 @@ export async function prune(
     sizeOfCopy(one),
     one.State,
   ]);
-  client.progress(columns([['NAME', 'NODE', 'SIZE', 'STATE'], ...rows]).join('\n'));
+  showStatus(columns([['NAME', 'NODE', 'SIZE', 'STATE'], ...rows]).join('\n'));
   if (!force && !(await isConfirmed('This deletes these copies.', 'delete these copies')))
     return 'Nothing was deleted.';
   const lines: string[] = [];
@@ -46,10 +55,7 @@ export async function prune(
   return lines.join('\n');
 }
 
-async function pruneCopy(
-  client: VolumeClient,
-  { ID, NodeID, Volume, State }: Chosen,
-): Promise<string> {
+async function pruneCopy(client: Client, { ID, NodeID, Volume, State }: Chosen): Promise<string> {
   const refused = (why: string): string => {
     process.exitCode = 1;
     return `not deleted: ${why}`;
@@ -57,7 +63,7 @@ async function pruneCopy(
   try {
     // the user has agreed to the list, which an earlier deletion may have outdated
     if (State !== 'deleting')
-      await client.send('volume.prune', {
+      await changeVolume(client, 'volume.prune', {
         id: ID,
         node: NodeID,
         copy: Volume ?? ID,
@@ -67,8 +73,8 @@ async function pruneCopy(
     if (!(error instanceof HttpError) || error.status >= 500) throw error;
     return refused(errorText(error));
   }
-  return client.poll(
-    () => client.volume(ID),
+  return untilResult(
+    () => client.call('volume.get', { id: ID }),
     ({ Copies }) => {
       const copy = Copies.find((one) => one.NodeID === NodeID && one.Volume === Volume);
       if (copy === undefined)

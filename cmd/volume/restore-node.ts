@@ -1,3 +1,4 @@
+import type { Client } from '../../client/client.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume, LocalVolumeCopy } from '../../domain/operations/local-volume.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
@@ -6,19 +7,19 @@ import { latestTogether, restorable } from '../../domain/backups/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { isAbsentRepository } from '../../storage/volumes/restic.ts';
 import { restoreImages } from '../recovery/images.ts';
-import { liveCopies, type VolumeClient } from './client.ts';
+import { changeVolume, followTransfer, liveCopies } from './client.ts';
 import { targetsBeside } from './move.ts';
 import type { VolumeOptions } from './options.ts';
 
 /** `natswarm volume restore --from NODE`. The volumes of one service get one node. A second run does what the first has left. */
 export async function restoreNode(
-  client: VolumeClient,
+  client: Client,
   from: string,
   options: VolumeOptions,
 ): Promise<string> {
   const isLost = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
     [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
-  const all = await client.list();
+  const all = await client.call('volume.list', {});
   const volumes = new Map(
     all.filter((one) => !one.Orphaned && one.Copies.some(isLost)).map((one) => [one.ID, one]),
   );
@@ -49,7 +50,7 @@ export async function restoreNode(
 
 /** Resolves with its failures. */
 async function restoreGroup(
-  client: VolumeClient,
+  client: Client,
   group: readonly LocalVolume[],
   candidates: readonly string[],
   { secret, overwrite }: VolumeOptions,
@@ -71,7 +72,11 @@ async function restoreGroup(
     try {
       const request = { id: volume.ID, snapshot: snapshot.ID, secret, overwrite };
       const [home] = liveCopies(
-        await client.follow(volumeWord(volume.ID), await begin(client, volume, request, targets)),
+        await followTransfer(
+          client,
+          volumeWord(volume.ID),
+          await begin(client, volume, request, targets),
+        ),
       );
       targets = [home?.NodeID ?? ''];
       const time = snapshot.Time.slice(0, 19).replace('T', ' ');
@@ -87,7 +92,7 @@ async function restoreGroup(
 
 /** Rejects if there are none. If its tasks have continued elsewhere, the lost data is not the present one. */
 async function snapshotsOf(
-  client: VolumeClient,
+  client: Client,
   { ID, Copies }: LocalVolume,
   secret: string | undefined,
 ) {
@@ -112,14 +117,14 @@ async function snapshotsOf(
 
 /** Uses the first target that the swarm accepts, or joins the restore that an interrupted command has begun. */
 async function begin(
-  client: VolumeClient,
+  client: Client,
   volume: LocalVolume,
   request: { readonly id: string },
   [node, ...others]: readonly string[],
 ): Promise<string> {
   if (volume.Transfer?.Kind === 'restore') return volume.Transfer.ID;
   if (node === undefined) throw new Error('no other node is active');
-  return client.send('volume.restore', { ...request, node }).catch((error: unknown) => {
+  return changeVolume(client, 'volume.restore', { ...request, node }).catch((error: unknown) => {
     if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
     return begin(client, volume, request, others);
   });

@@ -1,25 +1,21 @@
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { Client } from '../../client/client.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/errors.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant, volumeWord } from '../../domain/volumes/directories.ts';
-import { findHost } from '../../client/ask-daemon.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { counting, importArchive, openArchive } from './archive.ts';
 import { backUp, listSnapshots, verify } from './backup.ts';
-import { isLeftover, liveCopies, sizeOfCopy, VolumeClient } from './client.ts';
+import { changeVolume, followTransfer, isLeftover, liveCopies, sizeOfCopy } from './client.ts';
 import { moveVolumes } from './move.ts';
 import type { VolumeOptions } from './options.ts';
 import { restoreNode } from './restore-node.ts';
 import { prune } from './prune.ts';
 
-type Run = (
-  client: VolumeClient,
-  name: string,
-  options: VolumeOptions,
-) => Promise<string | undefined>;
+type Run = (client: Client, name: string, options: VolumeOptions) => Promise<string | undefined>;
 
 const commands = {
   ls: list,
@@ -35,7 +31,7 @@ const commands = {
     if ((name === '') === (from === undefined))
       throw new Error('name either a volume, or a lost node with --from NODE');
     if (from !== undefined) return restoreNode(client, from, options);
-    const id = await client.send('volume.restore', {
+    const id = await changeVolume(client, 'volume.restore', {
       id: name,
       node,
       source,
@@ -43,19 +39,19 @@ const commands = {
       snapshot,
       overwrite,
     });
-    return outcome('Restored', await client.follow(name, id));
+    return outcome('Restored', await followTransfer(client, name, id));
   },
   async cancel(client, name) {
-    await client.send('volume.cancel', { id: name });
+    await changeVolume(client, 'volume.cancel', { id: name });
     return `Cancelled. ${name} is unchanged.`;
   },
   async adopt(client, name, { node, copy }) {
-    const id = await client.send('volume.adopt', { id: name, node, copy });
-    if (id !== volumeMeant(name)) await client.follow(name, id);
+    const id = await changeVolume(client, 'volume.adopt', { id: name, node, copy });
+    if (id !== volumeMeant(name)) await followTransfer(client, name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
-    await client.volume(name);
+    await client.call('volume.get', { id: name });
     if (
       !force &&
       !(await isConfirmed(
@@ -64,7 +60,7 @@ const commands = {
       ))
     )
       return 'Nothing was changed.';
-    await client.send('volume.release', { id: name, node });
+    await changeVolume(client, 'volume.release', { id: name, node });
     return `Released ${name}. Its services start on an empty volume.`;
   },
 } satisfies Readonly<Record<string, Run>>;
@@ -77,7 +73,7 @@ export const runVolumeCommand = async (
   options: VolumeOptions,
 ): ReturnType<Run> =>
   commands[verb](
-    new VolumeClient(await findHost(options.host)),
+    await Client.at(options.host),
     name.startsWith('.') ? resolve(name) : name,
     options,
   );
@@ -96,12 +92,8 @@ function outcome(verb: string, volume: LocalVolume): string {
   return `${verb} ${volumeWord(volume.ID)} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
 }
 
-async function list(
-  client: VolumeClient,
-  prefix: string,
-  { format }: VolumeOptions,
-): Promise<string> {
-  const volumes = (await client.list()).filter(({ ID }) =>
+async function list(client: Client, prefix: string, { format }: VolumeOptions): Promise<string> {
+  const volumes = (await client.call('volume.list', {})).filter(({ ID }) =>
     [ID, volumeWord(ID)].some((name) => name.startsWith(prefix)),
   );
   if (format === 'json') return JSON.stringify(volumes);
@@ -137,7 +129,7 @@ async function list(
 }
 
 async function exportVolume(
-  client: VolumeClient,
+  client: Client,
   name: string,
   { node = '', live = false }: VolumeOptions,
 ): Promise<undefined> {
@@ -150,11 +142,7 @@ async function exportVolume(
   );
 }
 
-async function importVolume(
-  client: VolumeClient,
-  name: string,
-  options: VolumeOptions,
-): Promise<string> {
+async function importVolume(client: Client, name: string, options: VolumeOptions): Promise<string> {
   if (process.stdin.isTTY) throw new Error('pass an uncompressed tar archive on standard input');
   return outcome('Imported', await importArchive(client, name, process.stdin, options));
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import { Daemon as Client } from '../../client/daemon.ts';
+import { DashboardSource as Client } from '../../client/dashboard-source.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 
 export interface PagesOrder {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { socketHost } from '../../client/ask-daemon.ts';
-import { asker } from '../../client/client.ts';
+import { Client } from '../../client/client.ts';
 import { lostFields } from '../../cmd/migrate/lost-fields.ts';
 import { readSwarm } from '../../cmd/migrate/read.ts';
 import { dockerCli, until } from '../support/engine.ts';
@@ -56,7 +56,7 @@ const dataPath = (): string => second.ip.replace(/\d+$/, '102');
 /** What inspections show of a swarm's settings and objects, without IDs. */
 async function inspections({ socket }: { readonly socket: string }): Promise<unknown> {
   const { cluster, nodes, services, networks, secrets, configs } = await readSwarm(
-    asker(socketHost(socket)),
+    new Client(socketHost(socket)).ask,
   );
   const shown = {
     cluster: { ...cluster, TLSInfo: undefined, JoinTokens: undefined },

@@ -5,7 +5,7 @@ import { type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Daemon } from '../../client/daemon.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import type { Line, Whole } from '../../dashboard/model/protocol.ts';
 import { createDashboard, type DashboardOptions } from '../../dashboard/server/server.ts';
 import {
@@ -31,7 +31,7 @@ let port: number;
 
 async function start(more: Partial<DashboardOptions> = {}): Promise<void> {
   server = createDashboard({
-    daemon: new Daemon({ url: `unix://${front.socket}`, from: 'the test' }),
+    daemon: new DashboardSource({ url: `unix://${front.socket}`, from: 'the test' }),
     files: new Map([['/', { type: 'text/html', content: Buffer.from('<title>page</title>') }]]),
     token,
     names: ['swarm.example'],

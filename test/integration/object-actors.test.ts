@@ -2,10 +2,10 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { type AnyActorRef, createActor, waitFor } from 'xstate';
-import { operationsOf, socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import { Maintenance, ManagerAccess } from '../../cmd/node/maintenance.ts';
 import { untilRunning } from '../../cmd/recovery/services.ts';
-import { VolumeClient } from '../../cmd/volume/client.ts';
 import { type Swarm, serviceActor } from '../../sdk/mod.ts';
 import { nodeActor, releaseActor, succeeded, taskActor } from '../../sdk/object-actors.ts';
 import { readService, type SwarmReader } from '../../sdk/service-view.ts';
@@ -190,11 +190,11 @@ test('a task within a restart loop does not count, and a fix counts at once', as
   for await (const { reason, running } of swarm.service(id).follow())
     if (reason === 'restart-loop' && running === 1) break;
   const host = socketHost(manager.daemon.socket);
-  expect(await operationsOf(host)('service.status', { id })).toMatchObject({
+  expect(await new Client(host).call('service.status', { id })).toMatchObject({
     Reason: 'restart-loop',
   });
   expect(await new Maintenance(new ManagerAccess(host), limit).unsettled()).toContain(id);
-  expect(await untilRunning(new VolumeClient(host))).toContainEqual(
+  expect(await untilRunning(new Client(host))).toContainEqual(
     expect.objectContaining({ name: id, problem: expect.stringContaining('non-zero exit') }),
   );
   // this client may not call `service.status`

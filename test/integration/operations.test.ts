@@ -3,7 +3,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { mkdtemp, rm } from 'node:fs/promises';
 import * as v from 'valibot';
-import { operationsOf, socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
 import {
   type BusOperation,
   type Call,
@@ -43,7 +44,7 @@ beforeAll(async () => {
   programs = new Programs(manager);
   admin = await programs.letIn('admin', 'admin');
   bus = checked<BusOperation>((name, request) => admin.request(name, request) as never);
-  http = checked(operationsOf(socketHost(manager.daemon.socket)));
+  http = checked(new Client(socketHost(manager.daemon.socket)).call);
   await loadImages(manager.engine);
   await bus('secret.create', { spec: { Name: 'key', Data: btoa('one') } });
   const flags =

@@ -5,7 +5,7 @@ import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
-import { Daemon } from '../../client/daemon.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 import { aTask, FakeSwarm, type Front, nodeId, serviceId, startFront } from '../support/api.ts';
@@ -25,7 +25,7 @@ beforeAll(async () => {
   browser = await startBrowser(chromium);
   front = await startFront(swarm);
   server = createDashboard({
-    daemon: new Daemon({ url: `unix://${front.socket}`, from: 'the test' }),
+    daemon: new DashboardSource({ url: `unix://${front.socket}`, from: 'the test' }),
     files: readPageFiles('dist/page'),
     token,
     names: [],

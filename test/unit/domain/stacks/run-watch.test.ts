@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
+import type { Client } from '../../../../client/client.ts';
 import { untilRunning } from '../../../../cmd/recovery/services.ts';
-import type { VolumeClient } from '../../../../cmd/volume/client.ts';
 import { apiService, apiTask } from '../../../../domain/stacks/stored-status.ts';
 import { forever, World } from '../orchestrate/world.ts';
 
@@ -29,7 +29,7 @@ test.each([
       throw new Error('it waits for ever');
     },
   };
-  const [state] = await untilRunning(client as unknown as VolumeClient).finally(() =>
+  const [state] = await untilRunning(client as unknown as Client).finally(() =>
     jest.restoreAllMocks(),
   );
   expect(state?.problem === undefined).toBe(runs);

@@ -1,12 +1,11 @@
 import type { IncomingMessage } from 'node:http';
-import { buffer } from 'node:stream/consumers';
 import type { ApiInfo } from '../api/view/info.ts';
 import type { Place } from '../api/watch/recent-lines.ts';
 import type { DaemonApi } from '../dashboard/server/ports.ts';
 import { errorText } from '../domain/errors.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { linesOf } from '../lib/lines.ts';
-import { askJson, type DaemonRequest, messageIn, openRequest } from './ask-daemon.ts';
+import { Client } from './client.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../dashboard/model/protocol.ts';
 
@@ -17,25 +16,24 @@ function refuse(error: unknown): never {
   throw error instanceof HttpError ? error : new HttpError(503, errorText(error));
 }
 
-export class Daemon implements DaemonApi {
-  readonly #host: DaemonHost;
+/** The dashboard's port to the daemon. Its server passes each error on as an HTTP status. */
+export class DashboardSource implements DaemonApi {
+  readonly #client: Client;
 
   constructor(host: DaemonHost) {
-    this.#host = host;
+    this.#client = new Client(host);
   }
 
-  ask<T>(asked: DaemonRequest): Promise<T> {
-    return askJson<T>(this.#host, asked).catch(refuse);
+  ask<T>({ method, path, body }: Parameters<DaemonApi['ask']>[0]): Promise<T> {
+    return this.#client.ask<T>(method, path, body).catch(refuse);
   }
 
   get<T>(path: string): Promise<T> {
     return this.ask({ method: 'GET', path });
   }
 
-  async stream(path: string, signal: AbortSignal): Promise<IncomingMessage> {
-    const answer = await openRequest(this.#host, { method: 'GET', path, signal }).catch(refuse);
-    if (answer.statusCode === 200) return answer;
-    throw new HttpError(answer.statusCode ?? 502, messageIn(await buffer(answer)));
+  stream(path: string, signal: AbortSignal): Promise<IncomingMessage> {
+    return this.#client.stream(path, signal).catch(refuse);
   }
 
   async *watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string> {
