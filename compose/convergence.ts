@@ -1,4 +1,4 @@
-import { setTimeout as wait } from 'node:timers/promises';
+import { poll } from '../client/wait.ts';
 import { groupBy } from '../domain/maps.ts';
 import type { ApiNode, ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import { drainLimitOf } from '../domain/spec/drain-label.ts';
@@ -8,7 +8,6 @@ import { userMessage } from '../client/user-message.ts';
 import { failureReport, type Named } from './failure.ts';
 import { Narrator } from './narrator.ts';
 
-const everyMs = 500;
 /** For so long a result has to last, as with Docker's client: an update may begin late, and a task may end soon. */
 const stableMs = 5_000;
 
@@ -28,7 +27,7 @@ export async function converged(
   const narrator = new Narrator(say);
   let result = '';
   let [since, last, end] = [Date.now(), Date.now(), Date.now() + limitMs];
-  for (;;) {
+  await poll(async () => {
     const { all, isDraining } = await progress(api, goal);
     // as in a release, the time limit stands still while old tasks finish their requests
     if (isDraining) end += Date.now() - last;
@@ -41,12 +40,12 @@ export async function converged(
     if (now !== result) since = Date.now();
     result = now;
     const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
-    if (isStable && now === 'done') return;
+    if (isStable && now === 'done') return true;
     if (isStable) throw new Error(await failureReport(api, 'failed', failed));
     if (last >= end && now !== 'done')
       throw new Error(await failureReport(api, `did not converge within ${narrator.waited}`, open));
-    await wait(everyMs);
-  }
+    return undefined;
+  });
 }
 
 /** While no manager responds, the swarm counts as waiting: that is not a failure of the stack. */

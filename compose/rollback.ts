@@ -1,4 +1,4 @@
-import { setTimeout as wait } from 'node:timers/promises';
+import { anyError, retry } from '../client/wait.ts';
 import { errorText } from '../domain/errors.ts';
 import type { ApiService, ApiObject } from '../domain/model/docker-api.ts';
 import { sameData } from '../domain/same-data.ts';
@@ -104,13 +104,5 @@ async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Pro
 }
 
 /** Networks are in use until the last task of the removed services has ended. */
-async function remove(api: StackApi, path: string): Promise<void> {
-  for (let tries = 30; ; tries--) {
-    try {
-      return await api.ask('DELETE', path);
-    } catch (error) {
-      if (tries === 0) throw error;
-      await wait(1_000);
-    }
-  }
-}
+const remove = (api: StackApi, path: string): Promise<void> =>
+  retry(() => api.ask('DELETE', path), { limitMs: 30_000, mayPass: anyError });

@@ -2,13 +2,15 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync } f
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { sync as writeFile } from 'write-file-atomic';
-import { pause, systemClock, timeoutSignal } from '../../lib/clock.ts';
-import { askJson, engineHost } from '../../client/ask-daemon.ts';
+import { Client } from '../../client/client.ts';
+import { anyError, retry } from '../../client/wait.ts';
+import { timeoutSignal } from '../../lib/clock.ts';
+import { engineHost } from '../../client/ask-daemon.ts';
 import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
 /** Limit for an engine with many containers, ms. */
-const limitsMs = { systemctl: 180_000, answer: 60_000, retry: 250 } as const;
+const limitsMs = { systemctl: 180_000, answer: 60_000 } as const;
 
 /** An empty folder of drop-ins is removed. */
 function remove(path: string): void {
@@ -41,19 +43,16 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
     const file = `/proc/${pid}/cmdline`;
     return existsSync(file) ? readFileSync(file, 'utf8').replaceAll('\0', ' ') : '';
   },
-  async get(socket, path) {
-    const signal = timeoutSignal(limitsMs.answer);
-    for (;;)
-      try {
-        return await askJson(engineHost(socket), { method: 'GET', path, signal });
-      } catch (error) {
-        if (signal.aborted)
-          throw new Error(
-            `no response on ${socket}; check the logs with: journalctl -u docker -u natswarm`,
-            { cause: error },
-          );
-        await pause(systemClock, limitsMs.retry, signal);
-      }
+  get<T>(socket: string, path: string) {
+    const client = new Client(engineHost(socket), timeoutSignal(limitsMs.answer));
+    return retry(() => client.get<T>(path), { limitMs: limitsMs.answer, mayPass: anyError }).catch(
+      (cause: unknown) => {
+        throw new Error(
+          `no response on ${socket}; check the logs with: journalctl -u docker -u natswarm`,
+          { cause },
+        );
+      },
+    );
   },
   async confirm(warning) {
     if (isAgreed) return true;

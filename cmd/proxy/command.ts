@@ -43,7 +43,7 @@ export function addProxyCommands(program: Command): void {
     .action((options: ProxyOptions) => reporting(async () => (await load()).list(options)));
   daemonCommand(proxy, 'retry <DOMAIN>', 'repeat a failed certificate order now').action(
     (domain: string, options: ProxyOptions) =>
-      reporting(async () => (await load()).retry(domain, options)),
+      reporting(async () => (await load()).retryOrder(domain, options)),
   );
   daemonCommand(proxy, 'disable', 'stop the proxy; settings and certificates are kept')
     .option('-f, --force', 'do not prompt for confirmation')

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { userMessage } from '../../client/user-message.ts';
+import { anyError, poll, retry } from '../../client/wait.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
@@ -8,13 +8,13 @@ import { httpRoutesOf } from '../../domain/spec/http-labels.ts';
 import { listed } from '../../domain/words.ts';
 
 /** A route's error counts once it has lasted, because a check may be about to be repeated, ms. */
-const waitMs = { limit: 90_000, error: 5_000, every: 500, silence: 30_000 } as const;
+const waitMs = { limit: 90_000, error: 5_000, silence: 30_000 } as const;
 
 /**
  * Waits until no domain is pending, and shows what they wait for.
  * @param tasksLimitMs the time limit for routes that wait for a task
  */
-export async function settledDomains(
+export function settledDomains(
   list: () => Promise<readonly ApiDomain[]>,
   tasksLimitMs: number = waitMs.limit,
 ): Promise<readonly ApiDomain[]> {
@@ -25,13 +25,12 @@ export async function settledDomains(
     process.stderr.write(`${line}\n`);
     [said, saidAt] = [line, Date.now()];
   };
-  for (; ; await wait(waitMs.every)) {
-    // an election is not a failure of the sites
-    const domains = await list().catch((error: unknown) => {
-      if (Date.now() - start >= tasksLimitMs) throw error;
-      show(`Waiting: ${userMessage(error)}`);
+  return poll(async () => {
+    const domains = await retry(list, {
+      limitMs: start + tasksLimitMs - Date.now(),
+      mayPass: anyError,
+      onRetry: (error) => show(`Waiting: ${userMessage(error)}`),
     });
-    if (domains === undefined) continue;
     const now = Date.now();
     const routes = domains.flatMap(({ Routes }) => Routes);
     const isAwaited = ({ Waiting, MayPass }: (typeof routes)[number]): boolean =>
@@ -40,13 +39,14 @@ export async function settledDomains(
     const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
     if (!routes.some((route) => route.Error && !isAwaited(route))) errorFreeAt = now;
     if (now - errorFreeAt >= waitMs.error) return domains;
-    if (errorFreeAt < now) continue;
+    if (errorFreeAt < now) return undefined;
     if (waiting === undefined && pending.length === 0) return domains;
     const line = waiting
       ? `Waiting: ${waiting.Waiting ?? waiting.Error}`
       : `Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`;
     show(line);
-  }
+    return undefined;
+  });
 }
 
 /** Managers of earlier versions wait only for certificates. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { setTimeout as wait } from 'node:timers/promises';
 import { operationsAt } from '../../client/client.ts';
+import { poll, retry } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
@@ -32,7 +32,7 @@ export interface ProxyOptions {
 }
 
 const startLimitMs = 300_000;
-const accountMs = { limit: 30_000, every: 500 } as const;
+const accountLimitMs = 30_000;
 
 const domainsAt = ({ host }: ProxyOptions): Promise<readonly ApiDomain[]> =>
   operationsAt(host)('proxy.list', {});
@@ -40,13 +40,16 @@ const domainsAt = ({ host }: ProxyOptions): Promise<readonly ApiDomain[]> =>
 const stateAt = ({ host }: ProxyOptions) => operationsAt(host)('proxy.get', {}).catch(unlessTooOld);
 
 /** Not a failure, because sites with their own certificates need no account. */
-async function accountWarning(options: ProxyOptions): Promise<string> {
-  for (const end = Date.now() + accountMs.limit; Date.now() < end; await wait(accountMs.every)) {
-    const { State, Error: error } = (await stateAt(options))?.Account ?? {};
-    if (State === 'pending') continue;
-    return error ? `Warning: no certificate can be ordered: ${error}\n` : '';
-  }
-  return 'Warning: the CA has not responded; see "natswarm proxy ls" after a deploy\n';
+function accountWarning(options: ProxyOptions): Promise<string> {
+  const end = Date.now() + accountLimitMs;
+  return poll(async () => {
+    const state = await retry(() => stateAt(options), { limitMs: end - Date.now() });
+    const { State, Error: error } = state?.Account ?? {};
+    if (State !== 'pending')
+      return error ? `Warning: no certificate can be ordered: ${error}\n` : '';
+    if (Date.now() < end) return undefined;
+    return 'Warning: the CA has not responded; see "natswarm proxy ls" after a deploy\n';
+  });
 }
 
 export async function enable(options: ProxyOptions): Promise<string> {
@@ -94,7 +97,7 @@ export async function disable(options: ProxyOptions): Promise<string> {
   return 'The proxy is disabled.';
 }
 
-export async function retry(name: string, options: ProxyOptions): Promise<string> {
+export async function retryOrder(name: string, options: ProxyOptions): Promise<string> {
   const { ID: id } = await operationsAt(options.host)('proxy.retry', { id: name });
   const [domain] = await settledDomains(async () =>
     (await domainsAt(options)).filter(({ ID }) => ID === id),

@@ -1,5 +1,5 @@
-import { setTimeout as wait } from 'node:timers/promises';
 import { userMessage } from '../../client/user-message.ts';
+import { isUnavailable, retry } from '../../client/wait.ts';
 import { failureReport, type Named } from '../../compose/failure.ts';
 import { Narrator } from '../../compose/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
@@ -27,22 +27,16 @@ export const isTooLarge = (error: unknown): boolean =>
 
 /** Repeats a request for up to `limitMs` while no manager responds: that is not a failure of the release. */
 export function patiently({ call }: StackApi, limitMs: number): ReleaseCall {
-  return async (name, request) => {
+  return (name, request) => {
     const narrator = new Narrator(say);
-    for (const end = Date.now() + limitMs; ; await wait(500))
-      try {
-        return await call(name, request);
-      } catch (error) {
-        const isRefusal = error instanceof HttpError && (error.status < 500 || isFinal(error));
-        if (isRefusal || Date.now() >= end) throw error;
-        narrator.show([['the swarm', { state: 'waiting', text: userMessage(error) }]]);
-      }
+    return retry(() => call(name, request), {
+      limitMs,
+      mayPass: isUnavailable,
+      onRetry: (error) =>
+        narrator.show([['the swarm', { state: 'waiting', text: userMessage(error) }]]),
+    });
   };
 }
-
-/** Refusals that Docker's API sends with a status of 500 or more. */
-const isFinal = (error: HttpError): boolean =>
-  error.status !== 503 && !hasReason(error, 'no-leader', 'lost-leadership', 'no-answer');
 
 function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Failure']>) {
   const named = Services.map(({ Name, Text: text }): Named => [Name, { state: 'failed', text }]);
