@@ -1,10 +1,14 @@
 import { userMessage } from '../client/user-message.ts';
+import type { Summary } from '../workflows/summary.ts';
 
 /** Prints the command's result, or its error, and ends the program with everything that is still open. */
-export async function reporting(run: () => Promise<string | undefined>): Promise<void> {
+export async function reporting(run: () => Promise<string | Summary | undefined>): Promise<void> {
   try {
-    const said = await run();
-    if (said !== undefined) process.stdout.write(`${said}\n`);
+    const result = await run();
+    const { text, isComplete } =
+      typeof result === 'object' ? result : { text: result, isComplete: true };
+    if (text !== undefined) process.stdout.write(`${text}\n`);
+    if (!isComplete) process.exitCode = 1;
   } catch (error) {
     process.stderr.write(`natswarm: ${userMessage(error)}\n`);
     process.exitCode = 1;

@@ -8,7 +8,13 @@ import { readConfig } from '../../daemon/config.ts';
 import { claimDirectory } from '../../daemon/directory.ts';
 import { isOwnFile, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
-import { describeBackup, openBackup, prepareRestore, restoreBackup, sealBackup } from './backup.ts';
+import {
+  describeBackup,
+  openBackup,
+  prepareRestore,
+  restoreBackup,
+  sealBackup,
+} from '../../workflows/recovery/state-backup.ts';
 
 export interface BackupOptions {
   readonly host?: string;

@@ -17,7 +17,7 @@ import { directoriesIn } from '../../domain/volumes/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { failureOf, startProcess } from '../../lib/process.ts';
 import { importArchive } from '../volume/archive.ts';
-import { changeVolume, isLeftover } from '../volume/client.ts';
+import { changeVolume, isLeftover } from '../../workflows/volume/follow.ts';
 
 /* What a deploy does about data before its services start. */
 

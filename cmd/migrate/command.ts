@@ -4,10 +4,10 @@ import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { reporting } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './flags.ts';
-import type { ExportOptions, FromOptions, SwitchOptions } from './run.ts';
+import type { ExportOptions, FromOptions, SwitchOptions } from '../../workflows/migrate/run.ts';
 
 /** What the commands do, loaded by the one that runs. */
-const load = () => import('./run.ts');
+const load = () => import('../../workflows/migrate/run.ts');
 
 const onceFlag = [
   '--once <SERVICE>',

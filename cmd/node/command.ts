@@ -4,11 +4,11 @@ import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import { limitIn } from '../time-flag.ts';
-import type { AddOptions } from './add.ts';
+import type { AddOptions } from '../../workflows/node/add.ts';
 import type { DfOptions } from './df.ts';
-import type { RebootOptions } from './reboot.ts';
-import type { RetireOptions } from './retire.ts';
-import type { UpgradeOptions } from './upgrade.ts';
+import type { RebootOptions } from '../../workflows/node/reboot.ts';
+import type { RetireOptions } from '../../workflows/node/retire.ts';
+import type { UpgradeOptions } from '../../workflows/node/upgrade.ts';
 
 const verboseFlag = ['--verbose', "print the installer's full output"] as const;
 
@@ -40,7 +40,9 @@ function addMaintenanceCommands(node: Command): void {
     .description('reboot nodes one at a time, after moving or stopping their tasks')
     .option('--all', 'reboot all nodes')
     .action((nodes: string[], options: RebootOptions) =>
-      reporting(async () => (await import('./reboot.ts')).rebootNodes(nodes, options)),
+      reporting(async () =>
+        (await import('../../workflows/node/reboot.ts')).rebootNodes(nodes, options),
+      ),
     );
   withMaintenanceOptions(node.command('retire'))
     .argument('<NODE>', 'node ID or hostname')
@@ -52,7 +54,9 @@ function addMaintenanceCommands(node: Command): void {
     )
     .option('-f, --force', 'do not prompt for confirmation')
     .action((name: string, options: RetireOptions) =>
-      reporting(async () => (await import('./retire.ts')).retireNode(name, options)),
+      reporting(async () =>
+        (await import('../../workflows/node/retire.ts')).retireNode(name, options),
+      ),
     );
 }
 
@@ -76,7 +80,9 @@ export function addNodeCommands(program: Command): void {
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((destinations: string[], options: AddOptions) =>
-      reporting(async () => (await import('./add.ts')).addNodes(destinations, options)),
+      reporting(async () =>
+        (await import('../../workflows/node/add.ts')).addNodes(destinations, options),
+      ),
     );
   node
     .command('upgrade')
@@ -87,7 +93,9 @@ export function addNodeCommands(program: Command): void {
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((nodes: string[], options: UpgradeOptions) =>
-      reporting(async () => (await import('./upgrade.ts')).upgradeNodes(nodes, options)),
+      reporting(async () =>
+        (await import('../../workflows/node/upgrade.ts')).upgradeNodes(nodes, options),
+      ),
     );
   addMaintenanceCommands(node);
 }

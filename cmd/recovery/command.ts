@@ -6,7 +6,7 @@ import { formatOption } from '../docker-compat.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import type { RecoveryOptions } from './manage.ts';
-import type { RestoreOptions } from './restore.ts';
+import type { RestoreOptions } from '../../workflows/recovery/restore.ts';
 
 const load = () => import('./manage.ts');
 const detach = ['-d, --detach', 'do not wait for the backups'] as const;
@@ -65,7 +65,11 @@ export function addRecoveryCommands(program: Command): void {
     .option('--verbose', "print the installer's full output")
     .action((file: string, destinations: string[], options: RestoreOptions) =>
       reporting(async () =>
-        (await import('./restore.ts')).restoreSwarm(file, destinations, options),
+        (await import('../../workflows/recovery/restore.ts')).restoreSwarm(
+          file,
+          destinations,
+          options,
+        ),
       ),
     );
 }

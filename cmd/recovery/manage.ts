@@ -7,7 +7,7 @@ import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isBad } from '../../domain/problems/recovery-status.ts';
 import { listed } from '../../domain/words.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { untilResult } from '../volume/client.ts';
+import { untilResult } from '../../workflows/volume/follow.ts';
 import { statusText } from './status.ts';
 
 export interface RecoveryOptions {

@@ -7,7 +7,7 @@ import { showStatus } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import { volumeMeant } from '../../domain/volumes/directories.ts';
-import { type Accepted, accepted, followTransfer } from './client.ts';
+import { type Accepted, accepted, followTransfer } from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 
 export async function openArchive(
@@ -24,7 +24,6 @@ export async function openArchive(
 
 /** Passes a stream through, and reports its length every few seconds. */
 export async function* counting(
-  client: Client,
   name: string,
   stream: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer> {
@@ -44,7 +43,7 @@ export async function importArchive(
   archive: AsyncIterable<Buffer>,
   { to: node = '', overwrite = false }: VolumeOptions,
 ): Promise<LocalVolume> {
-  const upload = Readable.from(counting(client, name, archive));
+  const upload = Readable.from(counting(name, archive));
   const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
   return followTransfer(client, name, accepted((await json(response)) as Accepted));
 }

@@ -8,7 +8,7 @@ import type { TaskSpec } from '../../domain/model/spec.ts';
 import { backupPlanOf, copiesFiles } from '../../domain/spec/backup-labels.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
 import { columns } from '../../lib/columns.ts';
-import { changeVolume, interruptible, untilResult } from './client.ts';
+import { changeVolume, interruptible, untilResult } from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 
 function methodIn({ pause, stop, live, dump, dumpTar }: VolumeOptions): string | undefined {

@@ -6,7 +6,13 @@ import { isDirectory, volumeMeant, volumeWord } from '../../domain/volumes/direc
 import { HttpError } from '../../lib/http-error.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { changeVolume, isLeftover, liveCopies, sizeOfCopy, untilResult } from './client.ts';
+import {
+  changeVolume,
+  isLeftover,
+  liveCopies,
+  sizeOfCopy,
+  untilResult,
+} from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 
 type Chosen = LocalVolumeCopy & { readonly ID: string };

@@ -6,9 +6,9 @@ import { connected } from '../../domain/volumes/mounts.ts';
 import { latestTogether, restorable } from '../../domain/backups/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { isAbsentRepository } from '../../storage/volumes/restic.ts';
-import { restoreImages } from '../recovery/images.ts';
-import { changeVolume, followTransfer, liveCopies } from './client.ts';
-import { targetsBeside } from './move.ts';
+import { restoreImages } from '../../workflows/recovery/images.ts';
+import { changeVolume, followTransfer, liveCopies } from '../../workflows/volume/follow.ts';
+import { targetsBeside } from '../../workflows/volume/move.ts';
 import type { VolumeOptions } from './options.ts';
 
 /** `natswarm volume restore --from NODE`. The volumes of one service get one node. A second run does what the first has left. */

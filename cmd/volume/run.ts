@@ -9,8 +9,14 @@ import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { counting, importArchive, openArchive } from './archive.ts';
 import { backUp, listSnapshots, verify } from './backup.ts';
-import { changeVolume, followTransfer, isLeftover, liveCopies, sizeOfCopy } from './client.ts';
-import { moveVolumes } from './move.ts';
+import {
+  changeVolume,
+  followTransfer,
+  isLeftover,
+  liveCopies,
+  sizeOfCopy,
+} from '../../workflows/volume/follow.ts';
+import { moveVolumes } from '../../workflows/volume/move.ts';
 import type { VolumeOptions } from './options.ts';
 import { restoreNode } from './restore-node.ts';
 import { prune } from './prune.ts';
@@ -135,7 +141,7 @@ async function exportVolume(
 ): Promise<undefined> {
   if (process.stdout.isTTY) throw new Error('redirect the archive to a file or a pipe');
   const archive = await openArchive(client, name, { node, live: `${live}` });
-  await pipeline(counting(client, name, archive), process.stdout, { end: false }).catch(
+  await pipeline(counting(name, archive), process.stdout, { end: false }).catch(
     (error: unknown) => {
       throw new Error(`the archive is incomplete: ${errorText(error)}`);
     },

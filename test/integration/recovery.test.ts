@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { readState } from '../../cmd/recovery/read-backups.ts';
+import { readState } from '../../workflows/recovery/read-backups.ts';
 import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { readState } from '../../cmd/recovery/read-backups.ts';
+import { readState } from '../../workflows/recovery/read-backups.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { prepareRestore } from '../../cmd/backup/backup.ts';
+import { prepareRestore } from '../../workflows/recovery/state-backup.ts';
 import type { Config } from '../../daemon/config.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { FakeEngine } from '../support/http-engine.ts';

@@ -51,7 +51,7 @@ test('nobody writes to the console: logs go through daemon/log.ts', () => {
 
 test('no timeout gets lost in AbortSignal.any: lib/clock.ts has one that does not', () => {
   const folders =
-    /^(?:supervisors|bus|actors|client|cmd|compose|daemon|dashboard|engine|lib|sdk|sockets|storage)\//;
+    /^(?:supervisors|bus|actors|client|cmd|compose|daemon|dashboard|engine|lib|sdk|sockets|storage|workflows)\//;
   const lossy = /AbortSignal\.timeout\(/;
   expect(
     linesWith(

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { pushLine, renderImages } from '../../../../cmd/commands/image.ts';
+import { renderImages } from '../../../../cmd/commands/image.ts';
+import { pushLine } from '../../../../workflows/push-image.ts';
 
 const image = (Name: string, digit: string) => ({
   Name,

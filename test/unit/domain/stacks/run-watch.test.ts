@@ -1,6 +1,6 @@
 import { expect, jest, test } from '@jest/globals';
 import type { Client } from '../../../../client/client.ts';
-import { untilRunning } from '../../../../cmd/recovery/services.ts';
+import { untilRunning } from '../../../../workflows/recovery/services.ts';
 import { apiService, apiTask } from '../../../../domain/stacks/stored-status.ts';
 import { forever, World } from '../orchestrate/world.ts';
 

@@ -10,7 +10,7 @@ import {
 } from '../../../../../actors/manager/replica/backup.ts';
 import { encodeCheckpoint } from '../../../../../actors/manager/replica/checkpoint.ts';
 import { pack } from '../../../../../bus/codec.ts';
-import { restoreBackup } from '../../../../../cmd/backup/backup.ts';
+import { restoreBackup } from '../../../../../workflows/recovery/state-backup.ts';
 import { addDaemonOptions, readConfig } from '../../../../../daemon/config.ts';
 import { NodeFiles } from '../../../../../daemon/node/node-files.ts';
 import { Incompatible } from '../../../../../domain/format/format.ts';

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from '@jest/globals';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readExport } from '../../../../cmd/migrate/folder.ts';
+import { readExport } from '../../../../workflows/migrate/folder.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-export-'));
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
-import { holdsOf } from '../../../../cmd/migrate/hold.ts';
-import { planLines } from '../../../../cmd/migrate/plan.ts';
-import { translate } from '../../../../cmd/migrate/translate.ts';
+import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
+import { holdsOf } from '../../../../workflows/migrate/hold.ts';
+import { planLines } from '../../../../workflows/migrate/plan.ts';
+import { translate } from '../../../../workflows/migrate/translate.ts';
 import { node, service, swarm } from './found.ts';
 
 const linesOf = (found: FoundSwarm): readonly string[] =>

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import type { Ask } from '../../../../client/client.ts';
-import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
 import type { ApiVolume } from '../../../../domain/model/docker-api.ts';
-import { translate } from '../../../../cmd/migrate/translate.ts';
-import { makeVolumes } from '../../../../cmd/migrate/volumes.ts';
+import { translate } from '../../../../workflows/migrate/translate.ts';
+import { makeVolumes } from '../../../../workflows/migrate/volumes.ts';
 import { node, service, swarm } from './found.ts';
 
 const volume = (

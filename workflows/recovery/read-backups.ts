@@ -19,7 +19,7 @@ import { Queue } from '../../lib/async.ts';
 import { sharedScope } from '../../lib/scopes.ts';
 import { readSnapshot } from '../../storage/recovery/state-store.ts';
 import { isAbsentRepository, type RemoteRestic, Repository } from '../../storage/volumes/restic.ts';
-import { requireRestorable } from '../backup/backup.ts';
+import { requireRestorable } from './state-backup.ts';
 
 /** Reads the repositories of a recovery file, and writes nothing to them. */
 

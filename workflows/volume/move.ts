@@ -5,14 +5,20 @@ import type { LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { ApiNode, ApiService } from '../../domain/model/docker-api.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { pushToNodes } from '../commands/image.ts';
-import { changeVolume, followTransfer, liveCopies } from './client.ts';
-import type { VolumeOptions } from './options.ts';
+import { pushToNodes } from '../push-image.ts';
+import { changeVolume, followTransfer, liveCopies } from './follow.ts';
+
+interface MoveOptions {
+  readonly host?: string;
+  readonly from?: string;
+  readonly to?: string;
+  readonly overwrite?: boolean;
+}
 
 export async function moveVolumes(
   client: Client,
   name: string,
-  options: VolumeOptions,
+  options: MoveOptions,
 ): Promise<string> {
   const { from, to } = options;
   if (from === undefined && (name === '' || to === undefined))
@@ -59,7 +65,7 @@ async function moveTo(
   client: Client,
   volume: LocalVolume,
   [node, ...others]: readonly string[],
-  options: VolumeOptions,
+  options: MoveOptions,
 ): Promise<void> {
   if (node === undefined) throw new Error(`no other node can take volume ${volume.ID}`);
   const { Description } = await client.get<ApiNode>(`/nodes/${encodeURIComponent(node)}`);
@@ -86,7 +92,7 @@ async function sendImages(
   client: Client,
   volume: LocalVolume,
   node: string,
-  { host }: VolumeOptions,
+  { host }: MoveOptions,
 ): Promise<void> {
   for (const user of new Set(liveCopies(volume).flatMap(({ Users }) => Users))) {
     const { Image = '' } =

@@ -4,7 +4,7 @@ import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { RunWatch } from '../../domain/stacks/run-watch.ts';
 import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { listed } from '../../domain/words.ts';
-import { untilResult } from '../volume/client.ts';
+import { untilResult } from '../volume/follow.ts';
 
 export interface ServiceState {
   readonly name: string;

@@ -6,13 +6,14 @@ import { errorText } from '../../domain/errors.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import { type RecoveryFile, recoveryFileIn } from '../../domain/recovery/file.ts';
 import { isConfirmed } from '../../client/confirm.ts';
+import type { Summary } from '../summary.ts';
 import { prepareContext } from '../node/context.ts';
 import { checkHealth, isConnection } from '../node/health.ts';
 import { join, register } from '../node/join.ts';
 import { type Member, nameOfMember, serverAddress } from '../node/members.ts';
 import { record } from '../node/record.ts';
 import { Server } from '../node/server.ts';
-import { untilResult } from '../volume/client.ts';
+import { untilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
 import { planText, resultText } from './report.ts';
@@ -49,7 +50,7 @@ export async function restoreSwarm(
   path: string,
   destinations: readonly string[],
   options: RestoreOptions,
-): Promise<string> {
+): Promise<string | Summary> {
   const file = fileIn(path);
   const addresses = [...new Set(destinations)].map(serverAddress);
   if (addresses.length > 1 && /^\d+\.|:.*:/.test(options.advertiseAddr ?? ''))
@@ -121,7 +122,7 @@ async function fill(
   nodes: ReadonlyMap<Server, Member>,
   { plan, saved }: Prepared,
   { overwrite, before }: RestoreOptions,
-): Promise<string> {
+): Promise<Summary> {
   const servers = [...nodes.keys()];
   const [founder] = servers as [Server];
   const client = new Client(founder.host);
@@ -147,12 +148,10 @@ async function fill(
   );
   const volumes = await client.call('volume.list', {});
   const isEarlier = before !== undefined;
-  const { text, isComplete } = resultText(
+  return resultText(
     { plan, addresses, volumes, volumeErrors, imageError, services, domains, founder, isEarlier },
     saved,
   );
-  if (!isComplete) process.exitCode = 1;
-  return text;
 }
 
 function checkedDomains(client: Client): Promise<readonly ApiDomain[]> {

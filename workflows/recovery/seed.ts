@@ -5,7 +5,7 @@ import { waitFor } from '../../client/wait.ts';
 import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import { restoredState } from '../../domain/recovery/restored-state.ts';
 import { formatUnlockKey, newKey } from '../../pki/mod.ts';
-import { sealBackup } from '../backup/backup.ts';
+import { sealBackup } from './state-backup.ts';
 import { installLock, outputOf, type Server } from '../node/server.ts';
 import type { SavedState } from './read-backups.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
 import type { ApiNetwork, ApiService } from '../../../../domain/model/docker-api.ts';
-import { translate, withIds } from '../../../../cmd/migrate/translate.ts';
+import { translate, withIds } from '../../../../workflows/migrate/translate.ts';
 import { adoptedVolumeFrom } from '../../../../domain/spec/volume.ts';
 import { node, service, swarm } from './found.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { Ask } from '../../../../client/client.ts';
-import { networksLeft } from '../../../../cmd/migrate/switch.ts';
+import { networksLeft } from '../../../../workflows/migrate/switch.ts';
 
 /** An engine that lists the network `back` so many times. */
 function engine(times: number): Ask {

@@ -1,6 +1,6 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
-import { untilResult } from '../volume/client.ts';
+import { untilResult } from '../volume/follow.ts';
 
 /** Restores the local images that services need and no node has. Resolves with their names. */
 export async function restoreImages(client: Client): Promise<readonly string[]> {

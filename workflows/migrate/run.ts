@@ -5,6 +5,7 @@ import { findHost } from '../../client/ask-daemon.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
 import { type Ask, Client } from '../../client/client.ts';
+import type { Summary } from '../summary.ts';
 import { readExport, requireRoom, writeExport } from './folder.ts';
 import { holdsOf, type ServiceHold } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
@@ -49,10 +50,10 @@ async function look(from: string | undefined, once: readonly string[] = []) {
 }
 
 /** `natswarm migrate plan`. */
-export async function planMigration({ from, once }: FromOptions): Promise<string> {
+export async function planMigration({ from, once }: FromOptions): Promise<Summary> {
   const { found, translation, holds } = await look(from, once);
-  if (translation.refused.length > 0) process.exitCode = 1;
-  return planLines(found, translation, holds).join('\n');
+  const text = planLines(found, translation, holds).join('\n');
+  return { text, isComplete: translation.refused.length === 0 };
 }
 
 /** `natswarm migrate export`. */

@@ -1,15 +1,19 @@
 import { expect, test } from '@jest/globals';
 import { dockerHint } from '../../../../cmd/docker-compat.ts';
-import { factsIn, installObstacle } from '../../../../cmd/node/facts.ts';
-import { relevantFindings } from '../../../../cmd/node/health.ts';
-import { addressObstacle, hostnameObstacle, namesakes } from '../../../../cmd/node/identity.ts';
+import { factsIn, installObstacle } from '../../../../workflows/node/facts.ts';
+import { relevantFindings } from '../../../../workflows/node/health.ts';
+import {
+  addressObstacle,
+  hostnameObstacle,
+  namesakes,
+} from '../../../../workflows/node/identity.ts';
 import {
   destinationLabel,
   levelObstacle,
   type Member,
   planUpgrade,
   quorumObstacle,
-} from '../../../../cmd/node/members.ts';
+} from '../../../../workflows/node/members.ts';
 import { newestLevel } from '../../../../domain/format/levels.ts';
 import type { Finding } from '../../../../domain/model/finding.ts';
 import { versionShown } from '../../../../domain/version.ts';

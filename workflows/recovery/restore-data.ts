@@ -5,7 +5,7 @@ import { errorText } from '../../domain/errors.ts';
 import { hasTransferEnded, type LocalVolume } from '../../domain/operations/local-volume.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
 import { volumeWord } from '../../domain/volumes/directories.ts';
-import { changeVolume, untilResult } from '../volume/client.ts';
+import { changeVolume, untilResult } from '../volume/follow.ts';
 
 const reportEveryMs = 2_000;
 

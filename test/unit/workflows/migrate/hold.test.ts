@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
 import type { ApiMount, ApiService } from '../../../../domain/model/docker-api.ts';
-import { holdsOf } from '../../../../cmd/migrate/hold.ts';
+import { holdsOf } from '../../../../workflows/migrate/hold.ts';
 import { node, service, swarm } from './found.ts';
 
 const volume: ApiMount = { Type: 'volume', Source: 'db', Target: '/data' };

@@ -6,9 +6,9 @@ import { progress, showStatus } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { printableLine } from '../../domain/printable.ts';
 import { section } from '../../lib/columns.ts';
-import { pushLine } from '../commands/image.ts';
 import { followPush } from '../../sdk/image-push.ts';
 import { isConfirmed } from '../../client/confirm.ts';
+import { pushLine } from '../push-image.ts';
 import { targetsBeside, moveVolumes } from '../volume/move.ts';
 import {
   type Dependents,

@@ -1,4 +1,4 @@
-import type { FoundSwarm } from '../../../../cmd/migrate/found.ts';
+import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
 import type { ApiNode, ApiService, Spec } from '../../../../domain/model/docker-api.ts';
 
 export const node = (name: string, more: Partial<ApiNode> = {}): ApiNode => ({

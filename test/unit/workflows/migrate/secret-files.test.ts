@@ -3,7 +3,11 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { removeSecrets, secretPath, writeSecrets } from '../../../../cmd/migrate/secret-files.ts';
+import {
+  removeSecrets,
+  secretPath,
+  writeSecrets,
+} from '../../../../workflows/migrate/secret-files.ts';
 
 type Files = Readonly<Record<string, string>>;
 const manifest = '.natswarm-export.json';

@@ -1,0 +1,34 @@
+import { Client } from '../client/client.ts';
+import { userMessage } from '../client/user-message.ts';
+import { counted } from '../domain/words.ts';
+import { HttpError } from '../lib/http-error.ts';
+import { followPush, type NodePush as Push } from '../sdk/image-push.ts';
+
+export async function pushToNodes(
+  Image: string,
+  { host, to }: { readonly host?: string; readonly to?: readonly string[] },
+): Promise<string> {
+  const told = new Map<string, string>();
+  const tell = (about: string, line: string): void => {
+    if (told.get(about) !== line) process.stderr.write(`${line}\n`);
+    told.set(about, line);
+  };
+  const isOutage = (error: unknown): boolean => {
+    if (error instanceof HttpError && error.status < 500) return false;
+    tell('', `waiting: ${userMessage(error)}`);
+    return true;
+  };
+  const options = { nodes: to, onProgress: (push: Push) => tell(push.NodeID, pushLine(push)) };
+  const ended = await followPush((await Client.at(host)).call, Image, options, isOutage);
+  const failed = ended.filter(({ State }) => State === 'failed');
+  if (failed.length > 0)
+    throw new Error(`${failed.length} of ${ended.length} nodes did not receive ${Image}`);
+  return `${Image} is on ${counted(ended.length, 'node')}.`;
+}
+
+export const pushLine = ({ NodeID, Hostname, State, Percent, From, Error }: Push): string => {
+  const node = Hostname === '' ? NodeID : Hostname;
+  if (State === 'here') return `${node}: has it`;
+  if (State === 'failed') return `${node}: ${Error ?? 'failed'}`;
+  return `${node}: ${Percent} %${From.length === 0 ? '' : ` from ${From.join(', ')}`}`;
+};
