@@ -16,10 +16,8 @@ import {
 } from '../../../../domain/recovery/images.ts';
 import { imageRepository, type RecoveryAccess } from '../../../../domain/recovery/repository.ts';
 import { listed } from '../../../../domain/words.ts';
-import { pause } from '../../../../lib/clock.ts';
-import { BusError } from '../../../../bus/ports.ts';
 import { findImage, type ImageSearchPorts, nodesWithImages } from '../../remote/image-search.ts';
-import { askStorage } from '../../remote/storage.ts';
+import { NodeJobs } from './node-jobs.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
 export interface ImageBackupPorts extends StoragePorts, Pick<ImageSearchPorts, 'clock'> {
@@ -29,8 +27,6 @@ export interface ImageBackupPorts extends StoragePorts, Pick<ImageSearchPorts, '
 
 type ImageJob = Extract<VolumeJob, { do: 'save-image' | 'load-image' }>;
 
-/** A busy node may miss some requests. It keeps its job for 30 s without one. */
-const silencesMax = 6;
 const searchesMax = 5;
 
 /** Has nodes copy local images to the repository of recovery, and back. */
@@ -137,26 +133,11 @@ export class RecoveryImages {
     await this.#run(source.nodeId, 'save-image', { reference: source.id, key: source.key });
   }
 
-  async #run(nodeId: string, verb: ImageJob['do'], image: ImageJob['image']): Promise<void> {
-    const { bus, term, clock, scope, now } = this.#ports;
+  #run(nodeId: string, verb: ImageJob['do'], image: ImageJob['image']): Promise<void> {
+    const { clock, scope, now } = this.#ports;
     const [settings, repository] = imageRepository(this.#access);
     const job = { do: verb, image, repository, settings };
-    const ask = {
-      ask: 'run',
-      term,
-      volume: `image-${image.key}`,
-      key: `${verb}-${now()}`,
-      job,
-    } as const;
-    for (let silences = 0; ; await pause(clock, 50, scope)) {
-      scope.throwIfAborted();
-      try {
-        if ((await askStorage(bus, nodeId, ask)).isDone) return;
-        silences = 0;
-      } catch (error) {
-        if (!(error instanceof BusError) || ++silences > silencesMax) throw error;
-        await pause(clock, 1_000, scope);
-      }
-    }
+    const work = { volume: `image-${image.key}`, key: `${verb}-${now()}`, job };
+    return new NodeJobs(this.#ports).finish(nodeId, work, clock, scope);
   }
 }

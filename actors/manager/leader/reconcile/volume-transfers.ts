@@ -1,5 +1,5 @@
 import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
-import { errorText, Fault } from '../../../../domain/errors.ts';
+import { errorText } from '../../../../domain/errors.ts';
 import type {
   VolumeCopy,
   VolumeHome,
@@ -27,23 +27,21 @@ import {
   volumesOfTransfer,
 } from '../../../../domain/transfers/transfer.ts';
 import { askStorage, observeCopies } from '../../remote/storage.ts';
+import { isRefusal, jobPollMs, jobRetries, NodeJobs } from './node-jobs.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
-
-/** A transfer fails after this many errors, each within `forgetMs` of the one before. */
-const retries = { max: 6, pauseMs: 1_000, forgetMs: 180_000 } as const;
-const pollMs = 50;
 
 /** Has nodes carry out the steps of transfers, and erase pruned copies. */
 export class VolumeTransfers implements ClusterReconciler {
   readonly name = 'volume-transfers';
   readonly pace = promptPace;
   readonly #ports: StoragePorts;
-  readonly #failures = new Map<string, { readonly count: number; readonly at: number }>();
+  readonly #jobs: NodeJobs;
 
   constructor(ports: StoragePorts) {
     this.#ports = ports;
+    this.#jobs = new NodeJobs(ports);
   }
 
   readonly observe = (applied: readonly Applied[]): boolean =>
@@ -57,18 +55,18 @@ export class VolumeTransfers implements ClusterReconciler {
     const transfers = new Map(
       homes.flatMap(({ transfer }) => (transfer ? [[transfer.id, transfer] as const] : [])),
     );
-    for (const id of this.#failures.keys()) if (!transfers.has(id)) this.#failures.delete(id);
+    this.#jobs.forgetAllBut(transfers);
     const work = [
       ...[...transfers.values()].map((transfer) => this.#advance(transfer)),
       ...homes.flatMap((home) => dueErasures(view, home).map((copy) => this.#erase(home, copy))),
     ];
     await Promise.all(work);
-    return { gone: false, idle: true, ...(work.length > 0 && { wakeAt: now() + pollMs }) };
+    return { gone: false, idle: true, ...(work.length > 0 && { wakeAt: now() + jobPollMs }) };
   };
 
   async #advance(transfer: VolumeTransfer): Promise<void> {
     const { view, now } = this.#ports;
-    if (now() < (this.#failures.get(transfer.id)?.at ?? 0) + retries.pauseMs) return;
+    if (this.#jobs.isBackingOff(transfer.id)) return;
     const homes = volumesOfTransfer(view, transfer.id);
     const asked = homes.some((home) => transferObstacle(view, home)) ? [] : homes;
     const bytes = homes.reduce((sum, home) => sum + (home.transfer.facts?.bytes ?? 0), 0);
@@ -89,13 +87,7 @@ export class VolumeTransfers implements ClusterReconciler {
     const key = `${id}-${step}`;
     const target = spare !== undefined && { target: { volume, transferId: id } };
     const run = (job: VolumeJob): Promise<StepReport> =>
-      askStorage(bus, to, {
-        ask: 'run',
-        term,
-        volume: spare ?? volume,
-        key,
-        job: { ...job, ...target },
-      });
+      this.#jobs.step(to, { volume: spare ?? volume, key, job: { ...job, ...target } });
     const isFinal = step === 'finish';
     const isMove = source.kind === 'move';
     if (step === 'stop') return { isDone: true };
@@ -111,8 +103,7 @@ export class VolumeTransfers implements ClusterReconciler {
     }
     if (!isMove) return run({ do: 'import' });
     const { from } = source;
-    if (step === 'inspect')
-      return askStorage(bus, from, { ask: 'run', term, volume, key, job: { do: step } });
+    if (step === 'inspect') return this.#jobs.step(from, { volume, key, job: { do: step } });
     const offer = { term, volume, peer: to, since: facts?.at ?? 0, isFinal, dataId: facts?.dataId };
     const { port } = await askStorage(bus, from, { ask: 'offer', ...compact(offer) });
     const peer = { nodeId: from, addr: view.node(from)?.status.addr ?? '', port };
@@ -120,20 +111,18 @@ export class VolumeTransfers implements ClusterReconciler {
   }
 
   async #fail(transfer: VolumeTransfer, error: unknown): Promise<void> {
-    const { view, now, report } = this.#ports;
+    const { view, report } = this.#ports;
     const { id, step } = transfer;
-    const { count: before = 0, at = 0 } = this.#failures.get(id) ?? {};
-    const count = now() - at > retries.forgetMs ? 1 : before + 1;
-    this.#failures.set(id, { count, at: now() });
-    if (count <= retries.max)
+    const count = this.#jobs.countFailure(id);
+    if (count <= jobRetries.max)
       report('volume_step_failed', { transfer: id, step, error: errorText(error) }, 'warn');
-    if (isRefusal(error) || (count >= retries.max && !isPastReturn(view, transfer)))
+    if (isRefusal(error) || (count >= jobRetries.max && !isPastReturn(view, transfer)))
       await this.#commit((state) => transferFailed(state, id, errorText(error)));
   }
 
   /** Each request to the node follows a new confirmation, because the home may be lost between two of them. */
   async #erase(home: VolumeHome, asked: VolumeCopy): Promise<void> {
-    const { bus, view, term, propose } = this.#ports;
+    const { bus, view, propose } = this.#ports;
     const witnesses = witnessesOf(view, home, asked).map((one) => [home, one] as const);
     const reportOf = (await observeCopies(bus, view, witnesses))(home);
     const { result: copy } = await propose((state, { now }) =>
@@ -142,20 +131,20 @@ export class VolumeTransfers implements ClusterReconciler {
     if (copy === undefined) return;
     const record = (refusal?: string): Promise<unknown> =>
       this.#commit((state) => copyErased(state, home.id, copy, refusal));
-    await askStorage(bus, copy.nodeId, {
-      ask: 'run',
-      term,
-      volume: volumeOfCopy(home, copy),
-      key: `${copy.erasingAt}`,
-      job: compact({
-        do: 'remove' as const,
-        dataId: copy.dataId,
-        mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
-      }),
-    }).then(
-      ({ isDone }) => isDone && record(),
-      (error: unknown) => isRefusal(error) && record(errorText(error)),
-    );
+    await this.#jobs
+      .step(copy.nodeId, {
+        volume: volumeOfCopy(home, copy),
+        key: `${copy.erasingAt}`,
+        job: compact({
+          do: 'remove' as const,
+          dataId: copy.dataId,
+          mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
+        }),
+      })
+      .then(
+        ({ isDone }) => isDone && record(),
+        (error: unknown) => isRefusal(error) && record(errorText(error)),
+      );
   }
 
   /** Unlike a plan, the changes are never split over several records. */
@@ -163,6 +152,3 @@ export class VolumeTransfers implements ClusterReconciler {
     return this.#ports.propose((state) => ({ changes: decide(state), result: undefined }));
   }
 }
-
-const isRefusal = (error: unknown): boolean =>
-  error instanceof Fault && error.code === 'FailedPrecondition';
