@@ -8,6 +8,7 @@ import { planReview } from './review.ts';
 const forgotten = (view: View, stack: string): readonly Change[] =>
   releasesOf(view, stack).map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 
+/** The history of a removed stack stays for a while, so that a rollback can undo the removal. */
 export function planExpiry(view: View, stack: string, now: number): Plan {
   const newest = historyOf(view, stack).at(-1);
   if (newest === undefined) return { changes: [] };
@@ -20,6 +21,7 @@ export function planExpiry(view: View, stack: string, now: number): Plan {
     const wakeAt = removedAt + kept.removedStackMs;
     return now < wakeAt ? { changes: [], wakeAt } : { changes: forgotten(view, stack) };
   }
+  // it was just removed; scripts that deploy many short-lived stacks must not fill the state
   const oldest = [...view.list('release')]
     .filter((one) => one.removedAt !== undefined)
     .sort((a, b) => Number(b.removedAt) - Number(a.removedAt))

@@ -38,6 +38,7 @@ export const unfinishedOf = (view: View, stack: string): Release | undefined =>
 /** The release that a deploy has to wait for. */
 export function holderOf(view: View, stack: string, now: number): Release | undefined {
   const release = unfinishedOf(view, stack);
+  // every release gets a first minute, so that two deploys in a row do not overlap
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
   // a program that has never attended may be waiting for the release's event
   const isAbandoned = now - (release.attendedAt ?? now) >= attendanceMs.gone;

@@ -8,6 +8,16 @@ import { contentOf, isSameContent, servicesOf } from './content.ts';
 import { currentOf } from './history.ts';
 import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 
+/*
+ * How a running release ends. The rules:
+ *
+ * 1. It succeeds when all its services have run for a few seconds, and their sites respond.
+ * 2. It fails early only for a fault that waiting cannot mend, such as a paused update. Everything else gets until the deadline.
+ * 3. A missing certificate never fails it: the domain's DNS record may follow later, and a rollback would not bring one.
+ * 4. Services that it prunes are removed only with its success, so a failure leaves them running.
+ * 5. All its times are stored, so a new leader continues it.
+ */
+
 /**
  * ms. A result counts when it has lasted for `stable`, because a task may end soon. A rollback begins after `logs`, in which clients
  * read the logs of the failed tasks, and may take `undo`. Certificates and the first checks of sites are awaited for `sites`.
@@ -65,25 +75,53 @@ export function timed(release: Release, isRunning: boolean, isFailing: boolean, 
   };
 }
 
+/**
+ * The sites that keep a release from succeeding.
+ * @param ranMs how long all its services have run
+ */
+function awaitedSites(view: View, stack: string, ranMs: number, now: number): readonly Standing[] {
+  // until the services are stable, a site's status may be that of the tasks before
+  if (ranMs < releaseTimeMs.stable) return [];
+  const awaitsCertificates = ranMs < releaseTimeMs.sites;
+  return siteStandings(view, stack, now).filter(
+    ({ isPending }) => !isPending || awaitsCertificates,
+  );
+}
+
 export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
   const { stack, deadline = 0, runningSince = now, meta } = release;
-  const open = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
-  const ranMs = open.length === 0 ? now - runningSince : 0;
-  const sites = (ranMs < releaseTimeMs.stable ? [] : siteStandings(view, stack, now)).filter(
-    ({ isPending }) => !isPending || ranMs < releaseTimeMs.sites,
-  );
-  const failed = inStates([...open, ...sites], 'failed');
-  const { changes, hasRun, hasFailed } = timed(release, open.length === 0, failed.length > 0, now);
+  const services = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
+  const isRunning = services.length === 0;
+  const ranMs = isRunning ? now - runningSince : 0;
+  const sites = awaitedSites(view, stack, ranMs, now);
+  const failed = inStates([...services, ...sites], 'failed');
+  const { changes, hasRun, hasFailed } = timed(release, isRunning, failed.length > 0, now);
+
+  // Success comes before the deadline, so that a leader who looks late does not fail a stack that works.
   if (hasRun && sites.length === 0) return succeed(view, release, now);
+
+  // A final fault has lasted. If the services run, it can only be that of a site.
   if (hasFailed) return fail(release, hasRun ? 'cannot be reached' : 'failed', failed, now);
-  if (now >= deadline && ranMs >= releaseTimeMs.sites)
-    return fail(release, 'cannot be reached', sites, now);
-  const waited = `did not converge within ${Math.round((now - meta.createdAt) / 1_000)} s`;
-  return now >= deadline && open.length > 0 ? fail(release, waited, open, now) : changes;
+
+  // Whatever is still open may only be slow.
+  if (now < deadline) return changes;
+
+  // The time is up, and tasks are missing.
+  if (!isRunning) {
+    const waitedS = Math.round((now - meta.createdAt) / 1_000);
+    return fail(release, `did not converge within ${waitedS} s`, services, now);
+  }
+
+  // The services were in time, but their sites have stayed silent.
+  if (ranMs >= releaseTimeMs.sites) return fail(release, 'cannot be reached', sites, now);
+
+  // Services that began to run just before the deadline still get the time to prove themselves.
+  return changes;
 }
 
 function succeed(view: View, release: Release, now: number): readonly Change[] {
   const { stack, isRepeat, work } = release;
+  // a deploy that has changed nothing adds no version, so it speaks for the current release
   const owner = (isRepeat && currentOf(view, stack)) || release;
   // it has what has run: somebody may have mended or removed a service meanwhile
   const content = contentOf(view, stack, work?.pruned);
@@ -112,6 +150,7 @@ function fail(
 ): readonly Change[] {
   const { id, work } = release;
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
+  // the earlier content is kept only if the user has asked for a rollback
   if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
   const phase = {
     deadline: now + releaseTimeMs.logs,

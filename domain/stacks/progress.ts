@@ -31,8 +31,10 @@ export function progressOf(
   const { Spec: spec, UpdateStatus: update } = service;
   const status = serviceStatusOf(service, tasks, context);
   const { Reason, TaskReason, Running, Desired, Exited } = status;
+  // its next run may be days away
   if (Reason === 'scheduled') return { state: 'done', text: 'scheduled' };
   const cause = status.Error === undefined ? '' : ` (${status.Error})`;
+  // no further attempt will come
   if (TaskReason === 'failed' && spec.TaskTemplate.RestartPolicy?.Condition === 'none')
     return { state: 'failed', text: `failed${cause}` };
   if (isJob(spec)) {
@@ -41,10 +43,12 @@ export function progressOf(
       ? { state: 'done', text }
       : { state: 'waiting', text: text + cause };
   }
+  // a service that has rolled itself back runs well, but not in the version that was deployed
   if (Reason === 'paused' || (update?.State === 'rollback_completed' && !isRollback))
     return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
   const latest = slotsOf(service, tasks).flatMap(([task]) => task?.Status ?? []);
   const dead = latest.find(isDeadRoute);
+  // a rollback replaces such a task, so it is no reason to give up on one
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Err ?? '' };
   const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
   const warning = latest.find(({ State, Err }) => State === 'running' && Err)?.Err;

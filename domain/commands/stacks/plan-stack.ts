@@ -32,19 +32,17 @@ export function planStack(view: View, stack: string, ctx: Context): Plan {
 
 function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
   const { content, outcome, undone, work, deadline = 0 } = release;
+  // this comes first, because the rollback of a first release removes all its services
   if (undone) return watchUndo(view, release, ctx);
+  // somebody has removed the stack, and a rollback must not bring it back
   if (!content.services.some(({ id }) => view.service(id)))
     return [ended(release, 'cancelled', ctx.now)];
   if (outcome === 'running') return watchRelease(view, release, ctx.now);
+  // it has failed; clients read the logs of its tasks before the rollback replaces them
   return ctx.now < deadline ? [] : undo(view, release, work?.before ?? noContent, ctx);
 }
 
-function undo(
-  view: View,
-  release: Release,
-  before: StackContent,
-  ctx: Context,
-): readonly Change[] {
+function undo(view: View, release: Release, before: StackContent, ctx: Context): readonly Change[] {
   const draft = new Draft(view, ctx);
   const { steps, refusals } = new Restore(draft, release.stack, before);
   const undone = { steps, errors: refusals.map(({ message }) => message) };
@@ -61,9 +59,11 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   const awaited = open.filter(
     ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name),
   );
+  // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
   const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
   if (!hasRun && !hasFailed && ctx.now < deadline) return changes;
+  // only now, because the failed tasks have used these networks and files until they were replaced
   const draft = new Draft(view, ctx);
   const removal = removeCreated(draft, work?.created ?? []);
   const steps = [...(undone?.steps ?? []), ...removal.steps];
