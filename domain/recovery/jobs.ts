@@ -36,7 +36,14 @@ import { repositoryProblem } from './repository.ts';
 import { excluded } from './volume-labels.ts';
 import { VolumeLabels } from './volume-settings.ts';
 
-/** The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. */
+/*
+ * The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. The rules:
+ *
+ * 1. Every volume with data has a job, or a reason that the status shows (`exemptionOf`).
+ * 2. A user's own scheduled job takes the place of the managed one.
+ * 3. Removing a stack changes nothing about its backups: exclusion and retention outlive the labels that have set them.
+ * 4. A job is changed in place, because its tasks are the record of its last results.
+ */
 
 export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
   const { use, settings } = labels.of(home.id);
@@ -62,12 +69,10 @@ export function exemptionOf(
   if (awaitsConsent(view, home.id)) return consentAdvice;
   const needsUpgrade = isDirectory(home.id) || labels.of(home.id).settings.method === 'live';
   const node = view.node(copy?.nodeId ?? '');
-  if (
-    needsUpgrade &&
-    node &&
-    Math.min(levelOf(node.description), levelOf(view.cluster())) < directoriesLevel
-  )
-    return 'its node or a manager runs an older natswarm';
+  const isTooOld =
+    node !== undefined &&
+    Math.min(levelOf(node.description), levelOf(view.cluster())) < directoriesLevel;
+  if (needsUpgrade && isTooOld) return 'its node or a manager runs an older natswarm';
   const uses = labels.uses.get(home.id) ?? [];
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
   return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;
@@ -109,6 +114,7 @@ function specOf(
     const kept = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
     return own.settings.keep ?? kept ?? defaults.keep;
   };
+  // the volumes share one freeze, which needs the most generous of their limits; 0 means none
   const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
   const [maxDowntime] = volumes
     .flatMap((name) => labels.of(name).settings.maxDowntime ?? [])
@@ -144,9 +150,12 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
   const surplus = new Set([...view.list('service')].filter(isManagedJob));
   const removals = (): readonly Change[] =>
     [...surplus].map(({ id }) => ({ op: 'delete', kind: 'service', id }));
+  // it was disabled; the snapshots stay
   if (recovery.enabledAt === undefined) return removals();
+  // a drill writes no backups, and an unfinished restore has volumes without their data
   if (!isRecoveryOn(view)) return [];
   const handled = recovery.request ? [patchOf('recovery', recoveryId, { request: undefined })] : [];
+  // the jobs keep their last valid secret, and the request ends so that its client sees the problem
   if (repositoryProblem(view, recovery) !== undefined) return handled;
   const labels = new VolumeLabels(view, ctx.now, nextRun);
   const changes: Change[] = [...view.list('home')]
@@ -154,6 +163,7 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
     .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
   const names = new Set<string>();
   for (const volumes of groupsOf(view, labels)) {
+    // each job goes to one group only, also when its volumes no longer belong together
     const job = volumes
       .map((name) => managedJobOf(view, name))
       .find((one) => one && surplus.delete(one));

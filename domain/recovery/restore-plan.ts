@@ -48,8 +48,11 @@ export function restoreVolumes(
   const homes = lostVolumes(view);
   const chosen = latestTogether(
     homes.map((home) => {
-      const [own = [], [copy, other]] = [found.get(home.id), homesOf(home)];
-      return typeof own === 'string' || other ? [] : restorable(own, copy?.dataId);
+      const own = found.get(home.id) ?? [];
+      if (typeof own === 'string') return [];
+      const copies = homesOf(home);
+      // only the user knows which part of a split volume counts
+      return copies.length > 1 ? [] : restorable(own, copies[0]?.dataId);
     }),
   );
   return homes.map((home, i): RestoreVolume => {

@@ -27,9 +27,11 @@ export function planStateRun(view: View, now: number, nextRun: NextRun): readonl
   const recovery = recoveryOf(view);
   if (recovery === undefined || !isRecoveryOn(view)) return [];
   const { nextRunAt, state, settings } = recovery;
-  const isChanged = state !== undefined && state.secretId !== secretIdOf(view, recovery);
-  if (nextRunAt !== undefined && (!isChanged || nextRunAt <= now)) return [];
-  const at = isChanged ? now : after(settings.schedule, now, nextRun);
+  const hasNewSecret = state !== undefined && state.secretId !== secretIdOf(view, recovery);
+  // a run that is due already reads the new secret
+  const mustAdvance = hasNewSecret && nextRunAt !== undefined && nextRunAt > now;
+  if (nextRunAt !== undefined && !mustAdvance) return [];
+  const at = hasNewSecret ? now : after(settings.schedule, now, nextRun);
   return [patchOf('recovery', recoveryId, { nextRunAt: at })];
 }
 
@@ -39,6 +41,7 @@ export function nextImageTest(
 ): number {
   const { at: testedAt = 0, error } = images?.test ?? {};
   if (!images?.saved.length) return Number.MAX_SAFE_INTEGER;
+  // a later backup may have mended the failure, so the test is due at once
   if (error !== undefined && (images.at ?? 0) > testedAt) return testedAt;
   return after(settings.verifySchedule, Math.max(testedAt, enabledAt), nextRun);
 }
@@ -59,6 +62,7 @@ export interface StateRun {
   readonly images: Outcome & { readonly saved: readonly SavedImage[] };
 }
 
+/** A failure keeps the time of the last success, which is what a restore would return to. */
 const recorded = (before: BackupRecord | undefined, { error, warning }: Outcome, at: number) =>
   compact({
     at: error === undefined ? at : before?.at,

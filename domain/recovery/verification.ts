@@ -72,11 +72,14 @@ export function followVerification(view: View, home: VolumeHome, now: number): r
   const { state = 'new', err } = task?.status ?? {};
   const hasEnded = ['complete', 'failed', 'rejected'].includes(state);
   const nodeId = verifierOf(view, home) ?? '';
-  if (job === undefined || (!hasEnded && (isTerminal(state) || !isAble(view.node(nodeId)))))
+  const wasStopped = isTerminal(state) && !hasEnded;
+  const hasLostNode = !hasEnded && !isAble(view.node(nodeId));
+  if (job === undefined || wasStopped || hasLostNode)
     return [
       ...jobRemoval(view, home),
       withVerification(home, { request: compact({ ...request, jobId: undefined }) }),
     ];
+  // scheduled verifications run one at a time, so one that cannot start must fail and make way
   const isStuck = task !== undefined && isWaiting(task) && now - job.meta.createdAt > waitLimitMs;
   if (!hasEnded && !isStuck) return [];
   const { copies = [], check } = verifyPlanOf(job.spec.TaskTemplate) ?? {};
@@ -89,6 +92,7 @@ export function followVerification(view: View, home: VolumeHome, now: number): r
   });
 }
 
+/** A backup that began before the request may still remove the snapshot that would be chosen. */
 export const mayBeginVerification = (view: View, { id, verification }: VolumeHome): boolean =>
   verification?.request !== undefined &&
   !verification.request.jobId &&
@@ -110,6 +114,7 @@ export function nextVerification(
     if (backupAt === undefined || pattern === never || !scheduledJobOf(view, home.id)) return [];
     const { at: lastAt = 0, error } = home.verification?.last ?? {};
     if (error !== undefined && backupAt > lastAt) return { home, at: backupAt };
+    // times at which there was nothing to test are not made up for
     const since = Math.max(lastAt, enabledAt, home.meta.createdAt, restore?.finishedAt ?? 0);
     const at = nextRun({ pattern, timezone: 'UTC' }, since);
     return at === undefined ? [] : { home, at };
