@@ -4,7 +4,15 @@ import { textDigest } from '../network/table-digest.ts';
 import { compact } from '../spec/compact.ts';
 import { isTemporary, type Refusal, refusalText } from '../alert-targets/recipients.ts';
 
-/** Decides what a target is sent next, and records the result. */
+/*
+ * Decides what a target is sent next, and records the result. The rules:
+ *
+ * 1. A message is the difference between the open alerts and those that the target was `told`. So nothing queues up during an
+ *    outage of the target, and it hears of a resolution only if it has heard of the alert.
+ * 2. An alert counts as told only after the target has accepted it. A change of leader may repeat a message, but loses none.
+ * 3. A failing target is retried with growing pauses, and a limited number of times for the same news.
+ * 4. A mail that some recipients have deferred is repeated for those alone.
+ */
 
 export interface Message {
   /** The same in each attempt. */
@@ -71,6 +79,7 @@ export function messageFor(
   isBeatDue: boolean,
 ): Message | undefined {
   const { type, test, failure } = target;
+  // a user waits for it, and may just have mended the target, so it skips the pauses
   if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
   if (type === 'heartbeat')
     return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
@@ -101,6 +110,7 @@ function withRecipients(
   // a retry says nothing about the recipients that it has left out
   let undelivered = asked ? target.undelivered : undefined;
   if (permanent.length > 0) undelivered = refusalText(permanent);
+  // a test is not repeated: its user has seen the result
   if (recipients.length > 0 && (status === 'firing' || status === 'resolved')) {
     const retryAt = now + (retryMs[attempts - 1] ?? 0);
     if (attempts < attemptsMax)
@@ -121,6 +131,7 @@ function delivered(
   result: Delivery,
   now: number,
 ): AlertTarget {
+  // the others have this mail already, so it says nothing about the target as a whole
   if (message.recipients) return withRecipients(target, message, result, now);
   const { status, alerts } = message;
   const { told, failure } = target;
@@ -137,9 +148,11 @@ function delivered(
     const accepted = compact({ ...target, test, told: known, sentAt, failure: undefined });
     return withRecipients(accepted, message, result, now);
   }
+  // the same failure would add a record to the state every minute
   if (status === 'heartbeat' && failure?.error === error) return target;
   const messageId = occasionOf(message, open);
   const attempts = failure?.messageId === messageId ? failure.attempts + 1 : 1;
+  // the target may ask for a longer pause, but cannot silence the swarm for more than an hour
   const pauseMs = Math.max(
     retryMs[attempts - 1] ?? 0,
     Math.min(result.retryAfterMs ?? 0, 3_600_000),

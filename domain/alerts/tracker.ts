@@ -49,6 +49,7 @@ export class AlertTracker {
     const before = stored.map(upgraded);
     this.#observe(view, problems, before, now);
     const open = before.flatMap((alert) => this.#remainder(alert, now));
+    // a silence holds back new alerts; open ones still resolve
     if (isSilenced) return open;
     const covered = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
     const fresh = problems
@@ -64,10 +65,12 @@ export class AlertTracker {
 
   #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
     const sightings = this.#sightings;
+    // a new leader assumes that the stored alerts still hold, so an election resolves none
     for (const { subjects, effects, kind, since } of open)
       for (const subject of [...subjects, ...effects])
         if (!sightings.has(subject))
           sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
+    // a problem that is not visible is not yet over: a restart loop runs between its crashes
     for (const [subject, one] of sightings)
       if (!this.#isOver(subject, now, waitMs.gone) && isUndecided(view, subject, one.kind, now))
         sightings.set(subject, { ...one, lastAt: now });
@@ -76,6 +79,7 @@ export class AlertTracker {
         const known = this.#isOver(subject, now, waitMs.gone) ? undefined : sightings.get(subject);
         sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
       }
+    // the sightings of open alerts stay, because they time the recovery of their effects
     const stored = new Set(open.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
     for (const subject of sightings.keys())
       if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
@@ -111,16 +115,16 @@ export class AlertTracker {
     const explained = new Set(fresh.flatMap(effectsOf));
     const roots = due.filter((one) => !explained.has(one));
     const named = new Set(roots.flatMap(effectsOf));
-    // its cause is not due, or is itself only an effect; it does not wait for that for long
-    const isLeft = (one: Dated): boolean =>
-      !named.has(one) &&
-      (now - one.since >= plannedMs.interrupted ||
-        !fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one)));
+    // an effect waits for the alert of its cause, unless that cause is itself only an effect
+    const awaitsCause = (one: Problem): boolean =>
+      fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one));
+    // routine work may excuse the cause for longer than an outage may go unreported
+    const hasWaitedEnough = ({ since }: Dated): boolean => now - since >= plannedMs.interrupted;
+    const unnamed = due.filter((one) => explained.has(one) && !named.has(one));
+    const alone = unnamed.filter((one) => hasWaitedEnough(one) || !awaitsCause(one));
     return [
       ...roots.map((one) => alertOf(view, one, effectsOf(one), now)),
-      ...due
-        .filter((one) => explained.has(one) && isLeft(one))
-        .map((one) => alertOf(view, one, [], now)),
+      ...alone.map((one) => alertOf(view, one, [], now)),
     ];
   }
 
@@ -129,6 +133,7 @@ export class AlertTracker {
   }
 
   #isDue(view: View, problem: Dated, now: number): boolean {
+    // after an election, the stored state looks worse than it is until the nodes have reported
     const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;
     return isSeen && now - problem.since >= (graceOf(view, problem) ?? waitMs.lasted);
   }
