@@ -275,7 +275,7 @@ export class Agent {
   /** The docker CLI lists errors only, also those of tasks that have not failed. */
   readonly #note = (taskId: string, err: string): void => {
     const at = this.#options.wallNow();
-    this.#reporter.report(taskId, { state: 'preparing', at, message: 'preparing', err });
+    this.#reporter.note(taskId, { state: 'preparing', at, message: 'preparing', err });
   };
 
   #sessionLogic(scope: () => AbortSignal): Part['logic'] {

@@ -17,6 +17,8 @@ export class Reporter implements StatusReporter {
   readonly #ports: UplinkPorts;
   /** The newest unacknowledged status of each task: bounded by the node's tasks. */
   readonly #pending = new Map<string, TaskStatus>();
+  /** The timers that repeat notes, by task. */
+  readonly #repeats = new Map<string, number>();
   #hasSession = false;
   /** Whether a pending status should be sent now. */
   #isDue = false;
@@ -40,9 +42,22 @@ export class Reporter implements StatusReporter {
 
   report(taskId: string, status: TaskStatus): void {
     if (this.#closed) return;
+    this.#ports.clock.clearTimeout(this.#repeats.get(taskId));
+    this.#repeats.delete(taskId);
     this.#pending.set(taskId, status);
     const isStep = taskStateRank[status.state] < taskStateRank.running;
     this.#dueWithin(isStep ? this.#pace.stepMs : this.#pace.resultMs);
+  }
+
+  /** Reports what a task waits for. The leader drops a note that follows another status too closely, so the last one is sent twice. */
+  note(taskId: string, status: TaskStatus): void {
+    if (this.#closed) return;
+    this.report(taskId, status);
+    const afterMs = this.#pace.stepMs + 5 * limits.progressEveryMsMin;
+    this.#repeats.set(
+      taskId,
+      this.#ports.clock.setTimeout(() => this.report(taskId, status), afterMs),
+    );
   }
 
   #dueWithin(ms: number): void {
@@ -68,6 +83,7 @@ export class Reporter implements StatusReporter {
   close(): void {
     this.#closed = true;
     this.#hasSession = false;
+    for (const timer of this.#repeats.values()) this.#ports.clock.clearTimeout(timer);
     this.#ports.clock.clearTimeout(this.#pausing);
     this.#ports.clock.clearTimeout(this.#gathering?.timer);
   }

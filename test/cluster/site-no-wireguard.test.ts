@@ -1,9 +1,10 @@
 // The first manager has a `wg` that cannot configure a device. The tests build on each other.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { until } from '../support/engine.ts';
+import { SLEEP, until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { loadTraefik } from '../support/https.ts';
+import { createOn, untilState } from '../support/images.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { nodeIdOf, said } from '../support/swarm-hosts.ts';
 
@@ -29,6 +30,17 @@ test('a site on a plain network responds, and doctor names the cause', async () 
   await swarm.untilStatus('plain', 'ok');
   expect(await swarm.get('plain')).toMatchObject({ status: 200 });
   expect(said(await swarm.manager.doctor())).toMatch(/no WireGuard.*Permission denied/s);
+});
+
+test('a task shows why it waits if wg breaks while its daemon runs, and starts after the repair', async () => {
+  const other = swarm.hosts.host(2);
+  expect(await other.exec(['sh', '-ec', breakWg])).toMatchObject({ code: 0 });
+  await docker('network', 'create', '--driver=overlay', '--opt=encrypted', 'late');
+  await createOn(swarm.manager, other, 'late', '--network=late', SLEEP);
+  await untilState(swarm.manager, 'late', /waiting for its networks.*Permission denied/);
+  expect(await other.exec(['sh', '-ec', 'umount "$(command -v wg)"'])).toMatchObject({ code: 0 });
+  await untilState(swarm.manager, 'late', /^Running/);
+  await docker('service', 'rm', 'late');
 });
 
 test('a site on an encrypted network is unreachable, and is reported so', async () => {

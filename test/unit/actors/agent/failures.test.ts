@@ -7,6 +7,7 @@ import { NetworksHook } from '../../../../actors/agent/hooks/networks.ts';
 import { EngineError } from '../../../../actors/agent/ports/executor.ts';
 import type { ContainerHost } from '../../../../actors/agent/ports/hooks.ts';
 import type { Netplane } from '../../../../actors/agent/ports/networks.ts';
+import { Reporter } from '../../../../actors/agent/reporter.ts';
 import { notifyLeave, notifyStop } from '../../../../actors/agent/uplink.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
@@ -83,4 +84,20 @@ test('a task whose network cannot be set up shows the reason, once', async () =>
       hook.prepare(task, {} as ContainerHost, new AbortController().signal),
     ).rejects.toThrow('no WireGuard');
   expect(notes).toEqual(['waiting for its networks: no WireGuard']);
+});
+
+test('a note is repeated once, unless its task has a newer status', async () => {
+  const { ports, clock } = build();
+  const sent: string[] = [];
+  const request = async (_: string, { updates }: { updates: { taskId: string }[] }) => {
+    sent.push(...updates.map(({ taskId }) => taskId));
+    return { ok: true };
+  };
+  const reporter = new Reporter({ ...ports, bus: Object.assign(ports.bus, { request }) });
+  reporter.setSession(true);
+  for (const id of ['waits', 'starts'])
+    reporter.note(id, { state: 'preparing', at: 0, message: 'preparing', err: 'no WireGuard' });
+  reporter.report('starts', { state: 'running', at: 0, message: 'started' });
+  for (let s = 0; s < 60; s++, await settle()) clock.advance(1_000);
+  expect(sent).toEqual(['waits', 'starts', 'waits']);
 });
