@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import { errorText } from '../domain/errors.ts';
 import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 import { failureOf, startProcess } from '../lib/process.ts';
@@ -56,11 +57,14 @@ process.on('message', ({ id, ...to }) => {
 /** Its failure says nothing about the address. */
 export class DialerError extends Error {}
 
-/** Opens connections from a network namespace until the scope ends, which also closes them. */
+/** Opens connections from a network namespace until the scope ends, which also closes them unless `areKept`. */
 export function dialerIn(
   namespace: string,
   scope: AbortSignal,
-  nameservers: readonly string[] = [],
+  {
+    nameservers = [],
+    areKept = false,
+  }: { readonly nameservers?: readonly string[]; readonly areKept?: boolean } = {},
 ): Dial {
   const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
@@ -75,7 +79,7 @@ export function dialerIn(
     if (socket) sockets.push(socket.on('error', () => undefined));
     answers[id]?.(socket, error);
   });
-  ended.catch(() => sockets.forEach((socket) => socket.destroy()));
+  ended.catch(() => areKept || sockets.forEach((socket) => socket.destroy()));
   return (to, timeout) =>
     new Promise((resolve, reject) => {
       // its exit explains a broken channel
@@ -98,12 +102,15 @@ export async function connectFrom(
   if (sandbox === undefined) throw new DialerError(`task ${taskId} has no container here`);
   const nameservers = nameserversIn(await readFile(sandbox.resolvConf, 'utf8').catch(() => ''));
   const end = new AbortController();
-  const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), nameservers);
+  const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), {
+    nameservers,
+    areKept: true,
+  });
   try {
     const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);
-    return socket.on('close', () => end.abort());
-  } catch (error) {
+    return addAbortSignal(signal, socket);
+  } finally {
+    // a connection may stay open for long, and needs no process
     end.abort();
-    throw error;
   }
 }
