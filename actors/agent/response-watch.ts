@@ -14,8 +14,6 @@ const timeMs = { every: 60_000, overdue: 120_000 } as const;
 const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
 /** Only the first attempts count, because the queue of a server that never accepts fills up, and then drops connections too. */
 const attemptsToConnect = 3;
-/** A server that closes the connection within this time has turned the node away; a slower one hangs, ms. */
-const refusalMs = 10_000;
 
 interface ResponsePorts extends Pick<UplinkPorts, 'clock' | 'log'>, Pick<RoutedTask, 'ask'> {
   /** Never rejects; resolves with undefined if no proxy could send the request. */
@@ -31,7 +29,7 @@ export class ResponseWatch {
   readonly probe: ResponseProbe;
   readonly #ports: ResponsePorts;
   readonly #end = new AbortController();
-  /** One request of each kind at a time, because each costs the proxy's node a process. */
+  /** One request of each kind at a time, because the leader refuses a second one. */
   readonly #relayed = new Map<boolean, Promise<ProbeResult | undefined>>();
   #response: PortResponse;
 
@@ -94,17 +92,15 @@ export class ResponseWatch {
 
   /** The task's firewall or server may admit only the proxy, and may begin to do so at any time. */
   async #ask(isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult | undefined> {
-    const { clock, ask, askThroughProxy } = this.#ports;
-    const start = clock.now();
+    const { ask, askThroughProxy } = this.#ports;
     const direct = await ask(this.probe, isMalformed, scope);
-    const hangs = direct === 'silence' && clock.now() - start > refusalMs;
-    if (direct === 'response' || hangs || scope.aborted) return direct;
+    if (direct === 'response' || scope.aborted) return direct;
     const relayed = entryIn(this.#relayed, isMalformed, () =>
       askThroughProxy(this.probe.port, isMalformed).finally(() =>
         this.#relayed.delete(isMalformed),
       ),
     );
-    return (await relayed) ?? direct;
+    return (await relayed) ?? (direct === 'forbidden' ? 'response' : direct);
   }
 
   #set(response: PortResponse): void {

@@ -15,41 +15,45 @@ type Request = Omit<ResponseProbe, 'port'>;
 const limitMs = { connection: 3_000, response: limits.routeProbeMs } as const;
 
 /** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
-function respondsInHttp2(
+function resultInHttp2(
   socket: Socket,
   { scheme, host, path }: Request,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<ProbeResult> {
   const origin = `${scheme === 'https' ? 'https' : 'http'}://${host}`;
   const session = connectHttp2(origin, { createConnection: () => socket });
-  return new Promise<boolean>((resolve) => {
+  return new Promise<ProbeResult>((resolve) => {
     let isHttp2 = false;
-    signal.addEventListener('abort', () => resolve(false));
-    session.on('remoteSettings', () => (isHttp2 = true)).on('error', () => resolve(false));
+    signal.addEventListener('abort', () => resolve('silence'));
+    session.on('remoteSettings', () => (isHttp2 = true)).on('error', () => resolve('silence'));
     session
       .request({ ':method': 'HEAD', ':path': path, 'user-agent': 'natswarm' })
-      .on('response', () => resolve(true))
+      .on('response', (headers) => resolve(headers[':status'] === 403 ? 'forbidden' : 'response'))
       .on('error', () => undefined)
-      .on('close', () => resolve(isHttp2 && !session.destroyed));
+      .on('close', () => resolve(isHttp2 && !session.destroyed ? 'response' : 'silence'));
   }).finally(() => session.destroy());
 }
 
 /** In the protocol that the proxy would use. */
-async function responds(
+async function resultOn(
   plain: Socket,
   probe: Request,
   isMalformed: boolean,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<ProbeResult> {
   const { scheme, host, path } = probe;
   const secured =
     scheme === 'https' ? await handshake(plain, host, signal, ['h2', 'http/1.1']) : undefined;
   const socket = secured ?? plain;
-  const startsWith = async (request: string, text: string): Promise<boolean> =>
-    (await responseTo(socket, request, signal))?.startsWith(text) === true;
-  if (scheme !== 'h2c' && secured?.alpnProtocol !== 'h2')
-    return startsWith(isMalformed ? malformed : headRequest(host, path), 'HTTP/');
-  return isMalformed ? startsWith(http2Preface, '\0') : respondsInHttp2(socket, probe, signal);
+  if (scheme === 'h2c' || secured?.alpnProtocol === 'h2') {
+    if (!isMalformed) return resultInHttp2(socket, probe, signal);
+    return (await responseTo(socket, http2Preface, signal))?.startsWith('\0')
+      ? 'response'
+      : 'silence';
+  }
+  const head = await responseTo(socket, isMalformed ? malformed : headRequest(host, path), signal);
+  if (!head?.startsWith('HTTP/')) return 'silence';
+  return /^HTTP\/\S+ 403/.test(head) ? 'forbidden' : 'response';
 }
 
 /** Sends one request from this machine to one of its tasks. Never rejects. */
@@ -63,9 +67,9 @@ export function askAt(
     const socket = connect({ ...place, port: probe.port, signal }).on('error', () => undefined);
     const timer = setTimeout(() => socket.destroy(new Error('timed out')), limitMs.connection);
     await once(socket, 'connect').finally(() => clearTimeout(timer));
-    const isResponse = await responds(socket, probe, isMalformed, signal).catch(() => false);
-    socket.destroy();
-    return isResponse ? 'response' : 'silence';
+    return resultOn(socket, probe, isMalformed, signal)
+      .catch((): ProbeResult => 'silence')
+      .finally(() => socket.destroy());
   }).catch(() => 'unreachable');
 }
 
@@ -81,7 +85,10 @@ export async function respondsToProxy(
   try {
     const to = { host: address, port: probe.port };
     const socket = await connectFrom(engineSocket, proxyTaskId, to, signal);
-    return await responds(socket, probe, isMalformed, signal).finally(() => socket.destroy());
+    const result = await resultOn(socket, probe, isMalformed, signal).finally(() =>
+      socket.destroy(),
+    );
+    return result !== 'silence';
   } catch (error) {
     if (error instanceof DialerError && !signal.aborted) throw error;
     return false;

@@ -230,17 +230,31 @@ test('silent versions replace nothing, slow ones do, and only a lasting silence 
   await remove(...sites, 'first', 'never', 'sockets');
 });
 
-test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {
-  const sites = { guarded: { NAME: 'next' }, blocked: { SERVER: 'mute' } };
-  const names = Object.keys(sites);
-  await Promise.all(names.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
-  // the nodes send their requests from the gateway's address
-  const gateway = await swarm.manager.mustDocker(
+/** The nodes send their requests from the gateway's address. */
+const nodesAddress = (): Promise<string> =>
+  swarm.manager.mustDocker(
     'network',
     'inspect',
     '--format={{(index .IPAM.Config 0).Gateway}}',
     'natswarm-proxy',
   );
+
+test('a version that responds to its node with 403 must respond to the proxy', async () => {
+  const DENY = await nodesAddress();
+  await swarm.mustDeploy('deny', project('deny', { DENY }, startFirst));
+  const hung = project('deny', { DENY, STALL: '900000' }, startFirst);
+  expect(await swarm.deploy('deny', hung, '--timeout=30s')).toMatchObject({ code: 1 });
+  expect(await visit(swarm.at('deny'))).toMatch(/^200 web/);
+  await swarm.mustDeploy('deny', project('deny', { DENY, NAME: 'next' }, startFirst));
+  expect(await visit(swarm.at('deny'))).toMatch(/^200 next/);
+  await remove('deny');
+});
+
+test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {
+  const sites = { guarded: { NAME: 'next' }, blocked: { SERVER: 'mute' } };
+  const names = Object.keys(sites);
+  await Promise.all(names.map((site) => swarm.mustDeploy(site, project(site, {}, startFirst))));
+  const gateway = await nodesAddress();
   const rule = `table ip guard { chain out { type filter hook output priority 0; ip saddr ${gateway} tcp dport 3000 drop; }; }`;
   const nft = (command: string) =>
     Promise.all(swarm.hosts.all.map((host) => host.exec(['nft', command])));

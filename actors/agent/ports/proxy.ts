@@ -34,8 +34,8 @@ export interface ProxyHost {
   close(): void;
 }
 
-/** `silence` includes a response in another protocol than the route's. */
-export type ProbeResult = 'response' | 'silence' | 'unreachable';
+/** `silence` includes a response in another protocol than the route's. `forbidden` is the status 403, which may be meant for this sender only. */
+export type ProbeResult = 'response' | 'forbidden' | 'silence' | 'unreachable';
 
 /** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
 export interface RoutedTask {

@@ -98,6 +98,20 @@ test.each<[string, Behaviour, Behaviour, readonly string[]]>([
     ['3 given', '183 overdue', '306 given'],
   ],
   ['starts its firewall late', (s) => (s === 0 ? silence : ['unreachable', 3]), works, ['5 given']],
+  ['ignores other connections', () => silence, works, ['60 given']],
+  ['responds to others with 403', () => ['forbidden', 0], works, ['0 given']],
+  [
+    'hangs, but responds to others with 403',
+    () => ['forbidden', 0],
+    () => silence,
+    ['120 overdue'],
+  ],
+  [
+    'responds with 403 while no proxy runs',
+    () => ['forbidden', 0],
+    () => [undefined, 0],
+    ['0 given'],
+  ],
   ['closes other connections itself', () => ['silence', 0], works, ['0 given']],
   ['has an address that the engine does not tell', () => [undefined, 5], works, ['5 given']],
   [
