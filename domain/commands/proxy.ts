@@ -1,7 +1,7 @@
 import { overlayFor } from '../allocate/subnets.ts';
 import { Fault } from '../errors.ts';
 import { proxyLevel } from '../format/levels.ts';
-import { type AcmeSettings, proxyId } from '../model/proxy.ts';
+import { type AcmeSettings, proxyId, type ServiceSettings } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { defaultProxySpec, proxyNetworkNames, proxyNetworkSpec } from '../proxy/service.ts';
 import { withSettings } from '../proxy/arguments.ts';
@@ -51,7 +51,7 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
   const fields = { serviceId: id, spec: acme, registration: { state: 'pending' } } as const;
   add(
     before
-      ? { op: 'patch', kind: 'proxy', id: proxyId, fields }
+      ? { op: 'patch', kind: 'proxy', id: proxyId, fields: { ...fields, disabled: undefined } }
       : { op: 'put', kind: 'proxy', object: { id: proxyId, ...fields } },
   );
   if (body.healthPath !== undefined)
@@ -72,7 +72,7 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
       },
     });
   }
-  const spec = serviceSpec(service?.spec ?? defaultProxySpec, body);
+  const spec = serviceSpec(service?.spec ?? specWith(before?.disabled), body);
   if (service === undefined)
     add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
   else if (!sameData(spec, service.spec))
@@ -115,6 +115,24 @@ function publishLabel(text: string): readonly [name: string, value: string] {
   return [name, value];
 }
 
+/** Secrets and networks that a user has added are left out, because they may be removed while the proxy is disabled. */
+function settingsIn({ Labels, TaskTemplate }: ServiceSpec): ServiceSettings {
+  const { Image, Args = [] } = TaskTemplate.ContainerSpec;
+  return { Labels, Image, Args, Constraints: TaskTemplate.Placement?.Constraints ?? [] };
+}
+
+function specWith(
+  { Labels, Image, Args, Constraints } = settingsIn(defaultProxySpec),
+): ServiceSpec {
+  const { TaskTemplate: task } = defaultProxySpec;
+  const ContainerSpec = { ...task.ContainerSpec, Image, Args };
+  return {
+    ...defaultProxySpec,
+    Labels,
+    TaskTemplate: { ...task, ContainerSpec, Placement: { Constraints } },
+  };
+}
+
 function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
   const { TaskTemplate: task } = spec;
   const { image: Image, constraints: Constraints } = body;
@@ -139,9 +157,11 @@ function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
 
 /** Returns `{id}` of the removed service. Settings, certificates and networks stay. */
 export const proxyDisable: Command = command('proxy.disable', {}, (view) => {
-  const { id } = proxyServiceOf(view) ?? {};
-  if (id === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
-  return { changes: [{ op: 'delete', kind: 'service', id }], result: { id } };
+  const service = proxyServiceOf(view);
+  if (service === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
+  const { id, spec } = service;
+  const kept = patchOf('proxy', proxyId, { disabled: settingsIn(spec) });
+  return { changes: [kept, { op: 'delete', kind: 'service', id }], result: { id } };
 });
 
 /** Repeats the failed order of a hostname now, unless the CA has asked for a pause. */

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import { frontSettingsOf, outdatedIn, withSettings } from '../../../../domain/proxy/arguments.ts';
 import { planCertificates } from '../../../../domain/proxy/certificates.ts';
 import { defaultProxySpec } from '../../../../domain/proxy/service.ts';
+import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { publish, withProxy } from './world.ts';
 
 const read = '--entrypoints.https.transport.respondingtimeouts.readtimeout';
@@ -78,4 +79,18 @@ test.each([
   const ContainerSpec = { Image, Args: withSettings([], {}) };
   const found = outdatedIn({ ...defaultProxySpec, TaskTemplate: { ...task, ContainerSpec } });
   expect(found).toHaveLength(Number(isOutdated));
+});
+
+test('the proxy keeps its settings while it is disabled', () => {
+  const world = withProxy();
+  world.send('proxy.enable', {
+    image: 'traefik:own',
+    publishLabels: ['natswarm.publish.bind=eth1'],
+    readTimeout: '2h',
+  });
+  const before = proxyServiceOf(world.store)?.spec;
+  world.send('proxy.disable', {});
+  world.send('proxy.enable', {});
+  expect(proxyServiceOf(world.store)?.spec).toEqual(before);
+  expect(before?.TaskTemplate.ContainerSpec.Image).toBe('traefik:own');
 });
