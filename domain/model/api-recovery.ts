@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import type { Frozen } from './frozen.ts';
+
 export const optionalText = v.exactOptional(v.string());
 
 export const backupTest = v.object({

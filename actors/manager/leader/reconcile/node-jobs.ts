@@ -9,7 +9,7 @@ import type { StoragePorts } from './volume-homes.ts';
 export const jobRetries = { max: 6, pauseMs: 1_000, forgetMs: 180_000 } as const;
 export const jobPollMs = 50;
 
-export interface NodeJob {
+interface NodeJob {
   readonly volume: string;
   /** A request with the same key continues the job. */
   readonly key: string;
