@@ -100,7 +100,8 @@ export class ResponseWatch {
         this.#relayed.delete(isMalformed),
       ),
     );
-    return (await relayed) ?? (direct === 'forbidden' ? 'response' : direct);
+    // a 403 says no more about the application than a dropped connection
+    return (await relayed) ?? (direct === 'forbidden' ? 'unreachable' : direct);
   }
 
   #set(response: PortResponse): void {

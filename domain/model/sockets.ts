@@ -12,7 +12,7 @@ export interface TaskSockets {
   readonly responses?: readonly PortResponse[];
 }
 
-/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node cannot connect, and no proxy could ask. */
+/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node is not admitted, and no proxy could ask. */
 export const responseStates = ['awaited', 'given', 'overdue', 'unknown'] as const;
 
 export interface PortResponse {

@@ -74,6 +74,12 @@ export const servingProxies = (view: View): readonly Task[] =>
     (task) => isHere(task) && mayServe(task) && takesClients(view.node(task.nodeId)),
   );
 
+/** Those whose nodes can send a task's probe. */
+export const probingProxies = (view: View): readonly Task[] =>
+  servingProxies(view).filter(
+    ({ nodeId }) => levelOf(view.node(nodeId)?.description) >= controllersLevel,
+  );
+
 /** Whether the proxies that get visitors serve the present version of these sites. A check shows that, because it waits for Traefik. */
 export function areLoaded(view: View, hosts: readonly string[]): boolean {
   const proxies = servingProxies(view);

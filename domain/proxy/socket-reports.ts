@@ -5,9 +5,10 @@ import type { ResponseProbe, TaskSockets } from '../model/sockets.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
-import { proxyServiceOf, taskOn } from '../store/lookups.ts';
+import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
+import { probingProxies } from './checks.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
 import {
   isUnasked,
@@ -60,8 +61,8 @@ export function socketsChanged(
   const task = { ...before, sockets };
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
-  // While the proxy is disabled, a task that admits only the proxy can prove nothing, and has no visitors to lose.
-  const provable = proxyServiceOf(view) ? routes : routes.filter((one) => !isUnasked(one, task));
+  // Without a proxy, a task that admits only the proxy can prove nothing. Its update continues, as in earlier versions.
+  const provable = routes.filter((one) => !isUnasked(one, task) || probingProxies(view).length > 0);
   const awaited = dead ?? provable.find((route) => isUnproven(route, task));
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs

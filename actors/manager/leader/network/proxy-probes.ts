@@ -4,7 +4,7 @@ import type { RelayRequest } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { servingProxies } from '../../../../domain/proxy/checks.ts';
+import { probingProxies } from '../../../../domain/proxy/checks.ts';
 import { proxyAddressOf } from '../../../../domain/proxy/listeners.ts';
 import { probesOf } from '../../../../domain/proxy/responses.ts';
 import { taskOn } from '../../../../domain/store/lookups.ts';
@@ -31,7 +31,7 @@ export class ProxyProbes {
     const probe = service && probesOf(service, task).find((one) => one.port === port);
     const address = proxyAddressOf(task);
     if (!probe || !address) throw new Fault('NotFound', `no route uses port ${port} of the task`);
-    const proxies = servingProxies(view);
+    const proxies = probingProxies(view);
     const proxy = proxies.find((one) => one.nodeId === nodeId) ?? proxies[0];
     if (proxy === undefined) throw new Fault('Unavailable', 'no proxy is running');
     const key = `${taskId} ${port} ${isMalformed}`;

@@ -8,7 +8,7 @@ import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
-import { certify, listen, publish, serve, withProxy } from './world.ts';
+import { certify, describeNode, listen, publish, serve, withProxy } from './world.ts';
 
 type Response = Omit<PortResponse, 'port'>;
 const newest = (world: World): Task => world.tasks('web').at(-1) as Task;
@@ -23,6 +23,7 @@ function running(...responses: readonly Response[]): World {
   publish(world, 'web', { host: 'a.example', path: '/app' }, replicas(1));
   world.run(1_000);
   serve(world, 'web');
+  serve(world, proxyServiceOf(world.store)?.id ?? '');
   for (const response of responses) respond(world, response);
   return world;
 }
@@ -49,13 +50,20 @@ test.each<[Response | undefined, boolean]>([
   expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(mustWait ? 1 : 2);
 });
 
-test('while the proxy is disabled, an update does not wait for a task that only a proxy could ask', () => {
-  const world = running({ state: 'given' });
-  world.send('proxy.disable', {});
-  addNewVersion(world);
-  expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
-  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
-});
+test.each<[string, (world: World) => unknown]>([
+  ['disabled', (world) => world.send('proxy.disable', {})],
+  ['of an earlier version', (world) => describeNode(world, 'n1', 23)],
+])(
+  'while the proxy is %s, an update does not wait for a task that only a proxy could ask',
+  (_, change) => {
+    const world = running({ state: 'given' });
+    change(world);
+    world.run(1_000);
+    addNewVersion(world);
+    expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
+    expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+  },
+);
 
 test.each<[Response['state'], string]>([
   ['given', 'ok'],
@@ -68,7 +76,6 @@ test.each<[Response['state'], string]>([
   respond(world, { state });
   certify(world, 'a.example');
   const proxy = world.tasks(proxyServiceOf(world.store)?.id ?? '')[0] as Task;
-  serve(world, proxy.serviceId);
   const checks = { [proxy.id]: { digest: sitesOf(world.store)[0]?.digest ?? 0 } };
   world.apply([{ op: 'patch', kind: 'domain', id: 'a.example', fields: { checks } }]);
   expect(domainsOf(world.store, world.now)[0]?.Status).toBe(status);

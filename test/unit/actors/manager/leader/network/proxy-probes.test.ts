@@ -5,7 +5,7 @@ import type { Task } from '../../../../../../domain/model/objects.ts';
 import { proxyAddressOf } from '../../../../../../domain/proxy/listeners.ts';
 import { proxyServiceOf } from '../../../../../../domain/store/lookups.ts';
 import { replicas } from '../../../../domain/orchestrate/world.ts';
-import { listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
+import { describeNode, listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
 
 function leaderWith(reply: object) {
   const world = withProxy();
@@ -23,7 +23,7 @@ function leaderWith(reply: object) {
   });
   const relay = (port = 80, nodeId = task.nodeId) =>
     probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false });
-  return { task, sent, relay };
+  return { world, task, sent, relay };
 }
 
 test.each([true, false])(
@@ -37,9 +37,15 @@ test.each([true, false])(
   },
 );
 
-test('from a proxy of an earlier version, a response counts, but its short timeout does not', async () => {
-  expect(await leaderWith({ ok: true, status: 404 }).relay()).toEqual({ isSilent: false });
-  const error = { code: 'Internal', message: 'no answer within 5 s' };
+test('a proxy of an earlier version is not asked', async () => {
+  const { world, sent, relay } = leaderWith({ ok: true, status: 404 });
+  describeNode(world, 'n1', 23);
+  await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
+  expect(sent).toEqual([]);
+});
+
+test('a failure of the proxy’s node does not count as the task’s silence', async () => {
+  const error = { code: 'Internal', message: 'no container' };
   await expect(leaderWith({ ok: false, error }).relay()).rejects.toMatchObject({
     code: 'Unavailable',
   });
