@@ -394,7 +394,8 @@ install_node() {
   hash -r
 }
 
-# needrestart restarts services after an upgrade of a library, without asking if the upgrade is unattended.
+# needrestart restarts services after an upgrade of a library, without asking if the upgrade is unattended. The name of this
+# file must sort last, because some packages replace all overrides with their own.
 needrestart_settings() {
   cat <<'END'
 # With autolock, a restart locks a manager, and unattended upgrades would restart all of them on the same day.
