@@ -67,7 +67,8 @@ export class ResponseWatch {
     const attempt = async (count: number, isMalformed: boolean): Promise<void> => {
       const result = await this.#ask(isMalformed, scope);
       if (scope.aborted || result === undefined) return;
-      if (result !== 'unreachable' && this.#response.state === 'unknown')
+      // a server rejects a malformed request before it looks at the sender, so that shows no admission
+      if (result !== 'unreachable' && !isMalformed && this.#response.state === 'unknown')
         this.#set({ port, state: 'awaited' });
       if (result === 'response' && isMalformed) this.#set({ ...this.#response, isServerUp: true });
       else if (result === 'response') {

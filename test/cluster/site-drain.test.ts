@@ -14,6 +14,7 @@ import { resultsAtRate, visit, withHeaders } from '../support/https.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { said } from '../support/swarm-hosts.ts';
 import { range } from '../support/tier.ts';
+import { mustRun } from '../support/volumes.ts';
 
 let swarm: SiteSwarm;
 
@@ -247,6 +248,15 @@ test('a version that responds to its node with 403 must respond to the proxy', a
   expect(await visit(swarm.at('deny'))).toMatch(/^200 web/);
   await swarm.mustDeploy('deny', project('deny', { DENY, NAME: 'next' }, startFirst));
   expect(await visit(swarm.at('deny'))).toMatch(/^200 next/);
+  // without a proxy, nothing can be confirmed, and the update succeeds as in earlier versions
+  await mustRun(swarm.manager, 'proxy', 'disable', '--force');
+  const unasked = project('deny', { DENY, NAME: 'last' }, startFirst);
+  expect(await swarm.mustDeploy('deny', unasked, '--rollback-on-failure')).toContain(
+    'the proxy is not enabled',
+  );
+  await mustRun(swarm.manager, 'proxy', 'enable');
+  await swarm.untilStatus('deny', 'ok');
+  expect(await visit(swarm.at('deny'))).toMatch(/^200 last/);
   await remove('deny');
 });
 

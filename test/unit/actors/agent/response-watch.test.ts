@@ -118,6 +118,12 @@ test.each<[string, Behaviour, Behaviour, readonly string[]]>([
     (s) => (s < 50 ? silence : [undefined, 0]),
     ['120 overdue'],
   ],
+  [
+    'responds with 403, or 400 to a malformed request, while no proxy runs',
+    (_, isMalformed) => [isMalformed ? 'response' : 'forbidden', 0],
+    () => [undefined, 0],
+    ['2 awaited up', '6 unknown', '14 unknown up'],
+  ],
   ['closes other connections itself', () => ['silence', 0], works, ['0 given']],
   ['has an address that the engine does not tell', () => [undefined, 5], works, ['5 given']],
   [
