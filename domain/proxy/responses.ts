@@ -57,7 +57,7 @@ export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
   isUnasked(route, task)
-    ? `${task.serviceName} listens on port ${portOf(route, task)}, but does not admit its node, and no proxy could ask it`
+    ? `${task.serviceName} listens on port ${portOf(route, task)}, but does not admit its node, and has not responded to a proxy`
     : `${task.serviceName} listens on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
 
 /** The names of the routes on which a task of the service has responded, including this one. */
