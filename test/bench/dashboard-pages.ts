@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import { DashboardSource as Client } from '../../client/dashboard-source.ts';
+import { DashboardSource } from '../../client/dashboard-source.ts';
 import { createDashboard } from '../../dashboard/server/server.ts';
 
 export interface PagesOrder {
@@ -24,7 +24,7 @@ const token = 'bench';
  */
 async function serve({ socket, count }: PagesOrder): Promise<void> {
   const server = createDashboard({
-    daemon: new Client({ url: `unix://${socket}`, from: 'the benchmark' }),
+    daemon: new DashboardSource({ url: `unix://${socket}`, from: 'the benchmark' }),
     files: new Map(),
     token,
     names: [],

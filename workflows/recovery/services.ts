@@ -45,7 +45,10 @@ function stateOf(service: ApiService, tasks: readonly ApiTask[], watch: RunWatch
 }
 
 /** Waits until all services run, or the others cannot. Jobs are not awaited. */
-export function untilRunning(client: Client): Promise<readonly ServiceState[]> {
+export function untilRunning(
+  client: Pick<Client, 'get'>,
+  until = untilResult,
+): Promise<readonly ServiceState[]> {
   const beganAt = Date.now();
   let movedAt = beganAt;
   const watch = new RunWatch();
@@ -54,7 +57,7 @@ export function untilRunning(client: Client): Promise<readonly ServiceState[]> {
       client.get<readonly ApiService[]>('/services?status=true'),
       client.get<readonly ApiTask[]>('/tasks'),
     ]);
-  return untilResult(read, ([services, tasks]) => {
+  return until(read, ([services, tasks]) => {
     const states = services
       .filter(({ Spec }) => Spec.Mode.Replicated ?? Spec.Mode.Global)
       .map((service) =>

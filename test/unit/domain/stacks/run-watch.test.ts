@@ -2,6 +2,7 @@ import { expect, jest, test } from '@jest/globals';
 import type { Client } from '../../../../client/client.ts';
 import { untilRunning } from '../../../../workflows/recovery/services.ts';
 import { apiService, apiTask } from '../../../../domain/stacks/stored-status.ts';
+import type { untilResult } from '../../../../workflows/volume/follow.ts';
 import { forever, World } from '../orchestrate/world.ts';
 
 test.each([
@@ -19,17 +20,16 @@ test.each([
       path === '/tasks'
         ? world.tasks('db').map((task) => ({ ...apiTask(task), Restarts: 0 }))
         : [apiService(world.service('db'), world.tasks('db'))],
-    progress: () => undefined,
-    async poll(read: () => Promise<unknown>, judge: (read: unknown) => unknown) {
-      while (world.now < 2_000_000) {
-        world.run(500);
-        const result = judge(await read());
-        if (result) return result;
-      }
-      throw new Error('it waits for ever');
-    },
   };
-  const [state] = await untilRunning(client as unknown as Client).finally(() =>
+  const onWorldClock: typeof untilResult = async (read, judge) => {
+    while (world.now < 2_000_000) {
+      world.run(500);
+      const result = judge(await read());
+      if (result) return result;
+    }
+    throw new Error('it waits for ever');
+  };
+  const [state] = await untilRunning(client as unknown as Client, onWorldClock).finally(() =>
     jest.restoreAllMocks(),
   );
   expect(state?.problem === undefined).toBe(runs);
