@@ -120,11 +120,13 @@ test('a reboot that is killed continues without a second boot, and starts what i
   // the line is printed before the reboot is requested
   const hasBegun = `! ssh -o ConnectTimeout=1 root@s3 cat /proc/1/stat | grep -qw ${before}`;
   await killAt('natswarm node reboot s3 --timeout=25s', 'rebooting', hasBegun);
+  // nobody has unlocked it, so the swarm shows it as ready only until its heartbeat expires
+  const state = `ssh root@s3 docker -H unix:///run/natswarm.sock info -f '{{.Swarm.LocalNodeState}}'`;
   const isBack = async (): Promise<boolean> =>
     (await boots().then(
       (all) => all[2] !== before,
       () => false,
-    )) && (await must("docker node inspect s3 --format '{{.Status.State}}'")) === 'ready';
+    )) && (await run(state)).stdout.trim() === 'locked';
   await until(isBack, 60_000, 'the boot');
   const booted = await boots();
   expect(await must('natswarm node reboot s3')).toContain('Rebooted 1 node');
