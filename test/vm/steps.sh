@@ -59,7 +59,9 @@ step_sites() {
   "$REPO/deploy/test-image" --tar "$work/base.tar" 1
   docker load <"$work/base.tar"
   docker node update --label-add db=yes vm2
-  natswarm proxy enable --email ops@example.org --acme-directory "https://$OUTSIDE:14000/dir" --acme-ca "$work/pebble.crt" --image "$TRAEFIK"
+  natswarm proxy enable --detach --email ops@example.org --acme-directory "https://$OUTSIDE:14000/dir" --acme-ca "$work/pebble.crt" --image "$TRAEFIK"
+  # an emulated machine may need longer for the pull than the command waits
+  eventually prints '^1/1' docker service ls -f name=natswarm-proxy --format '{{.Replicas}}'
   natswarm deploy -f "$project/compose.yaml" --timeout 30m
   eventually sites_respond 1 2
   sites_respond 2 2
