@@ -1,15 +1,23 @@
+import { formOf } from '../../../../domain/members/form.ts';
 import { planLevel } from '../../../../domain/members/plan-level.ts';
+import type { View } from '../../../../domain/store/view.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** A demoted manager still reads the log for a moment. A higher level would stop it before it has become a worker. */
 const afterDemotionMs = 5_000;
 
-/** Raises the cluster's feature level to what all of its managers support. */
-export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
-  // the previous leader's last change to a worker may have been its demotion
-  let notBefore = [...ports.view.list('node')]
+/** The previous leader's last change to a worker may have been its demotion. */
+function inheritedPauseEnd(view: View): number {
+  // nobody else reads a standalone log, such as that of a restored swarm
+  if (formOf(view).form === 'alone') return 0;
+  return [...view.list('node')]
     .filter(({ manager, status }) => !manager && status.state !== 'down')
     .reduce((last, { meta }) => Math.max(last, meta.updatedAt + afterDemotionMs), 0);
+}
+
+/** Raises the cluster's feature level to what all of its managers support. */
+export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
+  let notBefore = inheritedPauseEnd(ports.view);
   return {
     name: 'feature-level',
     observe(applied) {

@@ -3,6 +3,7 @@ import { featureLevelOf } from '../../../../../../actors/manager/leader/reconcil
 import { nodeDisksOf } from '../../../../../../actors/manager/leader/reconcile/node-disks.ts';
 import type { ReconcilerPorts } from '../../../../../../actors/manager/leader/reconcile/reconciler.ts';
 import { diskProblems } from '../../../../../../domain/problems/disks.ts';
+import { patchOf } from '../../../../../../domain/store/changes.ts';
 import { nodeDraft, World } from '../../../../domain/commands/helpers.ts';
 import { RecoveryWorld } from '../../../../domain/recovery/world.ts';
 
@@ -29,6 +30,8 @@ test('a new leader raises the feature level only 5 s after a possible demotion',
     { op: 'put', kind: 'node', object: nodeDraft('a', { manager }) },
     { op: 'put', kind: 'node', object: nodeDraft('demoted') },
   );
+  const log = { generation: 2, form: 'several' } as const;
+  world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { log })]);
   let now = world.store.node('demoted')?.meta.updatedAt ?? 0;
   const { plan } = featureLevelOf({ ...portsOf(world), now: () => now });
   await plan();
