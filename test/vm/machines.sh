@@ -3,9 +3,14 @@
 
 OUTSIDE=10.0.2.100
 TRAEFIK=$OUTSIDE:5000/traefik:v3
+# Emulated machines are dozens of times slower than real ones. Their clocks and that of the CLI are slowed down, or time limits would expire.
+# They start a day ahead, so that Pebble's certificates are valid when they arrive.
+LIBFAKETIME=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
+SLOWLY=(env LD_PRELOAD="$LIBFAKETIME" FAKETIME='+1d x0.2' FAKETIME_DONT_FAKE_MONOTONIC=0 NO_FAKE_STAT=1)
+CLI=("${SLOWLY[@]}" node "$REPO/dist/cmd/cli.js")
 
 on() { ssh "vm$1" "${@:2}"; }
-natswarm() { node "$REPO/dist/cmd/cli.js" "$@"; }
+natswarm() { "${CLI[@]}" "$@"; }
 
 # prints PATTERN COMMAND…: the command succeeds, and a line of its output matches.
 prints() {
@@ -17,7 +22,7 @@ prints() {
 
 # The limit only detects a hang: emulation is slow, and its speed varies.
 eventually() {
-  local end=$((SECONDS + 900)) output
+  local end=$((SECONDS + 1800)) output
   until output=$("$@" 2>&1); do
     [ "$SECONDS" -lt "$end" ] || die "timed out: $*"$'\n'"$output"
     sleep 5
@@ -38,8 +43,10 @@ spawn() {
 }
 
 stop() {
-  kill -KILL "$(cat "$work/$1.pid")" || true
-  rm "$work/$1.pid"
+  local pid
+  pid=$(cat "$work/$1.pid")
+  kill -KILL "$pid" || true
+  rm -f "$work/$1.pid" /dev/shm/{faketime_shm,sem.faketime_sem}_"$pid"
 }
 
 choose_ports() {
@@ -128,12 +135,12 @@ make_disks() {
 boot() {
   local n=$1 peer=$(($1 == 1 ? 2 : 1)) disks=(disk) forwards='' drives=() one
   local usr=$work/debian/qemu/usr lib=$work/debian/qemu/usr/lib/x86_64-linux-gnu
-  local kernel="root=/dev/vda rw console=ttyS0 net.ifnames=0 quiet mitigations=off systemd.hostname=vm$n"
+  local kernel="root=/dev/vda rw console=ttyS0 net.ifnames=0 quiet mitigations=off no_timer_check systemd.hostname=vm$n"
   [ "$n" != 2 ] || disks+=(second-disk) kernel+=' systemd.mount-extra=/dev/vdb:/var/lib/containerd:ext4'
   for one in "${disks[@]}"; do drives+=(-drive "file=$work/$one,format=raw,if=virtio,snapshot=on"); done
   for one in ssh:22 http:80 https:443; do forwards+=",hostfwd=tcp:127.0.0.1:${port[${one%:*}$n]}-10.0.2.1$n:${one#*:}"; done
   for one in web:5000 restic:8000 acme:14000; do forwards+=",guestfwd=tcp:$OUTSIDE:${one#*:}-cmd:$(static_busybox) nc 127.0.0.1 ${port[${one%:*}]}"; done
-  spawn "vm$n" env TMPDIR="$work" QEMU_MODULE_DIR="$lib/qemu" nice -n 10 "$lib/ld-linux-x86-64.so.2" --library-path "$lib" \
+  spawn "vm$n" "${SLOWLY[@]}" TMPDIR="$work" QEMU_MODULE_DIR="$lib/qemu" nice -n 10 "$lib/ld-linux-x86-64.so.2" --library-path "$lib" \
     "$usr/bin/qemu-system-x86_64" -L "$usr/share/qemu" -L "$usr/share/seabios" -accel tcg -m 3072 -display none -monitor none -serial stdio \
     -kernel "$work/kernel" -initrd "$work/initrd" -append "$kernel" "${drives[@]}" -device virtio-rng \
     -netdev "user,id=public,restrict=on$forwards" -device "virtio-net,netdev=public,mac=52:54:00:00:00:0$n" \
@@ -151,7 +158,7 @@ step_up() {
   local tool debian
   debian=$("$here/root.sh" "${TMPDIR:-/tmp}")
   for tool in compose traefik pebble openssl rest-server sqlite3 engine; do has_tool "$tool" || install_tool "$tool"; done
-  have strip && have dpkg-shlibdeps && have curl && have ssh || from_apt dpkg-dev curl openssh-client
+  have strip && have dpkg-shlibdeps && have curl && have ssh && [ -e "$LIBFAKETIME" ] || from_apt dpkg-dev curl openssh-client libfaketime
   choose_ports
   ln -s "$debian" "$work/debian"
   set_up_workstation

@@ -136,7 +136,7 @@ step_power_cut() {
   # The kernel resets the machine without writing its caches, as soon as it reports the database as frozen.
   on 1 "systemd-run --quiet --nice=-20 bash -c 'until [[ \$(</sys/fs/cgroup/system.slice/docker-$(containers 1 shop_db).scope/cgroup.events) == *\"frozen 1\" ]]
     do read -t 0.05 <>/dev/ptmx; done; echo b >/proc/sysrq-trigger'"
-  spawn client node "$REPO/dist/cmd/cli.js" volume backup shop_data
+  spawn client "${CLI[@]}" volume backup shop_data
   eventually grep 'sysrq: Resetting' "$work/vm1.log"
   stop client
   eventually has_rebooted 1 "$before"
