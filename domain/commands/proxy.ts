@@ -1,13 +1,14 @@
 import { overlayFor } from '../allocate/subnets.ts';
 import { Fault } from '../errors.ts';
 import { proxyLevel } from '../format/levels.ts';
-import { type AcmeSettings, proxyId, type ServiceSettings } from '../model/proxy.ts';
+import { type AcmeSettings, proxyId } from '../model/proxy.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { defaultProxySpec, proxyNetworkNames, proxyNetworkSpec } from '../proxy/service.ts';
 import { withSettings } from '../proxy/arguments.ts';
 import { attemptsOf, orderFor } from '../proxy/certificates.ts';
 import { routesOf } from '../proxy/routes.ts';
 import { sameData } from '../same-data.ts';
+import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { pathIn } from '../spec/http-labels.ts';
 import { existsFault } from '../spec/network.ts';
@@ -72,7 +73,8 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
       },
     });
   }
-  const spec = serviceSpec(service?.spec ?? specWith(before?.disabled), body);
+  const kept = before?.disabled && withoutRemoved(view, before.disabled);
+  const spec = serviceSpec(service?.spec ?? kept ?? defaultProxySpec, body);
   if (service === undefined)
     add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
   else if (!sameData(spec, service.spec))
@@ -115,22 +117,21 @@ function publishLabel(text: string): readonly [name: string, value: string] {
   return [name, value];
 }
 
-/** Secrets and networks that a user has added are left out, because they may be removed while the proxy is disabled. */
-function settingsIn({ Labels, TaskTemplate }: ServiceSpec): ServiceSettings {
-  const { Image, Args = [] } = TaskTemplate.ContainerSpec;
-  return { Labels, Image, Args, Constraints: TaskTemplate.Placement?.Constraints ?? [] };
-}
-
-function specWith(
-  { Labels, Image, Args, Constraints } = settingsIn(defaultProxySpec),
-): ServiceSpec {
-  const { TaskTemplate: task } = defaultProxySpec;
-  const ContainerSpec = { ...task.ContainerSpec, Image, Args };
-  return {
-    ...defaultProxySpec,
-    Labels,
-    TaskTemplate: { ...task, ContainerSpec, Placement: { Constraints } },
-  };
+/** The secrets, configs and networks that a user had added may have been removed while the proxy was disabled. */
+function withoutRemoved(view: View, spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: container, Networks = [] } = spec.TaskTemplate;
+  const ContainerSpec = compact({
+    ...container,
+    Secrets: container.Secrets?.filter(({ SecretID }) => view.get('secret', SecretID)),
+    Configs: container.Configs?.filter(({ ConfigID }) => view.get('config', ConfigID)),
+  });
+  // the proxy's own networks may have been created anew
+  const added = Networks.filter(({ Target }) => {
+    const network = view.get('network', Target);
+    return network !== undefined && !network.isProxied;
+  });
+  const all = [...(defaultProxySpec.TaskTemplate.Networks ?? []), ...added];
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec, Networks: all } };
 }
 
 function serviceSpec(spec: ServiceSpec, body: Body): ServiceSpec {
@@ -160,7 +161,7 @@ export const proxyDisable: Command = command('proxy.disable', {}, (view) => {
   const service = proxyServiceOf(view);
   if (service === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
   const { id, spec } = service;
-  const kept = patchOf('proxy', proxyId, { disabled: settingsIn(spec) });
+  const kept = patchOf('proxy', proxyId, { disabled: spec });
   return { changes: [kept, { op: 'delete', kind: 'service', id }], result: { id } };
 });
 

@@ -1,5 +1,5 @@
 import type { Stored } from './objects.ts';
-import type { Labels } from './spec.ts';
+import type { ServiceSpec } from './spec.ts';
 
 /** The settings of the HTTPS proxy. They outlive its service, so that enabling it again keeps the ACME account. */
 export interface ProxySettings extends Stored {
@@ -9,19 +9,12 @@ export interface ProxySettings extends Stored {
   readonly account?: AcmeAccount;
   /** Without it, proxies have no path for the health checks of load balancers. */
   readonly healthPath?: string;
-  /** While the proxy is disabled: the settings that are otherwise stored in its service. */
-  readonly disabled?: ServiceSettings;
+  /** While the proxy is disabled: the spec that its service had. */
+  readonly disabled?: ServiceSpec;
   /** `proxy.enable` requests a registration of the account, to find wrong settings before the first order. */
   readonly registration?: Registration;
 }
 export const proxyId = 'proxy';
-
-export interface ServiceSettings {
-  readonly Labels: Labels;
-  readonly Image: string;
-  readonly Args: readonly string[];
-  readonly Constraints: readonly string[];
-}
 
 export interface AcmeSettings {
   readonly Email: string;

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import type { Service } from '../../../../domain/model/objects.ts';
 import { frontSettingsOf, outdatedIn, withSettings } from '../../../../domain/proxy/arguments.ts';
 import { planCertificates } from '../../../../domain/proxy/certificates.ts';
 import { defaultProxySpec } from '../../../../domain/proxy/service.ts';
@@ -88,9 +89,37 @@ test('the proxy keeps its settings while it is disabled', () => {
     publishLabels: ['natswarm.publish.bind=eth1'],
     readTimeout: '2h',
   });
+  const { id, meta, spec } = proxyServiceOf(world.store) as Service;
+  const TaskTemplate = {
+    ...spec.TaskTemplate,
+    ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, Env: ['TZ=UTC'] },
+    Resources: { Limits: { MemoryBytes: 700e6 } },
+  };
+  world.send('service.update', { id, version: meta.version, spec: { ...spec, TaskTemplate } });
   const before = proxyServiceOf(world.store)?.spec;
   world.send('proxy.disable', {});
   world.send('proxy.enable', {});
   expect(proxyServiceOf(world.store)?.spec).toEqual(before);
-  expect(before?.TaskTemplate.ContainerSpec.Image).toBe('traefik:own');
+  expect(before?.TaskTemplate.ContainerSpec).toMatchObject({
+    Image: 'traefik:own',
+    Env: ['TZ=UTC'],
+  });
+});
+
+test('a disabled proxy keeps its secrets, except those that are removed meanwhile', () => {
+  const world = withProxy();
+  const Secrets = ['kept', 'removed'].map((Name) => {
+    const { id } = world.send('secret.create', { spec: { Name, Data: 'eA==' } }) as { id: string };
+    return { SecretID: id, SecretName: Name, File: { Name, UID: '0', GID: '0', Mode: 0o444 } };
+  });
+  const { id, meta, spec } = proxyServiceOf(world.store) as Service;
+  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Secrets };
+  const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec };
+  world.send('service.update', { id, version: meta.version, spec: { ...spec, TaskTemplate } });
+  world.send('proxy.disable', {});
+  world.send('secret.remove', { id: Secrets[1]?.SecretID });
+  world.send('proxy.enable', {});
+  expect(proxyServiceOf(world.store)?.spec.TaskTemplate.ContainerSpec.Secrets).toEqual([
+    Secrets[0],
+  ]);
 });
