@@ -99,4 +99,7 @@ const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boo
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);
 
-export const relayReplyFrom = reader(v.object({ ok: v.literal(true), isSilent: v.boolean() }));
+/** Without `isSilent`, no proxy is able to ask. */
+export const relayReplyFrom = reader(
+  v.object({ ok: v.literal(true), isSilent: v.exactOptional(v.boolean()) }),
+);

@@ -8,19 +8,21 @@ import { inScope } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { ProbeResult, RoutedTask } from './ports/proxy.ts';
 
-/** A port that responds is asked `every` ms. One that is silent for `overdue` ms is more than busy. */
-const timeMs = { every: 60_000, overdue: 120_000 } as const;
+/** A port that responds is asked `every` ms, and through a proxy after `confirm` ms. One that is silent for `overdue` ms is more than busy. */
+const timeMs = { every: 60_000, confirm: 290_000, overdue: 120_000 } as const;
 /** Earlier requests stay open meanwhile: a slow application responds to the first one, and one that was not ready to a later one. */
 const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
 /** Only the first attempts count, because the queue of a server that never accepts fills up, and then drops connections too. */
 const attemptsToConnect = 3;
 
+/** `impossible`: no proxy is able to ask. `postponed`: one may be soon, for example after an election. */
+export type RelayResult = 'response' | 'silence' | 'impossible' | 'postponed';
+/** Why a proxy is asked: the node has got a response, it has got none, or it wants to know whether the server is up. */
+type Purpose = 'confirmation' | 'replacement' | 'malformed';
+
 interface ResponsePorts extends Pick<UplinkPorts, 'clock' | 'log'>, Pick<RoutedTask, 'ask'> {
-  /** Never rejects; resolves with undefined if no proxy could send the request. */
-  readonly askThroughProxy: (
-    port: number,
-    isMalformed: boolean,
-  ) => Promise<ProbeResult | undefined>;
+  /** Never rejects. */
+  readonly askThroughProxy: (port: number, isMalformed: boolean) => Promise<RelayResult>;
   readonly onChange: () => void;
 }
 
@@ -29,8 +31,10 @@ export class ResponseWatch {
   readonly probe: ResponseProbe;
   readonly #ports: ResponsePorts;
   readonly #end = new AbortController();
-  /** One request of each kind at a time, because the leader refuses a second one. */
-  readonly #relayed = new Map<boolean, Promise<ProbeResult | undefined>>();
+  /** One request for each purpose at a time, because the leader refuses more. */
+  readonly #relayed = new Map<Purpose, Promise<RelayResult>>();
+  /** The result of the latest request, and when that was sent. */
+  #proxySaw: { readonly result: 'response' | 'silence'; readonly at: number } | undefined;
   #response: PortResponse;
 
   /** @param known what an earlier agent has reported */
@@ -64,6 +68,10 @@ export class ResponseWatch {
     const { clock, log } = this.#ports;
     const [{ port }, since] = [this.probe, clock.now()];
     let unconnected = 0;
+    const succeed = (): void => {
+      if (!scope.aborted) this.#set({ port, state: 'given' });
+      round.abort();
+    };
     const attempt = async (count: number, isMalformed: boolean): Promise<void> => {
       const result = await this.#ask(isMalformed, scope);
       if (scope.aborted || result === undefined) return;
@@ -71,38 +79,59 @@ export class ResponseWatch {
       if (result !== 'unreachable' && !isMalformed && this.#response.state === 'unknown')
         this.#set({ port, state: 'awaited' });
       if (result === 'response' && isMalformed) this.#set({ ...this.#response, isServerUp: true });
-      else if (result === 'response') {
-        this.#set({ port, state: 'given' });
-        round.abort();
-      } else if (result === 'unreachable' && !isMalformed && count <= attemptsToConnect) {
+      else if (result === 'response') succeed();
+      else if (result === 'unreachable' && !isMalformed && count <= attemptsToConnect) {
         // no proxy could ask either, so the task may well work
         if (++unconnected === attemptsToConnect && this.#response.state !== 'overdue')
           this.#set({ port, state: 'unknown' });
       }
+    };
+    // a task that ignores its node would otherwise stay unproven until the node's request times out
+    const hedge = async (): Promise<void> => {
+      if ((await this.#relay('replacement')) === 'response') succeed();
     };
     for (let count = 1; !scope.aborted; count++) {
       const { state, isServerUp } = this.#response;
       if (state !== 'unknown' && clock.now() - since >= timeMs.overdue)
         this.#set({ ...this.#response, state: 'overdue' });
       background(attempt(count, false), log, 'task_hook_failed');
+      if (count > 1) background(hedge(), log, 'task_hook_failed');
       if (count > 1 && state !== 'given' && !isServerUp)
         background(attempt(count, true), log, 'task_hook_failed');
       await pause(clock, backoffMs(repeats, count), scope);
     }
   }
 
-  /** The task's firewall or server may admit only the proxy, and may begin to do so at any time. */
+  /**
+   * Only a proxy's request shows what a visitor gets: the task may drop, ignore or reject other senders. But that request costs a
+   * process, so the node's own one stands in for it between two confirmations.
+   */
   async #ask(isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult | undefined> {
-    const { ask, askThroughProxy } = this.#ports;
+    const { ask, clock } = this.#ports;
     const direct = await ask(this.probe, isMalformed, scope);
-    if (direct === 'response' || scope.aborted) return direct;
-    const relayed = entryIn(this.#relayed, isMalformed, () =>
-      askThroughProxy(this.probe.port, isMalformed).finally(() =>
-        this.#relayed.delete(isMalformed),
-      ),
-    );
+    const { result, at = 0 } = this.#proxySaw ?? {};
+    const isConfirmed = result === 'response' && clock.now() - at < timeMs.confirm;
+    if (scope.aborted || (direct === 'response' && (isMalformed || isConfirmed))) return direct;
+    const purpose = direct === 'response' ? 'confirmation' : 'replacement';
+    const relayed = await this.#relay(isMalformed ? 'malformed' : purpose);
+    if (relayed === 'response' || relayed === 'silence') return relayed;
     // a 403 says no more about the application than a dropped connection
-    return (await relayed) ?? (direct === 'forbidden' ? 'unreachable' : direct);
+    if (direct !== 'response') return direct === 'forbidden' ? 'unreachable' : direct;
+    // a brief absence of the proxy neither passes a new task nor fails a working one, and no absence undoes a silence
+    const mayCount = relayed === 'impossible' || this.#response.state === 'given';
+    return mayCount && this.#proxySaw?.result !== 'silence' ? direct : undefined;
+  }
+
+  #relay(purpose: Purpose): Promise<RelayResult> {
+    return entryIn(this.#relayed, purpose, async () => {
+      const [at, isMalformed] = [this.#ports.clock.now(), purpose === 'malformed'];
+      const result = await this.#ports.askThroughProxy(this.probe.port, isMalformed);
+      this.#relayed.delete(purpose);
+      const isNews = !isMalformed && at >= (this.#proxySaw?.at ?? -Infinity);
+      if (isNews && (result === 'response' || result === 'silence'))
+        this.#proxySaw = { result, at };
+      return result;
+    });
   }
 
   #set(response: PortResponse): void {

@@ -12,8 +12,8 @@ import { background } from '../../lib/report.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import { abortedError } from './ports/executor.ts';
-import type { ProbeResult, RoutedTask } from './ports/proxy.ts';
-import { ResponseWatch } from './response-watch.ts';
+import type { RoutedTask } from './ports/proxy.ts';
+import { type RelayResult, ResponseWatch } from './response-watch.ts';
 import { shortErrorText } from './task-status.ts';
 
 /** Pauses between two looks. They grow while nothing changes. */
@@ -158,13 +158,15 @@ export class SocketWatch {
     this.#responses = watches;
   }
 
-  async #askThroughProxy(port: number, isMalformed: boolean): Promise<ProbeResult | undefined> {
+  async #askThroughProxy(port: number, isMalformed: boolean): Promise<RelayResult> {
     const { bus, nodeId } = this.#ports;
     const request = { taskId: this.task.id, port, isMalformed };
     const reply = await bus
       .request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs)
       .then(relayReplyFrom, () => undefined);
-    return reply && (reply.isSilent ? 'silence' : 'response');
+    if (reply === undefined) return 'postponed';
+    if (reply.isSilent === undefined) return 'impossible';
+    return reply.isSilent ? 'silence' : 'response';
   }
 
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {

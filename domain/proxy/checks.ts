@@ -10,6 +10,7 @@ import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { takesClients } from '../model/node-state.ts';
+import { isWanted } from '../task-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -68,17 +69,41 @@ export class CheckSchedule {
   }
 }
 
+export const proxyTasks = (view: View): readonly Task[] => [
+  ...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? ''),
+];
+
 /** The proxies that get visitors. */
 export const servingProxies = (view: View): readonly Task[] =>
-  [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')].filter(
+  proxyTasks(view).filter(
     (task) => isHere(task) && mayServe(task) && takesClients(view.node(task.nodeId)),
   );
 
-/** Those whose nodes can send a task's probe. */
-export const probingProxies = (view: View): readonly Task[] =>
-  servingProxies(view).filter(
-    ({ nodeId }) => levelOf(view.node(nodeId)?.description) >= controllersLevel,
+/** For so long after its creation, a task that does not serve yet counts as starting, ms. */
+const startMs = 600_000;
+export const isYoung = ({ meta }: Task, now: number): boolean => now - meta.createdAt < startMs;
+
+/** Those that are about to get visitors. One that keeps failing is not. */
+export const startingProxies = (view: View, now: number): readonly Task[] =>
+  proxyTasks(view).filter(
+    (task) =>
+      isHere(task) &&
+      isWanted(task.desired) &&
+      !task.isServing &&
+      !task.restarts &&
+      isYoung(task, now),
   );
+
+const canProbe = (view: View, { nodeId }: Task): boolean =>
+  levelOf(view.node(nodeId)?.description) >= controllersLevel;
+
+/** The serving ones whose nodes can send a task's probe. */
+export const probingProxies = (view: View): readonly Task[] =>
+  servingProxies(view).filter((task) => canProbe(view, task));
+
+/** Whether there is such a proxy, or will be soon. */
+export const expectsProbingProxy = (view: View, now: number): boolean =>
+  [...servingProxies(view), ...startingProxies(view, now)].some((task) => canProbe(view, task));
 
 /** Whether the proxies that get visitors serve the present version of these sites. A check shows that, because it waits for Traefik. */
 export function areLoaded(view: View, hosts: readonly string[]): boolean {

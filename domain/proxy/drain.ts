@@ -1,13 +1,12 @@
 /** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
 import type { Service, Task } from '../model/objects.ts';
-import { proxyId } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
-import { areLoaded } from './checks.ts';
+import { areLoaded, proxyTasks } from './checks.ts';
 import { routesOfService } from './routes.ts';
 
 export interface DrainTerms {
@@ -29,7 +28,7 @@ export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainT
   const task = taskOn(view, nodeId, taskId);
   const service = view.service(task.serviceId);
   const hosts = service ? routesOfService(service).flatMap((route) => route.hosts) : [];
-  const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')]
+  const proxies = proxyTasks(view)
     .filter(isHere)
     .flatMap(({ addresses = [] }) => addresses.map(({ address }) => address));
   const isDropped = task.isServing !== true || areLoaded(view, hosts);

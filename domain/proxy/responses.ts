@@ -44,7 +44,7 @@ export function silenceOf(
 const responds = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'given';
 
-export const isUnasked = (route: ServiceRoute, task: Task): boolean =>
+const isUnasked = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'unknown';
 
 /** A starting task gets no requests until it responds, if its predecessors did. Nodes of earlier versions do not report that. */

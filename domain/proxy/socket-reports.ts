@@ -8,16 +8,9 @@ import { type Change, patchOf } from '../store/changes.ts';
 import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
-import { probingProxies } from './checks.ts';
+import { expectsProbingProxy } from './checks.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
-import {
-  isUnasked,
-  isUnproven,
-  probesOf,
-  respondingRoutesOf,
-  servedBy,
-  silenceText,
-} from './responses.ts';
+import { isUnproven, probesOf, respondingRoutesOf, servedBy, silenceText } from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
 
 export interface SocketsVerdict {
@@ -54,6 +47,7 @@ export function socketsChanged(
   nodeId: string,
   taskId: string,
   sockets: TaskSockets,
+  now: number,
 ): { readonly changes: readonly Change[]; readonly result: SocketsVerdict } {
   const before = taskOn(view, nodeId, taskId);
   const service = view.service(before.serviceId);
@@ -61,8 +55,8 @@ export function socketsChanged(
   const task = { ...before, sockets };
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
-  // Without a proxy, a task that admits only the proxy can prove nothing. Its update continues, as in earlier versions.
-  const provable = routes.filter((one) => !isUnasked(one, task) || probingProxies(view).length > 0);
+  // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
+  const provable = expectsProbingProxy(view, now) ? routes : [];
   const awaited = dead ?? provable.find((route) => isUnproven(route, task));
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs

@@ -5,7 +5,6 @@ import type { ApiDomain } from '../model/api-domain.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { SiteCheck } from '../model/proxy.ts';
-import { isHere } from '../model/task-phase.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { canEncrypt } from '../schedule/filter.ts';
 import { compact } from '../spec/compact.ts';
@@ -15,7 +14,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
-import { servingProxies } from './checks.ts';
+import { isYoung, proxyTasks, servingProxies, startingProxies } from './checks.ts';
 import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
 import { isUnproven, silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
@@ -31,8 +30,6 @@ export const noNodeText = (constraints: readonly string[]): string =>
 
 /** A certificate counts as expiring in the last sixth of its lifetime, and at most this long before its end, ms. */
 const noticeMs = 14 * 86_400_000;
-/** A site without a task is pending for so long after the task's creation, ms. */
-const startMs = 600_000;
 /** For so long, a new service may lack tasks, ms. */
 const schedulingMs = 10_000;
 
@@ -45,6 +42,7 @@ interface State {
   readonly retryAt?: number;
   /** An application that is only slow to start ends this error by itself. */
   readonly mayPass?: boolean;
+  readonly isSilence?: boolean;
 }
 const ok: State = { status: 'ok' };
 const failing = (reason: string): State => ({ status: 'error', reason });
@@ -93,7 +91,8 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
         observedState(proxy, route, routes, isSealed(view, route)),
       );
       const unreached = observed.filter((_, i) => seen[i]?.check?.path === route.path);
-      const fault = worstOf([own, ...unreached]);
+      // a task that the proxy cannot reach also fails to respond to it, so that is the cause to show
+      const fault = worstOf(own.isSilence ? [...unreached, own] : [own, ...unreached]);
       return { route, fault, whole: worstOf([fault, ...shared, ...observed]) };
     });
     const { status, reason, retryAt } = worstOf([
@@ -134,23 +133,14 @@ function shownPort(view: View, route: Route): number {
   return route.port ?? (task ? portOf(route, task) : expectedPorts(route, unready)[0]);
 }
 
-const isYoung = ({ meta }: Task, now: number): boolean => now - meta.createdAt < startMs;
-
 function frontState(view: View, proxies: readonly Proxy[], now: number): State {
   const service = proxyServiceOf(view);
   if (service === undefined) return failing(proxyDisabled);
   if (proxies.length > 0) return ok;
-  const isStarting = (task: Task): boolean =>
-    isHere(task) &&
-    isWanted(task.desired) &&
-    !task.isServing &&
-    !task.restarts &&
-    isYoung(task, now);
   const isNew = now - service.meta.createdAt < schedulingMs;
-  const tasks = [...view.tasksOfService(service.id)];
-  if (isNew || tasks.some(isStarting)) return pending('the proxy is starting');
+  if (isNew || startingProxies(view, now).length > 0) return pending('the proxy is starting');
   return failing(
-    tasks.some(({ desired }) => isWanted(desired))
+    proxyTasks(view).some(({ desired }) => isWanted(desired))
       ? `no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`
       : `no proxy is running: ${noNodeText(service.spec.TaskTemplate.Placement?.Constraints ?? [])}`,
   );
@@ -243,7 +233,7 @@ function responseState(route: Route, task: Task): State {
   if (silence === 'awaited') return pending(reason);
   if (silence === 'ignored') return { status: 'unchecked', reason };
   const logs = `see "docker service logs ${route.service.spec.Name}"`;
-  return { ...failing(`${reason}; ${logs}`), mayPass: true };
+  return { ...failing(`${reason}; ${logs}`), mayPass: true, isSilence: true };
 }
 
 function certificateState(view: View, host: string, routes: readonly Route[], now: number): State {

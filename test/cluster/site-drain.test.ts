@@ -240,24 +240,35 @@ const nodesAddress = (): Promise<string> =>
     'natswarm-proxy',
   );
 
-test('a version that responds to its node with 403 must respond to the proxy', async () => {
+test('a version that rejects or ignores its node must respond to the proxy', async () => {
   const DENY = await nodesAddress();
-  await swarm.mustDeploy('deny', project('deny', { DENY }, startFirst));
-  const hung = project('deny', { DENY, STALL: '900000' }, startFirst);
-  expect(await swarm.deploy('deny', hung, '--timeout=30s')).toMatchObject({ code: 1 });
-  expect(await visit(swarm.at('deny'))).toMatch(/^200 web/);
-  await swarm.mustDeploy('deny', project('deny', { DENY, NAME: 'next' }, startFirst));
-  expect(await visit(swarm.at('deny'))).toMatch(/^200 next/);
+  const sites = ['403', '401', 'none'];
+  const version = (DENIAL: string, environment = {}) =>
+    project(`deny${DENIAL}`, { DENY, DENIAL, ...environment }, startFirst);
+  const forAll = (work: (site: string, denial: string) => Promise<void>) =>
+    Promise.all(sites.map((denial) => work(`deny${denial}`, denial)));
+  await forAll(async (site, denial) => {
+    expect(await swarm.mustDeploy(site, version(denial))).not.toContain('Warning');
+    const hung = version(denial, { STALL: '900000' });
+    expect(await swarm.deploy(site, hung, '--timeout=30s')).toMatchObject({ code: 1 });
+    expect(await visit(swarm.at(site))).toMatch(/^200 web/);
+    await swarm.mustDeploy(site, version(denial, { NAME: 'next' }));
+    expect(await visit(swarm.at(site))).toMatch(/^200 next/);
+  });
   // without a proxy, nothing can be confirmed, and the update succeeds as in earlier versions
   await mustRun(swarm.manager, 'proxy', 'disable', '--force');
-  const unasked = project('deny', { DENY, NAME: 'last' }, startFirst);
-  expect(await swarm.mustDeploy('deny', unasked, '--rollback-on-failure')).toContain(
-    'the proxy is not enabled',
-  );
+  await forAll(async (site, denial) => {
+    const unasked = version(denial, { NAME: 'last' });
+    expect(await swarm.mustDeploy(site, unasked, '--rollback-on-failure')).toContain(
+      'the proxy is not enabled',
+    );
+  });
   await mustRun(swarm.manager, 'proxy', 'enable');
-  await swarm.untilStatus('deny', 'ok');
-  expect(await visit(swarm.at('deny'))).toMatch(/^200 last/);
-  await remove('deny');
+  await forAll(async (site) => {
+    await swarm.untilStatus(site, 'ok');
+    expect(await visit(swarm.at(site))).toMatch(/^200 last/);
+    await remove(site);
+  });
 });
 
 test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {

@@ -23,7 +23,6 @@ import { touchedRows } from '../../../../domain/network/touched.ts';
 import { drainTermsOf } from '../../../../domain/proxy/drain.ts';
 import { socketsChanged, type SocketsVerdict } from '../../../../domain/proxy/socket-reports.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
-import type { View } from '../../../../domain/store/view.ts';
 import { aborted } from '../../../../lib/clock.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import { background } from '../../../../lib/report.ts';
@@ -146,7 +145,7 @@ class NetworkFeed {
     const draining = drainAskFrom(body);
     if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
     const probe = relayRequestFrom(body);
-    if (probe) return this.#probes.relay(replica.store, nodeId, probe);
+    if (probe) return this.#probes.relay(replica.store, nodeId, probe, committer.now());
     const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
     if ('sockets' in ask) return this.#onSockets(nodeId, ask.taskId, ask.sockets);
     const { result: networks } = await committer.propose((view) =>
@@ -156,8 +155,10 @@ class NetworkFeed {
   }
 
   async #onSockets(nodeId: string, taskId: string, sockets: TaskSockets): Promise<SocketsVerdict> {
-    const decide = (view: View) => socketsChanged(view, nodeId, taskId, sockets);
-    return (await this.#ports.committer.propose(decide)).result;
+    const { result } = await this.#ports.committer.propose((view, { now }) =>
+      socketsChanged(view, nodeId, taskId, sockets, now),
+    );
+    return result;
   }
 
   async #onAttach({ subject, body }: BusMessage): Promise<object> {

@@ -1,23 +1,24 @@
 import { expect, test } from '@jest/globals';
 import type { ProbeResult } from '../../../../actors/agent/ports/proxy.ts';
-import { ResponseWatch } from '../../../../actors/agent/response-watch.ts';
+import { type RelayResult, ResponseWatch } from '../../../../actors/agent/response-watch.ts';
 import { pause } from '../../../../lib/clock.ts';
 import { inScope } from '../../../../lib/scopes.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 import { settle } from '../../../support/settle.ts';
 
-type Behaviour = (
+type Behaviour<Result = ProbeResult | undefined> = (
   s: number,
   isMalformed: boolean,
-) => readonly [ProbeResult | undefined, afterS: number];
+) => readonly [Result, afterS: number];
+const noProxy: Behaviour<RelayResult> = () => ['impossible', 0];
 
 /** The second of each change within ten minutes, and the most requests that were open at once. */
-async function watch(behave: Behaviour, toProxy: Behaviour = () => [undefined, 0]) {
+async function watch(behave: Behaviour, toProxy = noProxy) {
   const [clock, changes] = [new VirtualClock(), [] as string[]];
   const start = clock.now();
   const second = (): number => (clock.now() - start) / 1_000;
   let [open, most] = [0, 0];
-  let [relayed, mostRelayed] = [0, 0];
+  let [relayed, mostRelayed, allRelayed] = [0, 0, 0];
   const one: ResponseWatch = new ResponseWatch(
     {
       clock,
@@ -32,6 +33,7 @@ async function watch(behave: Behaviour, toProxy: Behaviour = () => [undefined, 0
       async askThroughProxy(_, isMalformed) {
         const [result, afterS] = toProxy(second(), isMalformed);
         mostRelayed = Math.max(mostRelayed, ++relayed);
+        allRelayed++;
         if (afterS > 0) await pause(clock, afterS * 1_000, new AbortController().signal);
         relayed--;
         return result;
@@ -45,7 +47,7 @@ async function watch(behave: Behaviour, toProxy: Behaviour = () => [undefined, 0
   for (await settle(); second() < 600; await settle()) clock.advance(1_000);
   one.stop();
   await running;
-  return { changes, most, mostRelayed };
+  return { changes, most, mostRelayed, allRelayed };
 }
 
 const silence = ['silence', 60] as const;
@@ -61,7 +63,7 @@ test.each<[string, Behaviour, readonly string[]]>([
   [
     'hangs for five minutes',
     (s) => (s > 50 && s < 350 ? silence : ['response', 0]),
-    ['0 given', '180 overdue', '360 given'],
+    ['0 given', '180 overdue', '360 overdue up', '360 given'],
   ],
   ['only accepts', () => silence, ['120 overdue']],
   [
@@ -85,20 +87,20 @@ test.each<[string, Behaviour, readonly string[]]>([
 });
 
 const drops: Behaviour = () => ['unreachable', 3];
-const works: Behaviour = () => ['response', 0];
+const works = () => ['response', 0] as const;
 
-test.each<[string, Behaviour, Behaviour, readonly string[]]>([
-  ['responds', drops, works, ['3 given']],
-  ['takes 25 s for each request', drops, () => ['response', 25], ['28 given']],
+test.each<[string, Behaviour, Behaviour<RelayResult>, readonly string[]]>([
+  ['responds', drops, works, ['2 given']],
+  ['takes 25 s for each request', drops, () => ['response', 25], ['27 given']],
   ['never responds', drops, () => silence, ['120 overdue']],
   [
     'hangs after its first response, and recovers',
     drops,
     (s) => (s > 50 && s < 300 ? silence : ['response', 0]),
-    ['3 given', '183 overdue', '306 given'],
+    ['2 given', '182 overdue', '305 given'],
   ],
-  ['starts its firewall late', (s) => (s === 0 ? silence : ['unreachable', 3]), works, ['5 given']],
-  ['ignores other connections', () => silence, works, ['60 given']],
+  ['starts its firewall late', (s) => (s === 0 ? silence : ['unreachable', 3]), works, ['2 given']],
+  ['ignores other connections', () => silence, works, ['2 given']],
   ['responds to others with 403', () => ['forbidden', 0], works, ['0 given']],
   [
     'hangs, but responds to others with 403',
@@ -106,34 +108,63 @@ test.each<[string, Behaviour, Behaviour, readonly string[]]>([
     () => silence,
     ['120 overdue'],
   ],
-  [
-    'responds with 403 while no proxy runs',
-    () => ['forbidden', 0],
-    () => [undefined, 0],
-    ['6 unknown'],
-  ],
+  ['responds with 403 while no proxy runs', () => ['forbidden', 0], noProxy, ['6 unknown']],
   [
     'hangs behind its 403, also after the proxy has stopped',
     () => ['forbidden', 0],
-    (s) => (s < 50 ? silence : [undefined, 0]),
+    (s) => (s < 50 ? silence : ['impossible', 0]),
     ['120 overdue'],
   ],
   [
     'responds with 403, or 400 to a malformed request, while no proxy runs',
     (_, isMalformed) => [isMalformed ? 'response' : 'forbidden', 0],
-    () => [undefined, 0],
+    noProxy,
     ['2 awaited up', '6 unknown', '14 unknown up'],
   ],
   ['closes other connections itself', () => ['silence', 0], works, ['0 given']],
-  ['has an address that the engine does not tell', () => [undefined, 5], works, ['5 given']],
+  ['has an address that the engine does not tell', () => [undefined, 5], works, ['2 given']],
   [
     'cannot be asked while there is no leader',
     drops,
-    (s) => [s > 50 && s < 300 ? undefined : 'response', 0],
-    ['3 given', '72 unknown', '306 awaited', '306 given'],
+    (s) => [s > 50 && s < 300 ? 'postponed' : 'response', 0],
+    ['2 given', '71 unknown', '302 given'],
   ],
 ])('an application that admits only the proxy, and %s', async (_, toNode, toProxy, expected) => {
   const { changes, mostRelayed } = await watch(toNode, toProxy);
   expect(changes).toEqual(expected);
-  expect(mostRelayed).toBeLessThanOrEqual(2);
+  expect(mostRelayed).toBeLessThanOrEqual(3);
+});
+
+// An allow list may reject the node with any status, and then looks like an application that works.
+test.each<[string, Behaviour<RelayResult>, readonly string[]]>([
+  ['hangs', () => silence, ['2 awaited up', '120 overdue up']],
+  [
+    'hangs later',
+    (s) => (s < 50 ? ['response', 0] : silence),
+    ['0 given', '420 overdue', '450 overdue up'],
+  ],
+  [
+    'hangs, also after the proxy has stopped',
+    (s) => (s < 50 ? silence : ['impossible', 0]),
+    ['2 awaited up', '120 overdue up'],
+  ],
+  [
+    'hangs during an election',
+    (s) => (s < 40 ? ['postponed', 0] : silence),
+    ['2 awaited up', '120 overdue up'],
+  ],
+  ['works, also during a long election', (s) => [s > 0 ? 'postponed' : 'response', 0], ['0 given']],
+])('an application that responds to its node, and behind that %s', async (_, toProxy, expected) => {
+  const { changes, mostRelayed } = await watch(works, toProxy);
+  expect(changes).toEqual(expected);
+  expect(mostRelayed).toBeLessThanOrEqual(3);
+});
+
+test('an application that ignores requests during its start does not wait for their timeout', async () => {
+  const starts = (s: number) => (s < 10 ? silence : (['response', 0] as const));
+  expect((await watch(starts, starts)).changes).toEqual(['14 awaited up', '14 given']);
+});
+
+test('a working application is asked through a proxy once in five minutes', async () => {
+  expect((await watch(works, works)).allRelayed).toBe(3);
 });

@@ -61,9 +61,29 @@ test.each<[string, (world: World) => unknown]>([
     world.run(1_000);
     addNewVersion(world);
     expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
-    expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+    // it may ignore other senders
+    expect(respond(world, { state: 'awaited' }).mustWait).toBe(false);
   },
 );
+
+test('an update waits for a proxy that is starting', () => {
+  const world = running({ state: 'given' });
+  world.send('proxy.disable', {});
+  world.send('proxy.enable', {});
+  world.run(1_000);
+  addNewVersion(world);
+  expect(respond(world, { state: 'unknown' }).mustWait).toBe(true);
+});
+
+test('a silent task that the proxy cannot reach is reported as unreachable', () => {
+  const world = running({ state: 'overdue' });
+  certify(world, 'a.example');
+  const proxy = world.tasks(proxyServiceOf(world.store)?.id ?? '')[0] as Task;
+  const digest = sitesOf(world.store)[0]?.digest ?? 0;
+  const checks = { [proxy.id]: { digest, path: '/app', error: 'cannot reach web' } };
+  world.apply([{ op: 'patch', kind: 'domain', id: 'a.example', fields: { checks } }]);
+  expect(domainsOf(world.store, world.now)[0]?.Error).toContain('cannot reach web');
+});
 
 test.each<[Response['state'], string]>([
   ['given', 'ok'],

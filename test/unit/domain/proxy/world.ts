@@ -54,7 +54,7 @@ export function listen(
   sockets: Partial<TaskSockets>,
 ): SocketsVerdict {
   const all = { open: [], unreachable: [], exposed: [], ...sockets };
-  const { changes, result } = socketsChanged(world.store, nodeId, id, all);
+  const { changes, result } = socketsChanged(world.store, nodeId, id, all, world.now);
   world.apply(changes);
   return result;
 }

@@ -22,7 +22,7 @@ function leaderWith(reply: object) {
     },
   });
   const relay = (port = 80, nodeId = task.nodeId) =>
-    probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false });
+    probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false }, world.now);
   return { world, task, sent, relay };
 }
 
@@ -40,15 +40,21 @@ test.each([true, false])(
 test('a proxy of an earlier version is not asked', async () => {
   const { world, sent, relay } = leaderWith({ ok: true, status: 404 });
   describeNode(world, 'n1', 23);
-  await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
+  expect(await relay()).toEqual({});
   expect(sent).toEqual([]);
+});
+
+test('the node is told to ask again while the proxy is starting', async () => {
+  const { world, relay } = leaderWith({ ok: true, status: 0 });
+  world.send('proxy.disable', {});
+  world.send('proxy.enable', {});
+  world.run(1_000);
+  await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
 });
 
 test('a failure of the proxy’s node does not count as the task’s silence', async () => {
   const error = { code: 'Internal', message: 'no container' };
-  await expect(leaderWith({ ok: false, error }).relay()).rejects.toMatchObject({
-    code: 'Unavailable',
-  });
+  expect(await leaderWith({ ok: false, error }).relay()).toEqual({});
 });
 
 test('a node cannot aim the proxy at another node’s task, or at a port without a route', async () => {
@@ -59,10 +65,10 @@ test('a node cannot aim the proxy at another node’s task, or at a port without
   expect(sent).toEqual([]);
 });
 
-test('a flood of requests sends one probe at a time', async () => {
+test('a flood of requests sends three probes at a time', async () => {
   const { sent, relay } = leaderWith({ ok: true, status: 0 });
   await Promise.allSettled(Array.from({ length: 100 }, () => relay()));
-  expect(sent).toHaveLength(1);
+  expect(sent).toHaveLength(3);
   await relay();
-  expect(sent).toHaveLength(2);
+  expect(sent).toHaveLength(4);
 });
