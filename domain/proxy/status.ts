@@ -14,7 +14,13 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
-import { isYoung, proxyTasks, servingProxies, startingProxies } from './checks.ts';
+import {
+  expectsProbingProxy,
+  isYoung,
+  proxyTasks,
+  servingProxies,
+  startingProxies,
+} from './checks.ts';
 import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
 import { isUnproven, silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
@@ -212,7 +218,11 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   if (typeof users === 'string') return failing(`${host}${path} refuses all requests: ${users}`);
   const { ready, unready, coming } = tasksOf(view, route);
   // the worst task decides, because it gets its share of the requests
-  if (ready.length > 0) return worstOf(ready.map((task) => responseState(route, task)));
+  if (ready.length > 0) {
+    const worst = worstOf(ready.map((task) => responseState(route, task)));
+    // without a proxy, a task that ignores other senders looks silent
+    return worst === ok || expectsProbingProxy(view, now) ? worst : { status: 'unchecked' };
+  }
   if (isAsleep(service.spec)) return { status: 'sleeping' };
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));

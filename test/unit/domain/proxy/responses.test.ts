@@ -66,6 +66,17 @@ test.each<[string, (world: World) => unknown]>([
   },
 );
 
+test.each(['awaited', 'overdue'] as const)(
+  'while the proxy is disabled, a task that is %s neither holds nor fails its release',
+  (state) => {
+    const world = running({ state: 'given' }, { state });
+    world.send('proxy.disable', {});
+    world.run(1_000);
+    const [route] = domainsOf(world.store, world.now)[0]?.Routes ?? [];
+    expect([route?.Service, route?.Waiting, route?.Error]).toEqual(['web', undefined, undefined]);
+  },
+);
+
 test('an update waits for a proxy that is starting', () => {
   const world = running({ state: 'given' });
   world.send('proxy.disable', {});
