@@ -94,12 +94,16 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
   return now - startedAt;
 }
 
-/** Its update is replacing tasks, and none of the new ones has failed or lacks a node. */
-export function isProgressing(view: View, name: string): boolean {
+/** A routed task that has not passed its start after this time may never do so, ms. */
+const heldMs = 60_000;
+
+/** Its update is replacing tasks, and none of the new ones has failed, lacks a node, or has long kept its route waiting. */
+export function isProgressing(view: View, name: string, now: number): boolean {
   const service = view.serviceByName(name);
+  const isHeld = ({ status: { state, err, at } }: Task): boolean =>
+    err !== undefined && (state === 'pending' || (state === 'starting' && now - at >= heldMs));
   const isStuck = (task: Task): boolean =>
-    task.specVersion === service?.specVersion &&
-    (endedItself(task) || (task.status.state === 'pending' && task.status.err !== undefined));
+    task.specVersion === service?.specVersion && (endedItself(task) || isHeld(task));
   return (
     service !== undefined &&
     isActive(service) &&

@@ -57,7 +57,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed');
   // a service that did not run before either may never run, so it is awaited only while its rollback goes well
   const awaited = open.filter(
-    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name),
+    ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name, ctx.now),
   );
   // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
