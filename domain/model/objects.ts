@@ -380,6 +380,8 @@ export interface Task extends Stored {
   readonly isServing?: boolean;
   /** Of a task with routes. Nodes of earlier versions do not report them. */
   readonly sockets?: TaskSockets;
+  /** Its update waits until it responds to requests. */
+  readonly awaitsResponse?: boolean;
 }
 
 /** Docker's name of a task: `service.slot` or `service.nodeId`; containers add `.taskId`. */

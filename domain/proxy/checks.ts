@@ -6,6 +6,7 @@ import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { mayServe } from '../network/table.ts';
+import { failuresMin, failureWindowMs } from '../orchestrate/exits.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
@@ -83,17 +84,6 @@ export const servingProxies = (view: View): readonly Task[] =>
 const startMs = 600_000;
 export const isYoung = ({ meta }: Task, now: number): boolean => now - meta.createdAt < startMs;
 
-/** Those that are about to get visitors. One that keeps failing is not. */
-export const startingProxies = (view: View, now: number): readonly Task[] =>
-  proxyTasks(view).filter(
-    (task) =>
-      isHere(task) &&
-      isWanted(task.desired) &&
-      !task.isServing &&
-      !task.restarts &&
-      isYoung(task, now),
-  );
-
 const canProbe = (view: View, { nodeId }: Task): boolean =>
   levelOf(view.node(nodeId)?.description) >= controllersLevel;
 
@@ -101,9 +91,15 @@ const canProbe = (view: View, { nodeId }: Task): boolean =>
 export const probingProxies = (view: View): readonly Task[] =>
   servingProxies(view).filter((task) => canProbe(view, task));
 
-/** Whether there is such a proxy, or will be soon. */
-export const expectsProbingProxy = (view: View, now: number): boolean =>
-  [...servingProxies(view), ...startingProxies(view, now)].some((task) => canProbe(view, task));
+/** Whether there is such a proxy, or will be soon, as after a crash. One in a restart loop may never run. */
+export function expectsProbingProxy(view: View, now: number): boolean {
+  const isComing = (task: Task): boolean =>
+    isWanted(task.desired) &&
+    isYoung(task, now) &&
+    (task.exits ?? []).filter(({ at }) => now - at < failureWindowMs).length < failuresMin;
+  const proxies = [...servingProxies(view), ...proxyTasks(view).filter(isComing)];
+  return proxies.some((task) => canProbe(view, task));
+}
 
 /** Whether the proxies that get visitors serve the present version of these sites. A check shows that, because it waits for Traefik. */
 export function areLoaded(view: View, hosts: readonly string[]): boolean {

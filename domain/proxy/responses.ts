@@ -1,6 +1,8 @@
 /** Whether a task responds to requests. One that only accepts connections must not replace one that works. */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
 import { isListening, portOf, schemeOf } from './ports.ts';
 import { routesOfService, type ServiceRoute } from './routes.ts';
 
@@ -47,13 +49,29 @@ const responds = (route: ServiceRoute, task: Task): boolean =>
 const isUnasked = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'unknown';
 
-/** A starting task gets no requests until it responds, if its predecessors did. Nodes of earlier versions do not report that. */
-export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
+/** Nodes of earlier versions report no responses, so their tasks are never silent. */
+const startsSilently = (route: ServiceRoute, task: Task): boolean =>
   task.status.state !== 'running' &&
   task.sockets?.responses !== undefined &&
-  hasResponded(route) &&
   isListening(route, task) &&
   !responds(route, task);
+
+/** A starting task gets no requests until it responds, if its predecessors did, or its update waits for that. */
+export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
+  startsSilently(route, task) && (hasResponded(route) || task.awaitsResponse === true);
+
+/** Whether a silent task could replace one that works. A predecessor that is still being asked may have begun to respond since. */
+export function wouldBeWorse(view: View, route: ServiceRoute, task: Task): boolean {
+  const mayWork = (old: Task): boolean =>
+    old.status.state === 'running' &&
+    isWanted(old.desired) &&
+    old.specVersion < task.specVersion &&
+    responseOf(route, old)?.state === 'awaited';
+  return (
+    startsSilently(route, task) &&
+    (hasResponded(route) || [...view.tasksOfService(task.serviceId)].some(mayWork))
+  );
+}
 
 export const silenceText = (route: ServiceRoute, task: Task): string =>
   isUnasked(route, task)

@@ -10,7 +10,7 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { expectsProbingProxy } from './checks.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
-import { isUnproven, probesOf, respondingRoutesOf, servedBy, silenceText } from './responses.ts';
+import { probesOf, respondingRoutesOf, servedBy, silenceText, wouldBeWorse } from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
 
 export interface SocketsVerdict {
@@ -56,18 +56,23 @@ export function socketsChanged(
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
   // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
-  const provable = expectsProbingProxy(view, now) ? routes : [];
-  const awaited = dead ?? provable.find((route) => isUnproven(route, task));
+  // But a task that is held back already stays so: the loss of the proxy must not cost the version that works.
+  const provable = task.awaitsResponse || expectsProbingProxy(view, now) ? routes : [];
+  const silent = provable.find((route) => wouldBeWorse(view, route, task));
+  const awaited = dead ?? silent;
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs
   const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
   const mustWait = awaited !== undefined && isInRollout && !hasSidecars;
   const isShown = mustWait && task.status.state === 'starting';
   const status = isShown ? { ...task.status, ...waitOf(awaited, task) } : task.status;
-  const isSame = sameData([sockets, status], [before.sockets, before.status]);
+  const awaitsResponse = (mustWait && silent !== undefined) || undefined;
+  const isSame =
+    sameData([sockets, status], [before.sockets, before.status]) &&
+    awaitsResponse === before.awaitsResponse;
   return {
     changes: [
-      ...(isSame ? [] : [patchOf('task', taskId, { sockets, status })]),
+      ...(isSame ? [] : [patchOf('task', taskId, { sockets, status, awaitsResponse })]),
       ...lessonsOf(service, task),
     ],
     result: { isReady: dead === undefined, mustWait, probes: probesOf(service, task) },

@@ -5,6 +5,7 @@ import type { ApiDomain } from '../model/api-domain.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
 import type { SiteCheck } from '../model/proxy.ts';
+import { isHere } from '../model/task-phase.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { canEncrypt } from '../schedule/filter.ts';
 import { compact } from '../spec/compact.ts';
@@ -14,13 +15,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
-import {
-  expectsProbingProxy,
-  isYoung,
-  proxyTasks,
-  servingProxies,
-  startingProxies,
-} from './checks.ts';
+import { expectsProbingProxy, isYoung, proxyTasks, servingProxies } from './checks.ts';
 import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
 import { isUnproven, silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
@@ -143,10 +138,17 @@ function frontState(view: View, proxies: readonly Proxy[], now: number): State {
   const service = proxyServiceOf(view);
   if (service === undefined) return failing(proxyDisabled);
   if (proxies.length > 0) return ok;
+  const isStarting = (task: Task): boolean =>
+    isHere(task) &&
+    isWanted(task.desired) &&
+    !task.isServing &&
+    !task.restarts &&
+    isYoung(task, now);
   const isNew = now - service.meta.createdAt < schedulingMs;
-  if (isNew || startingProxies(view, now).length > 0) return pending('the proxy is starting');
+  const tasks = proxyTasks(view);
+  if (isNew || tasks.some(isStarting)) return pending('the proxy is starting');
   return failing(
-    proxyTasks(view).some(({ desired }) => isWanted(desired))
+    tasks.some(({ desired }) => isWanted(desired))
       ? `no proxy is running; see "docker service ps --no-trunc ${service.spec.Name}"`
       : `no proxy is running: ${noNodeText(service.spec.TaskTemplate.Placement?.Constraints ?? [])}`,
   );

@@ -271,6 +271,28 @@ test('a version that rejects or ignores its node must respond to the proxy', asy
   });
 });
 
+test('a silent version stays held back while the proxy restarts, and a rollback to it does not block', async () => {
+  const { manager } = swarm;
+  const hung = (NAME: string) => project('held', { NAME, STALL: '900000' }, startFirst);
+  // the first version begins to respond between two probes
+  await swarm.mustDeploy('held', project('held', { STALL: '16000' }, startFirst));
+  await until(async () => (await visit(swarm.at('held'), 1_000)).startsWith('200'), 20_000, 'web');
+  expect(await swarm.deploy('held', hung('second'), '--timeout=20s')).toMatchObject({ code: 1 });
+  const proxy = await manager.mustDocker('ps', '--quiet', '--filter=name=natswarm-proxy');
+  await manager.mustDocker('kill', proxy);
+  const flags = ['--timeout=20s', '--rollback-on-failure'];
+  await until(
+    async () => (await visit(swarm.at('held'), 1_000)).startsWith('200'),
+    20_000,
+    'proxy',
+  );
+  const began = Date.now();
+  expect(await swarm.deploy('held', hung('third'), ...flags)).toMatchObject({ code: 1 });
+  expect(Date.now() - began).toBeLessThan(300_000);
+  expect(await visit(swarm.at('held'))).toMatch(/^200 web/);
+  await remove('held');
+});
+
 test('a version that its node cannot reach replaces the old one only if it responds to the proxy', async () => {
   const sites = { guarded: { NAME: 'next' }, blocked: { SERVER: 'mute' } };
   const names = Object.keys(sites);

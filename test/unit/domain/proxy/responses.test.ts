@@ -6,6 +6,8 @@ import type { PortResponse } from '../../../../domain/model/sockets.ts';
 import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { proxyTasks } from '../../../../domain/proxy/checks.ts';
+import { isWanted } from '../../../../domain/task-state.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { certify, describeNode, listen, publish, serve, withProxy } from './world.ts';
@@ -28,11 +30,31 @@ function running(...responses: readonly Response[]): World {
   return world;
 }
 
+function crashProxy(world: World): void {
+  const { id, status } = proxyTasks(world.store).find(({ desired }) => isWanted(desired)) as Task;
+  const fields = {
+    status: { ...status, state: 'failed', at: world.now },
+    isServing: false,
+  } as const;
+  world.apply([{ op: 'patch', kind: 'task', id, fields }]);
+}
+
 function addNewVersion(world: World): void {
   const { sockets: _, ...old } = newest(world);
   const status = { ...old.status, state: 'starting' } as const;
   world.apply([
-    { op: 'put', kind: 'task', object: { ...old, id: 'update', slot: 2, status, byUpdate: true } },
+    {
+      op: 'put',
+      kind: 'task',
+      object: {
+        ...old,
+        id: 'update',
+        slot: 2,
+        status,
+        byUpdate: true,
+        specVersion: old.specVersion + 1,
+      },
+    },
   ]);
 }
 
@@ -74,6 +96,47 @@ test.each(['awaited', 'overdue'] as const)(
     world.run(1_000);
     const [route] = domainsOf(world.store, world.now)[0]?.Routes ?? [];
     expect([route?.Service, route?.Waiting, route?.Error]).toEqual(['web', undefined, undefined]);
+  },
+);
+
+test.each<[string, (world: World) => unknown]>([
+  ['is disabled', (world) => world.send('proxy.disable', {})],
+  ['has crashed', crashProxy],
+])('a task that is held back stays so when the proxy %s', (_, change) => {
+  const world = running({ state: 'given' });
+  addNewVersion(world);
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+  change(world);
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+  expect(respond(world, { state: 'given' }).mustWait).toBe(false);
+});
+
+test.each([
+  [1, true],
+  [3, false],
+])('after %i crashes of the proxy, a new task waits for its return: %s', (crashes, mustWait) => {
+  const world = running({ state: 'given' });
+  for (let i = 0; i < crashes; i++) {
+    crashProxy(world);
+    world.run(2_000);
+  }
+  addNewVersion(world);
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
+});
+
+test.each([
+  ['given', true],
+  ['overdue', false],
+] as const)(
+  'a silent task waits for the result of its predecessor, and after %s it waits: %s',
+  (state, mustWait) => {
+    const world = running({ state: 'awaited', isServerUp: true });
+    const old = newest(world);
+    addNewVersion(world);
+    expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+    expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(1);
+    listen(world, old, { open: [80], responses: [{ port: 80, state }] });
+    expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
   },
 );
 
