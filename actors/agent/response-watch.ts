@@ -1,5 +1,6 @@
 import { entryIn } from '../../domain/maps.ts';
 import type { PortResponse, ResponseProbe } from '../../domain/model/sockets.ts';
+import { askAgainMs } from '../../domain/proxy/responses.ts';
 import { sameData } from '../../domain/same-data.ts';
 import { backoffMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
@@ -98,7 +99,9 @@ export class ResponseWatch {
       if (count > 1) background(hedge(), log, 'task_hook_failed');
       if (count > 1 && state !== 'given' && !isServerUp)
         background(attempt(count, true), log, 'task_hook_failed');
-      await pause(clock, backoffMs(repeats, count), scope);
+      const isIgnored = state === 'awaited' && isServerUp;
+      const maxMs = isIgnored ? askAgainMs.every : repeats.maxMs;
+      await pause(clock, backoffMs({ ...repeats, maxMs }, count), scope);
     }
   }
 

@@ -66,7 +66,8 @@ export class SocketWatch {
       const isSilent = this.#responded().some(
         ({ state, isServerUp }) => (state === 'awaited' || state === 'overdue') && !isServerUp,
       );
-      const pace = this.#verdict?.isReady && !isSilent ? paces.ready : paces.starting;
+      const { isReady, mustWait } = this.#verdict ?? {};
+      const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
       const ms = pollMs(pace, clock.now() - this.#changedAt);
       // a response may have arrived during the round
       if (this.#verdict === accepted || sameData(this.#responded(), this.#last?.responses))

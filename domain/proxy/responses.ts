@@ -60,13 +60,19 @@ const startsSilently = (route: ServiceRoute, task: Task): boolean =>
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   startsSilently(route, task) && (hasResponded(route) || task.awaitsResponse === true);
 
+/** While a server ignores its first requests, its node asks `every` ms. So the result is in `within` ms after an update has begun. */
+export const askAgainMs = { every: 6_000, within: 10_000 } as const;
+
 /** Whether a silent task could replace one that works. A predecessor that is still being asked may have begun to respond since. */
-export function wouldBeWorse(view: View, route: ServiceRoute, task: Task): boolean {
-  const mayWork = (old: Task): boolean =>
-    old.status.state === 'running' &&
-    isWanted(old.desired) &&
-    old.specVersion < task.specVersion &&
-    responseOf(route, old)?.state === 'awaited';
+export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
+  const mayWork = (old: Task): boolean => {
+    const { state, isServerUp } = responseOf(route, old) ?? {};
+    const isPredecessor =
+      old.status.state === 'running' && isWanted(old.desired) && old.specVersion < task.specVersion;
+    // a server for WebSockets only will never respond, and its updates must not wait for that
+    const isSettled = isServerUp && now - task.meta.createdAt >= askAgainMs.within;
+    return isPredecessor && state === 'awaited' && !isSettled;
+  };
   return (
     startsSilently(route, task) &&
     (hasResponded(route) || [...view.tasksOfService(task.serviceId)].some(mayWork))

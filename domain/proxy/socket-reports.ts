@@ -58,7 +58,7 @@ export function socketsChanged(
   // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
   // But a task that is held back already stays so: the loss of the proxy must not cost the version that works.
   const provable = task.awaitsResponse || expectsProbingProxy(view, now) ? routes : [];
-  const silent = provable.find((route) => wouldBeWorse(view, route, task));
+  const silent = provable.find((route) => wouldBeWorse(view, route, task, now));
   const awaited = dead ?? silent;
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
   // a sidecar may be what listens, and it starts only when its owner runs

@@ -331,6 +331,8 @@ test('a version that its node cannot reach replaces the old one only if it respo
     output: expect.stringContaining('does not respond to HEAD /'),
   });
   expect(sockets).toContain('Warning: ws.example.org is unchecked');
+  const again = project('ws', { NAME: 'next', STALL: '900000' }, startFirst);
+  await swarm.mustDeploy('ws', again, '--timeout=40s');
   // one response does not count for ever
   expect((await swarm.untilStatus('guarded', 'error', 180_000)).Error).toContain(
     'does not respond',

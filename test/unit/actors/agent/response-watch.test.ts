@@ -65,6 +65,11 @@ test.each<[string, Behaviour, readonly string[]]>([
     (s) => (s > 50 && s < 350 ? silence : ['response', 0]),
     ['0 given', '180 overdue', '360 overdue up', '360 given'],
   ],
+  [
+    'ignores requests for 35 s',
+    (s, isMalformed) => (isMalformed || s >= 35 ? ['response', 0] : silence),
+    ['2 awaited up', '36 given'],
+  ],
   ['only accepts', () => silence, ['120 overdue']],
   [
     'serves only WebSockets',
@@ -119,7 +124,7 @@ test.each<[string, Behaviour, Behaviour<RelayResult>, readonly string[]]>([
     'responds with 403, or 400 to a malformed request, while no proxy runs',
     (_, isMalformed) => [isMalformed ? 'response' : 'forbidden', 0],
     noProxy,
-    ['2 awaited up', '6 unknown', '14 unknown up'],
+    ['2 awaited up', '6 unknown', '12 unknown up'],
   ],
   ['closes other connections itself', () => ['silence', 0], works, ['0 given']],
   ['has an address that the engine does not tell', () => [undefined, 5], works, ['2 given']],

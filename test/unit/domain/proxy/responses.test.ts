@@ -6,6 +6,7 @@ import type { PortResponse } from '../../../../domain/model/sockets.ts';
 import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
+import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import { proxyTasks } from '../../../../domain/proxy/checks.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
@@ -139,6 +140,21 @@ test.each([
     expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
   },
 );
+
+test('an update of a server that ignores requests by design waits for ten seconds at most', () => {
+  const world = running({ state: 'awaited', isServerUp: true });
+  addNewVersion(world);
+  const task = newest(world);
+  const mustWaitAfter = (ms: number) =>
+    socketsChanged(
+      world.store,
+      task.nodeId,
+      task.id,
+      { open: [80], unreachable: [], exposed: [], responses: [{ port: 80, state: 'awaited' }] },
+      task.meta.createdAt + ms,
+    ).result.mustWait;
+  expect([9_999, 10_000].map(mustWaitAfter)).toEqual([true, false]);
+});
 
 test('an update waits for a proxy that is starting', () => {
   const world = running({ state: 'given' });
