@@ -23,7 +23,7 @@ const programFiles = [
   '/usr/local/lib/natswarm/cmd',
   '/usr/local/lib/natswarm/page',
   '/usr/local/lib/natswarm/deploy',
-  '/etc/needrestart/conf.d/zz-natswarm-local.conf',
+  '/etc/needrestart/conf.d/~natswarm-local.conf',
 ];
 
 const stateDir = '/var/lib/natswarm';

@@ -19,7 +19,7 @@ afterAll(async () => {
 const must = (command: string): Promise<string> => machine.must(...command.split(' '));
 const onEngine = 'docker --host unix:///run/docker.sock';
 const onSwarm = 'docker --host unix:///run/natswarm.sock';
-const restartSettings = 'find /etc -path /etc/needrestart/conf.d/zz-natswarm*.conf';
+const restartSettings = 'find /etc -path /etc/needrestart/conf.d/~natswarm*.conf';
 const containers = (): Promise<string> => must(`${onEngine} ps --quiet --no-trunc`);
 
 (canRunSystemd ? test : test.skip)(

@@ -178,7 +178,7 @@ step_restore_volume() {
 
 step_removal() {
   on 2 'set -e; apt-get -qq -y remove natswarm; docker ps; apt-get -qq -y purge natswarm; docker run --rm natswarm-web:1 true
-    test ! -e /etc/needrestart/conf.d/zz-natswarm.conf' >/dev/null
+    test ! -e /etc/needrestart/conf.d/~natswarm.conf' >/dev/null
 }
 
 # Pebble is stopped, so the sites can only have their certificates from the backup.
