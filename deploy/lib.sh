@@ -20,9 +20,14 @@ SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
 
 # The LTS release in the Debian package and the image.
 NODE_LTS=24
-NATS_RELEASES=${NATS_RELEASES:-https://github.com/nats-io/nats-server/releases/download}
-RESTIC_RELEASES=${RESTIC_RELEASES:-https://github.com/restic/restic/releases/download}
-NODE_RELEASES=${NODE_RELEASES:-https://nodejs.org/dist}
+# mirror NAME DEFAULT: sudo does not pass on the variables of /etc/environment, so that file is read here.
+mirror() {
+  local url=${!1:-$(sed -nE "s/^(export )?$1=[\"']?([^\"' ]*).*/\2/p" /etc/environment 2>/dev/null | tail -n 1)}
+  printf '%s\n' "${url:-$2}"
+}
+NATS_RELEASES=$(mirror NATS_RELEASES https://github.com/nats-io/nats-server/releases/download)
+RESTIC_RELEASES=$(mirror RESTIC_RELEASES https://github.com/restic/restic/releases/download)
+NODE_RELEASES=$(mirror NODE_RELEASES https://nodejs.org/dist)
 APT_WAIT_SECONDS=${APT_WAIT_SECONDS:-600}
 SUITE_FILES=(/etc/apt/sources.list.d/natswarm.sources /etc/apt/preferences.d/natswarm)
 
@@ -71,11 +76,11 @@ need_node() {
   have node && found=$(version_of node --version)
   at_least "$found" "$NODE_MIN" && have npm && return
   cat >&2 <<TEXT
-natswarm needs Node.js $NODE_MIN or newer with npm; found: ${found:-none}.
+natswarm needs Node.js $NODE_MIN or newer with npm; found: ${found:-none}$(have npm || printf ', and no npm').
 Get it in one of these ways, then run this again:
   - Debian 13 and newer:  apt-get install nodejs npm
   - any Linux:            https://nodejs.org/en/download (unpack the archive, add its bin/ to the PATH)
-  - with a version manager:  nvm install $NODE_MIN
+  - with a version manager:  nvm install $NODE_LTS
 TEXT
   exit 1
 }
@@ -383,7 +388,7 @@ node_from_upstream() (
 
 # Puts a supported Node.js on the PATH: an installed one, apt's, or the upstream release. If there is none, an older one still works.
 install_node() {
-  local failure="could not download Node.js $NODE_LTS from $NODE_RELEASES"
+  local failure="could not download Node.js $NODE_LTS from $NODE_RELEASES, or the file was damaged or does not run here"
   PATH=$NATSWARM_BIN:$PATH
   ! have_node "$NODE_SUPPORTED" || return 0
   step 'installing Node.js'
@@ -395,7 +400,7 @@ install_node() {
 }
 
 # needrestart restarts services after an upgrade of a library, without asking if the upgrade is unattended. The name of this
-# file must sort last, because some packages replace all overrides with their own.
+# file begins with ~, which sorts last, because other files may replace all overrides with their own.
 needrestart_settings() {
   cat <<'END'
 # With autolock, a restart locks a manager, and unattended upgrades would restart all of them on the same day.

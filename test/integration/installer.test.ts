@@ -361,3 +361,14 @@ test('the installation fails if no source has a Node.js that works', async () =>
     stderr: expect.stringContaining('could not download Node.js'),
   });
 });
+
+test('a mirror in /etc/environment is used although sudo has not passed it on', async () => {
+  const files = {
+    ...docker,
+    'etc/environment': 'LANG=C\nNODE_RELEASES="http://mirror.test/node"\n',
+  };
+  const { inside } = await install('debian trixie amd64', { files });
+  const show = '. /root/lib.sh; echo "$NODE_RELEASES"';
+  expect((await inside(`unset NODE_RELEASES; ${show}`)).stdout).toBe('http://mirror.test/node\n');
+  expect((await inside(show)).stdout).not.toContain('mirror.test');
+});
