@@ -22,7 +22,7 @@ SUITE_PACKAGES='docker.io docker-cli containerd tini-static nats-server'
 NODE_LTS=24
 # mirror NAME DEFAULT: sudo does not pass on the variables of /etc/environment, so that file is read here.
 mirror() {
-  local url=${!1:-$(sed -nE "s/^(export )?$1=[\"']?([^\"' ]*).*/\2/p" /etc/environment 2>/dev/null | tail -n 1)}
+  local url=${!1:-$(sed -nE "s/^\s*(export )?$1=[\"']?([^\"' ]*).*/\2/p" /etc/environment 2>/dev/null | tail -n 1)}
   printf '%s\n' "${url:-$2}"
 }
 NATS_RELEASES=$(mirror NATS_RELEASES https://github.com/nats-io/nats-server/releases/download)
