@@ -365,10 +365,10 @@ test('the installation fails if no source has a Node.js that works', async () =>
 test('a mirror in /etc/environment is used although sudo has not passed it on', async () => {
   const files = {
     ...docker,
-    'etc/environment': 'LANG=C\n  NODE_RELEASES="http://mirror.test/node"\n',
+    'etc/environment': 'LANG=C\n  NODE_RELEASES="http://own.test/node"\n',
   };
   const { inside } = await install('debian trixie amd64', { files });
   const show = '. /root/lib.sh; echo "$NODE_RELEASES"';
-  expect((await inside(`unset NODE_RELEASES; ${show}`)).stdout).toBe('http://mirror.test/node\n');
-  expect((await inside(show)).stdout).not.toContain('mirror.test');
+  expect((await inside(`unset NODE_RELEASES; ${show}`)).stdout).toBe('http://own.test/node\n');
+  expect((await inside(show)).stdout).not.toContain('own.test');
 });
