@@ -95,6 +95,7 @@ export async function connectFrom(
   taskId: string,
   { host, port }: HostPort,
   signal: AbortSignal,
+  timeoutMs = 0,
 ): Promise<Socket> {
   const sandbox = await taskSandbox(engineSocket, taskId).catch((error: unknown) => {
     throw new DialerError(errorText(error));
@@ -107,7 +108,7 @@ export async function connectFrom(
     areKept: true,
   });
   try {
-    const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);
+    const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, timeoutMs);
     return addAbortSignal(signal, socket);
   } finally {
     // a connection may stay open for long, and needs no process

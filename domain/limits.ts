@@ -191,6 +191,8 @@ export const limits = {
   probeBytesMax: MiB,
   /** Time for a routed task to respond to its node or to a proxy. */
   routeProbeMs: 60_000,
+  /** Such requests that one proxy has open. A task that hangs keeps three, and must leave room for the version that mends it. */
+  routeProbesMax: 3_000,
   /** Pairs of a hostname and a path in the HTTPS proxy. */
   routesMax: 2_000,
   /** Certificates that are kept without a route. */

@@ -20,6 +20,8 @@ export type Probe = (
   route?: ProbeAsk['route'],
 ) => Promise<ProbeAnswer>;
 
+const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
+
 /** Answers managers that check an address during an update, or ports before they are published. */
 export class ProbeHandler {
   readonly #probe: Probe;
@@ -42,7 +44,7 @@ export class ProbeHandler {
       if (ask === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
       const kind = ask.route ? 'routes' : 'urls';
-      if (this.#running[kind] >= limits.probesMax)
+      if (this.#running[kind] >= runningMax[kind])
         throw new Fault(
           'ResourceExhausted',
           'the node has reached its limit of concurrent URL checks',

@@ -5,6 +5,7 @@ import type { ProbeResult } from '../../actors/agent/ports/proxy.ts';
 import { limits } from '../../domain/limits.ts';
 import type { ResponseProbe } from '../../domain/model/sockets.ts';
 import type { TaskPlace } from '../../engine/engine-facts.ts';
+import { Queue } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { inScope } from '../../lib/scopes.ts';
 import { connectFrom, DialerError } from '../task-network.ts';
@@ -12,7 +13,13 @@ import { handshake, headRequest, http2Preface, malformed, responseTo } from './e
 
 type Request = Omit<ResponseProbe, 'port'>;
 
-const limitMs = { connection: 3_000, response: limits.routeProbeMs } as const;
+const limitMs = {
+  connection: 3_000,
+  proxyConnection: 10_000,
+  response: limits.routeProbeMs,
+} as const;
+/** A connection from a proxy needs a process until it is open. */
+const dialers = new Queue(limits.probesMax, () => new DialerError('other probes are connecting'));
 
 /** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
 function resultInHttp2(
@@ -84,13 +91,16 @@ export async function respondsToProxy(
   const signal = timeoutSignal(limitMs.response);
   try {
     const to = { host: address, port: probe.port };
-    const socket = await connectFrom(engineSocket, proxyTaskId, to, signal);
+    const socket = await dialers.run(
+      () => connectFrom(engineSocket, proxyTaskId, to, signal, limitMs.proxyConnection),
+      signal,
+    );
     const result = await resultOn(socket, probe, isMalformed, signal).finally(() =>
       socket.destroy(),
     );
     return result !== 'silence';
   } catch (error) {
-    if (error instanceof DialerError && !signal.aborted) throw error;
+    if (error instanceof DialerError) throw error;
     return false;
   }
 }

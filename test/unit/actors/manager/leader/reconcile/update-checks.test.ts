@@ -88,7 +88,12 @@ test('a node refuses other requests, and more than it may make at a time', async
     expect(await ask({ taskId: 't1', url: bad })).toMatchObject({ ok: false });
   const running = Array.from({ length: limits.probesMax }, () => ask({ taskId: 't1', url }));
   expect(await ask({ taskId: 't1', url })).toMatchObject({ error: { code: 'ResourceExhausted' } });
+  const route = { scheme: 'http', host: 'a.example', isMalformed: false };
+  const routed = () => ask({ taskId: 't1', url, route });
+  const hanging = Array.from({ length: limits.routeProbesMax }, routed);
+  expect(await routed()).toMatchObject({ error: { code: 'ResourceExhausted' } });
   end();
+  expect((await Promise.all(hanging)).at(-1)).toMatchObject({ ok: true });
   expect(await Promise.all(running)).toContainEqual({ ok: true, status: 200 });
   expect(await ask({ taskId: 't1', url })).toMatchObject({ ok: true });
 });
