@@ -6,12 +6,13 @@ import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
 import { mayServe } from '../network/table.ts';
-import { failuresMin, failureWindowMs } from '../orchestrate/exits.ts';
+import { loopIn } from '../orchestrate/exits.ts';
+import { slotsOf, wantedOf } from '../orchestrate/slot.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
+import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { takesClients } from '../model/node-state.ts';
-import { isWanted } from '../task-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -93,12 +94,14 @@ export const probingProxies = (view: View): readonly Task[] =>
 
 /** Whether there is such a proxy, or will be soon, as after a crash. One in a restart loop may never run. */
 export function expectsProbingProxy(view: View, now: number): boolean {
+  if (probingProxies(view).length > 0) return true;
+  const service = proxyServiceOf(view);
+  // a crashed task is wanted until its successor is created, so its last change counts, and not its age
   const isComing = (task: Task): boolean =>
-    isWanted(task.desired) &&
-    isYoung(task, now) &&
-    (task.exits ?? []).filter(({ at }) => now - at < failureWindowMs).length < failuresMin;
-  const proxies = [...servingProxies(view), ...proxyTasks(view).filter(isComing)];
-  return proxies.some((task) => canProbe(view, task));
+    canProbe(view, task) && now - task.meta.updatedAt < startMs;
+  return [...(service ? slotsOf(service, proxyTasks(view)).values() : [])].some(
+    (slot) => wantedOf(slot).some(isComing) && loopIn(slot, now).length === 0,
+  );
 }
 
 /** Whether the proxies that get visitors serve the present version of these sites. A check shows that, because it waits for Traefik. */
