@@ -74,6 +74,7 @@ export const socketsReplyFrom = reader(
       isReady: v.boolean(),
       mustWait: v.boolean(),
       probes: v.exactOptional(listOf<ResponseProbe>()),
+      hasSuccessor: v.exactOptional(v.boolean()),
     }),
     refusalBody,
   ]),
@@ -99,7 +100,4 @@ const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boo
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);
 
-/** Without `isSilent`, no proxy is able to ask. */
-export const relayReplyFrom = reader(
-  v.object({ ok: v.literal(true), isSilent: v.exactOptional(v.boolean()) }),
-);
+export const relayReplyFrom = reader(v.object({ ok: v.literal(true), isSilent: v.boolean() }));

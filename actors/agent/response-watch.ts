@@ -1,23 +1,26 @@
 import { entryIn } from '../../domain/maps.ts';
 import type { PortResponse, ResponseProbe } from '../../domain/model/sockets.ts';
-import { askAgainMs } from '../../domain/proxy/responses.ts';
 import { sameData } from '../../domain/same-data.ts';
-import { backoffMs } from '../../lib/async.ts';
+import { backoffMs, ChangeSignal } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
-import { inScope } from '../../lib/scopes.ts';
+import { inScope, untilDone } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { ProbeResult, RoutedTask } from './ports/proxy.ts';
 
 /** A port that responds is asked `every` ms, and through a proxy after `confirm` ms. One that is silent for `overdue` ms is more than busy. */
 const timeMs = { every: 60_000, confirm: 290_000, overdue: 120_000 } as const;
+/** A deploy or `proxy enable` may be waiting for the first confirmation, and a request that no proxy can send costs little. */
+const confirmAgainMs = 3_000;
 /** Earlier requests stay open meanwhile: a slow application responds to the first one, and one that was not ready to a later one. */
 const repeats = { firstMs: 2_000, maxMs: 30_000 } as const;
+/** A server that is up, but has ignored its first requests, may be ready at any moment. */
+const ignoredAgainMs = 6_000;
 /** Only the first attempts count, because the queue of a server that never accepts fills up, and then drops connections too. */
 const attemptsToConnect = 3;
 
-/** `impossible`: no proxy is able to ask. `postponed`: one may be soon, for example after an election. */
-export type RelayResult = 'response' | 'silence' | 'impossible' | 'postponed';
+/** `unsent`: no proxy has asked, which says nothing about the task. */
+export type RelayResult = 'response' | 'silence' | 'unsent';
 /** Why a proxy is asked: the node has got a response, it has got none, or it wants to know whether the server is up. */
 type Purpose = 'confirmation' | 'replacement' | 'malformed';
 
@@ -32,6 +35,7 @@ export class ResponseWatch {
   readonly probe: ResponseProbe;
   readonly #ports: ResponsePorts;
   readonly #end = new AbortController();
+  readonly #hurried = new ChangeSignal();
   /** One request for each purpose at a time, because the leader refuses more. */
   readonly #relayed = new Map<Purpose, Promise<RelayResult>>();
   /** The result of the latest request, and when that was sent. */
@@ -55,22 +59,40 @@ export class ResponseWatch {
 
   async run(): Promise<void> {
     const { signal } = this.#end;
-    for (; !signal.aborted; await pause(this.#ports.clock, timeMs.every, signal)) {
+    for (; !signal.aborted; await this.#untilNextRound(signal)) {
       const round = new AbortController();
       await inScope([signal, round.signal], (scope) => this.#untilResponse(round, scope));
     }
+  }
+
+  /** Asks a silent port again now. */
+  hurry(): void {
+    this.#hurried.notify();
   }
 
   stop(): void {
     this.#end.abort();
   }
 
+  async #untilNextRound(scope: AbortSignal): Promise<void> {
+    const [{ clock }, { port }] = [this.#ports, this.probe];
+    const end = clock.now() + timeMs.every;
+    while (this.#response.state === 'unconfirmed' && clock.now() < end) {
+      await pause(clock, confirmAgainMs, scope);
+      if (scope.aborted) return;
+      const result = await this.#relay('confirmation');
+      if (result !== 'unsent')
+        this.#set({ port, state: result === 'response' ? 'given' : 'awaited' });
+    }
+    if (clock.now() < end) await pause(clock, end - clock.now(), scope);
+  }
+
   async #untilResponse(round: AbortController, scope: AbortSignal): Promise<void> {
     const { clock, log } = this.#ports;
     const [{ port }, since] = [this.probe, clock.now()];
     let unconnected = 0;
-    const succeed = (): void => {
-      if (!scope.aborted) this.#set({ port, state: 'given' });
+    const succeed = (state: 'given' | 'unconfirmed' = 'given'): void => {
+      if (!scope.aborted) this.#set({ port, state });
       round.abort();
     };
     const attempt = async (count: number, isMalformed: boolean): Promise<void> => {
@@ -81,6 +103,7 @@ export class ResponseWatch {
         this.#set({ port, state: 'awaited' });
       if (result === 'response' && isMalformed) this.#set({ ...this.#response, isServerUp: true });
       else if (result === 'response') succeed();
+      else if (result === 'unconfirmed') succeed(result);
       else if (result === 'unreachable' && !isMalformed && count <= attemptsToConnect) {
         // no proxy could ask either, so the task may well work
         if (++unconnected === attemptsToConnect && this.#response.state !== 'overdue')
@@ -97,11 +120,13 @@ export class ResponseWatch {
         this.#set({ ...this.#response, state: 'overdue' });
       background(attempt(count, false), log, 'task_hook_failed');
       if (count > 1) background(hedge(), log, 'task_hook_failed');
-      if (count > 1 && state !== 'given' && !isServerUp)
+      if (count > 1 && state !== 'given' && state !== 'unconfirmed' && !isServerUp)
         background(attempt(count, true), log, 'task_hook_failed');
-      const isIgnored = state === 'awaited' && isServerUp;
-      const maxMs = isIgnored ? askAgainMs.every : repeats.maxMs;
-      await pause(clock, backoffMs({ ...repeats, maxMs }, count), scope);
+      const maxMs = state === 'awaited' && isServerUp ? ignoredAgainMs : repeats.maxMs;
+      const ms = backoffMs({ ...repeats, maxMs }, count);
+      await untilDone(scope, (own) =>
+        Promise.race([this.#hurried.next(own), pause(clock, ms, own)]),
+      );
     }
   }
 
@@ -109,7 +134,10 @@ export class ResponseWatch {
    * Only a proxy's request shows what a visitor gets: the task may drop, ignore or reject other senders. But that request costs a
    * process, so the node's own one stands in for it between two confirmations.
    */
-  async #ask(isMalformed: boolean, scope: AbortSignal): Promise<ProbeResult | undefined> {
+  async #ask(
+    isMalformed: boolean,
+    scope: AbortSignal,
+  ): Promise<ProbeResult | 'unconfirmed' | undefined> {
     const { ask, clock } = this.#ports;
     const direct = await ask(this.probe, isMalformed, scope);
     const { result, at = 0 } = this.#proxySaw ?? {};
@@ -117,12 +145,12 @@ export class ResponseWatch {
     if (scope.aborted || (direct === 'response' && (isMalformed || isConfirmed))) return direct;
     const purpose = direct === 'response' ? 'confirmation' : 'replacement';
     const relayed = await this.#relay(isMalformed ? 'malformed' : purpose);
-    if (relayed === 'response' || relayed === 'silence') return relayed;
+    if (relayed !== 'unsent') return relayed;
     // a 403 says no more about the application than a dropped connection
     if (direct !== 'response') return direct === 'forbidden' ? 'unreachable' : direct;
-    // a brief absence of the proxy neither passes a new task nor fails a working one, and no absence undoes a silence
-    const mayCount = relayed === 'impossible' || this.#response.state === 'given';
-    return mayCount && this.#proxySaw?.result !== 'silence' ? direct : undefined;
+    // the absence of a proxy undoes neither a silence nor a confirmation
+    if (this.#proxySaw?.result === 'silence') return undefined;
+    return this.#response.state === 'given' ? direct : 'unconfirmed';
   }
 
   #relay(purpose: Purpose): Promise<RelayResult> {
@@ -131,8 +159,7 @@ export class ResponseWatch {
       const result = await this.#ports.askThroughProxy(this.probe.port, isMalformed);
       this.#relayed.delete(purpose);
       const isNews = !isMalformed && at >= (this.#proxySaw?.at ?? -Infinity);
-      if (isNews && (result === 'response' || result === 'silence'))
-        this.#proxySaw = { result, at };
+      if (isNews && result !== 'unsent') this.#proxySaw = { result, at };
       return result;
     });
   }

@@ -63,8 +63,9 @@ export class SocketWatch {
         this.#verdict = accepted;
       });
       this.#looked.notify();
+      // the verdict tells a silent task about its successor
       const isSilent = this.#responded().some(
-        ({ state, isServerUp }) => (state === 'awaited' || state === 'overdue') && !isServerUp,
+        ({ state }) => state !== 'given' && state !== 'unconfirmed',
       );
       const { isReady, mustWait } = this.#verdict ?? {};
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
@@ -127,6 +128,7 @@ export class SocketWatch {
     this.#wasReady ||= this.#verdict?.isReady === true;
     if (this.#verdict?.probes && !this.#end.signal.aborted)
       this.#follow(this.#routed, this.#verdict.probes);
+    if (this.#verdict?.hasSuccessor) for (const watch of this.#responses ?? []) watch.hurry();
   }
 
   /** Until the leader has named the probes, those that an earlier agent has reported. */
@@ -165,8 +167,7 @@ export class SocketWatch {
     const reply = await bus
       .request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs)
       .then(relayReplyFrom, () => undefined);
-    if (reply === undefined) return 'postponed';
-    if (reply.isSilent === undefined) return 'impossible';
+    if (reply === undefined) return 'unsent';
     return reply.isSilent ? 'silence' : 'response';
   }
 

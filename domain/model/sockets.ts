@@ -12,8 +12,11 @@ export interface TaskSockets {
   readonly responses?: readonly PortResponse[];
 }
 
-/** `awaited`: no response yet. `overdue`: none for minutes. `unknown`: its node is not admitted, and no proxy could ask. */
-export const responseStates = ['awaited', 'given', 'overdue', 'unknown'] as const;
+/**
+ * `awaited`: no response yet. `overdue`: none for minutes. While no proxy can ask, a port is `unconfirmed` if it responds to its
+ * node, and `unknown` if it does not admit its node.
+ */
+export const responseStates = ['awaited', 'given', 'overdue', 'unconfirmed', 'unknown'] as const;
 
 export interface PortResponse {
   readonly port: number;

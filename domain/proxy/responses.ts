@@ -36,8 +36,9 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
 export function silenceOf(
   route: ServiceRoute,
   task: Task,
-): 'awaited' | 'overdue' | 'ignored' | undefined {
+): 'awaited' | 'overdue' | 'ignored' | 'unconfirmed' | undefined {
   const { state, isServerUp } = responseOf(route, task) ?? {};
+  if (state === 'unconfirmed') return state;
   if (state === 'unknown') return 'ignored';
   if (state !== 'awaited' && state !== 'overdue') return undefined;
   return isServerUp && !hasResponded(route) ? 'ignored' : state;
@@ -45,9 +46,6 @@ export function silenceOf(
 
 const responds = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'given';
-
-const isUnasked = (route: ServiceRoute, task: Task): boolean =>
-  responseOf(route, task)?.state === 'unknown';
 
 /** Nodes of earlier versions report no responses, so their tasks are never silent. */
 const startsSilently = (route: ServiceRoute, task: Task): boolean =>
@@ -60,29 +58,43 @@ const startsSilently = (route: ServiceRoute, task: Task): boolean =>
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   startsSilently(route, task) && (hasResponded(route) || task.awaitsResponse === true);
 
-/** While a server ignores its first requests, its node asks `every` ms. So the result is in `within` ms after an update has begun. */
-export const askAgainMs = { every: 6_000, within: 10_000 } as const;
-
-/** Whether a silent task could replace one that works. A predecessor that is still being asked may have begun to respond since. */
-export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
-  const mayWork = (old: Task): boolean => {
-    const { state, isServerUp } = responseOf(route, old) ?? {};
-    const isPredecessor =
-      old.status.state === 'running' && isWanted(old.desired) && old.specVersion < task.specVersion;
-    // a server for WebSockets only will never respond, and its updates must not wait for that
-    const isSettled = isServerUp && now - task.meta.createdAt >= askAgainMs.within;
-    return isPredecessor && state === 'awaited' && !isSettled;
-  };
-  return (
-    startsSilently(route, task) &&
-    (hasResponded(route) || [...view.tasksOfService(task.serviceId)].some(mayWork))
+/** Whether a task of a newer version is starting. */
+export const hasSuccessor = (view: View, { serviceId, specVersion }: Task): boolean =>
+  [...view.tasksOfService(serviceId)].some(
+    (task) =>
+      task.specVersion > specVersion && isWanted(task.desired) && task.status.state !== 'running',
   );
+
+/** A silent task is asked again when it gets a successor. The result is in so long after the update's first task was created, ms. */
+const askAgainMs = 10_000;
+
+/** Whether a silent task could replace one that works. A predecessor may have begun to respond since its last request. */
+export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
+  if (!startsSilently(route, task)) return false;
+  if (hasResponded(route)) return true;
+  const tasks = [...view.tasksOfService(task.serviceId)];
+  const isBeingAsked = !tasks.some(
+    (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= askAgainMs,
+  );
+  const mayWork = ({ state, isServerUp }: PortResponse): boolean =>
+    // a server for WebSockets only is up and will never respond, so its updates must not wait for more than the next request
+    isBeingAsked || state === 'unconfirmed' || (state === 'awaited' && !isServerUp);
+  return tasks
+    .filter((old) => old.status.state === 'running' && isWanted(old.desired))
+    .filter((old) => old.specVersion < task.specVersion)
+    .flatMap((old) => responseOf(route, old) ?? [])
+    .some(mayWork);
 }
 
-export const silenceText = (route: ServiceRoute, task: Task): string =>
-  isUnasked(route, task)
-    ? `${task.serviceName} listens on port ${portOf(route, task)}, but does not admit its node, and has not responded to a proxy`
-    : `${task.serviceName} listens on port ${portOf(route, task)}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+export function silenceText(route: ServiceRoute, task: Task): string {
+  const { state } = responseOf(route, task) ?? {};
+  const listens = `${task.serviceName} listens on port ${portOf(route, task)}`;
+  if (state === 'unconfirmed')
+    return `${listens} and responds to its node, but no proxy has been able to send it a request`;
+  return state === 'unknown'
+    ? `${listens}, but does not admit its node, and has not responded to a proxy`
+    : `${listens}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+}
 
 /** The names of the routes on which a task of the service has responded, including this one. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>

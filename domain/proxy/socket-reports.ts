@@ -10,7 +10,15 @@ import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { expectsProbingProxy } from './checks.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
-import { probesOf, respondingRoutesOf, servedBy, silenceText, wouldBeWorse } from './responses.ts';
+import {
+  hasSuccessor,
+  probesOf,
+  respondingRoutesOf,
+  servedBy,
+  silenceOf,
+  silenceText,
+  wouldBeWorse,
+} from './responses.ts';
 import type { ServiceRoute } from './routes.ts';
 
 export interface SocketsVerdict {
@@ -20,6 +28,8 @@ export interface SocketsVerdict {
   readonly mustWait: boolean;
   /** The requests to which it should respond. Leaders of earlier versions name none. */
   readonly probes?: readonly ResponseProbe[];
+  /** It is silent, and an update depends on whether it still is. */
+  readonly hasSuccessor?: boolean;
 }
 
 /** Why a starting task does not count as running. Only the wrong address is final: any other application may just be slow. */
@@ -56,8 +66,10 @@ export function socketsChanged(
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
   // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
-  // But a task that is held back already stays so: the loss of the proxy must not cost the version that works.
-  const provable = task.awaitsResponse || expectsProbingProxy(view, now) ? routes : [];
+  // But a silent task that is held back already stays so: the loss of the proxy must not cost the version that works.
+  const provable = expectsProbingProxy(view, now)
+    ? routes
+    : routes.filter((route) => task.awaitsResponse && silenceOf(route, task) !== 'unconfirmed');
   const silent = provable.find((route) => wouldBeWorse(view, route, task, now));
   const awaited = dead ?? silent;
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
@@ -75,6 +87,12 @@ export function socketsChanged(
       ...(isSame ? [] : [patchOf('task', taskId, { sockets, status, awaitsResponse })]),
       ...lessonsOf(service, task),
     ],
-    result: { isReady: dead === undefined, mustWait, probes: probesOf(service, task) },
+    result: {
+      isReady: dead === undefined,
+      mustWait,
+      probes: probesOf(service, task),
+      ...(routes.some((route) => silenceOf(route, task)) &&
+        hasSuccessor(view, task) && { hasSuccessor: true }),
+    },
   };
 }

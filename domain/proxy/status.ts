@@ -71,6 +71,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
     };
   });
   const front = frontState(view, proxies, now);
+  const canAsk = expectsProbingProxy(view, now);
   const all = routesOf(view);
   const namers = hostsByName(view, all.keys());
   const sites = sitesOf(view, all).toSorted((a, b) => compareText(a.host, b.host));
@@ -87,7 +88,7 @@ export function domainsOf(view: View, now: number): readonly ApiDomain[] {
       overlapState(view, host, namers),
     ];
     const shown = routes.map((route) => {
-      const own = routeState(view, host, route, now);
+      const own = routeState(view, host, route, canAsk, now);
       const observed = seen.map((proxy) =>
         observedState(proxy, route, routes, isSealed(view, route)),
       );
@@ -208,7 +209,7 @@ function observedState(
   return isBefore ? ok : { status: 'unchecked' };
 }
 
-function routeState(view: View, host: string, route: Route, now: number): State {
+function routeState(view: View, host: string, route: Route, canAsk: boolean, now: number): State {
   const { service, takenBy, path, auth, options } = route;
   const { Name } = service.spec;
   if (takenBy)
@@ -220,11 +221,7 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   if (typeof users === 'string') return failing(`${host}${path} refuses all requests: ${users}`);
   const { ready, unready, coming } = tasksOf(view, route);
   // the worst task decides, because it gets its share of the requests
-  if (ready.length > 0) {
-    const worst = worstOf(ready.map((task) => responseState(route, task)));
-    // without a proxy, a task that ignores other senders looks silent
-    return worst === ok || expectsProbingProxy(view, now) ? worst : { status: 'unchecked' };
-  }
+  if (ready.length > 0) return worstOf(ready.map((task) => responseState(route, task, canAsk)));
   if (isAsleep(service.spec)) return { status: 'sleeping' };
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));
@@ -238,11 +235,14 @@ function routeState(view: View, host: string, route: Route, now: number): State 
   return { ...failing(reason), mayPass: !(deaf && isOnLoopback(route, deaf)) };
 }
 
-function responseState(route: Route, task: Task): State {
+/** @param canAsk whether a proxy can send requests to tasks, now or soon */
+function responseState(route: Route, task: Task, canAsk: boolean): State {
   const silence = silenceOf(route, task);
   if (silence === undefined) return ok;
+  // the node's request is all there is then, and a task that ignores other senders looks silent
+  if (!canAsk) return silence === 'unconfirmed' ? ok : { status: 'unchecked' };
   const reason = silenceText(route, task);
-  if (silence === 'awaited') return pending(reason);
+  if (silence === 'awaited' || silence === 'unconfirmed') return pending(reason);
   if (silence === 'ignored') return { status: 'unchecked', reason };
   const logs = `see "docker service logs ${route.service.spec.Name}"`;
   return { ...failing(`${reason}; ${logs}`), mayPass: true, isSilence: true };

@@ -145,7 +145,7 @@ class NetworkFeed {
     const draining = drainAskFrom(body);
     if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
     const probe = relayRequestFrom(body);
-    if (probe) return this.#probes.relay(replica.store, nodeId, probe, committer.now());
+    if (probe) return this.#probes.relay(replica.store, nodeId, probe);
     const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
     if ('sockets' in ask) return this.#onSockets(nodeId, ask.taskId, ask.sockets);
     const { result: networks } = await committer.propose((view) =>

@@ -4,7 +4,8 @@ import type { RelayRequest } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { Fault } from '../../../../domain/errors.ts';
 import { limits } from '../../../../domain/limits.ts';
-import { expectsProbingProxy, probingProxies } from '../../../../domain/proxy/checks.ts';
+import type { Task } from '../../../../domain/model/objects.ts';
+import { probingProxies } from '../../../../domain/proxy/checks.ts';
 import { proxyAddressOf } from '../../../../domain/proxy/listeners.ts';
 import { probesOf } from '../../../../domain/proxy/responses.ts';
 import { taskOn } from '../../../../domain/store/lookups.ts';
@@ -23,34 +24,44 @@ export class ProxyProbes {
     this.#bus = bus;
   }
 
-  /** Has no result if no proxy is able to ask. Rejects if a later request may succeed. */
+  /** Rejects if no proxy has sent the request. */
   async relay(
     view: View,
     nodeId: string,
     { taskId, port, isMalformed }: RelayRequest,
-    now: number,
-  ): Promise<{ readonly isSilent?: boolean }> {
+  ): Promise<{ readonly isSilent: boolean }> {
     const task = taskOn(view, nodeId, taskId);
     const service = view.service(task.serviceId);
     const probe = service && probesOf(service, task).find((one) => one.port === port);
     const address = proxyAddressOf(task);
     if (!probe || !address) throw new Fault('NotFound', `no route uses port ${port} of the task`);
-    const proxies = probingProxies(view);
-    const proxy = proxies.find((one) => one.nodeId === nodeId) ?? proxies[0];
-    if (!expectsProbingProxy(view, now)) return {};
-    if (proxy === undefined) throw new Fault('Unavailable', 'the proxy is starting');
     const key = `${taskId} ${port}`;
     const open = this.#open.get(key) ?? 0;
     if (open >= openMax) throw new Fault('ResourceExhausted', 'earlier probes are still running');
-    this.#open.set(key, open + 1);
     const { scheme, host, path } = probe;
-    const url = `http://${address}:${port}${path}`;
-    const ask: ProbeAsk = { taskId: proxy.id, url, route: { scheme, host, isMalformed } };
-    const reply = await this.#bus
-      .request(subjects.node(proxy.nodeId, 'probe'), ask, limits.routeProbeMs + 2_000)
-      .then(probeReplyFrom)
-      .finally(() => this.#close(key));
-    return reply?.ok ? { isSilent: reply.isSilent === true } : {};
+    const ask = { url: `http://${address}:${port}${path}`, route: { scheme, host, isMalformed } };
+    const nearestFirst = probingProxies(view).toSorted(
+      (a, b) => Number(b.nodeId === nodeId) - Number(a.nodeId === nodeId),
+    );
+    this.#open.set(key, open + 1);
+    return this.#askAny(nearestFirst, ask).finally(() => this.#close(key));
+  }
+
+  async #askAny(
+    proxies: readonly Task[],
+    ask: Omit<ProbeAsk, 'taskId'>,
+  ): Promise<{ readonly isSilent: boolean }> {
+    for (const { id, nodeId } of proxies) {
+      const reply = await this.#bus
+        .request(
+          subjects.node(nodeId, 'probe'),
+          { ...ask, taskId: id },
+          limits.routeProbeMs + 2_000,
+        )
+        .then(probeReplyFrom, () => undefined);
+      if (reply?.ok) return { isSilent: reply.isSilent === true };
+    }
+    throw new Fault('Unavailable', 'no proxy can send the request');
   }
 
   #close(key: string): void {

@@ -10,10 +10,10 @@ type Behaviour<Result = ProbeResult | undefined> = (
   s: number,
   isMalformed: boolean,
 ) => readonly [Result, afterS: number];
-const noProxy: Behaviour<RelayResult> = () => ['impossible', 0];
+const noProxy: Behaviour<RelayResult> = () => ['unsent', 0];
 
 /** The second of each change within ten minutes, and the most requests that were open at once. */
-async function watch(behave: Behaviour, toProxy = noProxy) {
+async function watch(behave: Behaviour, toProxy = noProxy, hurryAtS?: number) {
   const [clock, changes] = [new VirtualClock(), [] as string[]];
   const start = clock.now();
   const second = (): number => (clock.now() - start) / 1_000;
@@ -44,7 +44,10 @@ async function watch(behave: Behaviour, toProxy = noProxy) {
     { port: 80, scheme: 'http', host: 'a.example', path: '/' },
   );
   const running = one.run();
-  for (await settle(); second() < 600; await settle()) clock.advance(1_000);
+  for (await settle(); second() < 600; await settle()) {
+    clock.advance(1_000);
+    if (second() === hurryAtS) one.hurry();
+  }
   one.stop();
   await running;
   return { changes, most, mostRelayed, allRelayed };
@@ -53,22 +56,22 @@ async function watch(behave: Behaviour, toProxy = noProxy) {
 const silence = ['silence', 60] as const;
 
 test.each<[string, Behaviour, readonly string[]]>([
-  ['responds', () => ['response', 0], ['0 given']],
+  ['responds', () => ['response', 0], ['0 unconfirmed']],
   [
     'takes 25 s for each request',
     (_, isMalformed) => (isMalformed ? silence : ['response', 25]),
-    ['25 given'],
+    ['25 unconfirmed'],
   ],
-  ['is busy for 80 s', (s) => (s > 50 && s < 130 ? silence : ['response', 0]), ['0 given']],
+  ['is busy for 80 s', (s) => (s > 50 && s < 130 ? silence : ['response', 0]), ['0 unconfirmed']],
   [
     'hangs for five minutes',
     (s) => (s > 50 && s < 350 ? silence : ['response', 0]),
-    ['0 given', '180 overdue', '360 overdue up', '360 given'],
+    ['0 unconfirmed', '180 overdue', '360 overdue up', '360 unconfirmed'],
   ],
   [
     'ignores requests for 35 s',
     (s, isMalformed) => (isMalformed || s >= 35 ? ['response', 0] : silence),
-    ['2 awaited up', '36 given'],
+    ['2 awaited up', '36 unconfirmed'],
   ],
   ['only accepts', () => silence, ['120 overdue']],
   [
@@ -117,7 +120,7 @@ test.each<[string, Behaviour, Behaviour<RelayResult>, readonly string[]]>([
   [
     'hangs behind its 403, also after the proxy has stopped',
     () => ['forbidden', 0],
-    (s) => (s < 50 ? silence : ['impossible', 0]),
+    (s) => (s < 50 ? silence : ['unsent', 0]),
     ['120 overdue'],
   ],
   [
@@ -131,7 +134,7 @@ test.each<[string, Behaviour, Behaviour<RelayResult>, readonly string[]]>([
   [
     'cannot be asked while there is no leader',
     drops,
-    (s) => [s > 50 && s < 300 ? 'postponed' : 'response', 0],
+    (s) => [s > 50 && s < 300 ? 'unsent' : 'response', 0],
     ['2 given', '71 unknown', '302 given'],
   ],
 ])('an application that admits only the proxy, and %s', async (_, toNode, toProxy, expected) => {
@@ -150,15 +153,15 @@ test.each<[string, Behaviour<RelayResult>, readonly string[]]>([
   ],
   [
     'hangs, also after the proxy has stopped',
-    (s) => (s < 50 ? silence : ['impossible', 0]),
+    (s) => (s < 50 ? silence : ['unsent', 0]),
     ['2 awaited up', '120 overdue up'],
   ],
   [
     'hangs during an election',
-    (s) => (s < 40 ? ['postponed', 0] : silence),
-    ['2 awaited up', '120 overdue up'],
+    (s) => (s < 40 ? ['unsent', 0] : silence),
+    ['0 unconfirmed', '102 awaited', '104 awaited up', '222 overdue up'],
   ],
-  ['works, also during a long election', (s) => [s > 0 ? 'postponed' : 'response', 0], ['0 given']],
+  ['works, also during a long election', (s) => [s > 0 ? 'unsent' : 'response', 0], ['0 given']],
 ])('an application that responds to its node, and behind that %s', async (_, toProxy, expected) => {
   const { changes, mostRelayed } = await watch(works, toProxy);
   expect(changes).toEqual(expected);
@@ -172,4 +175,14 @@ test('an application that ignores requests during its start does not wait for th
 
 test('a working application is asked through a proxy once in five minutes', async () => {
   expect((await watch(works, works)).allRelayed).toBe(3);
+});
+
+test('a task that has started without a proxy is confirmed as soon as there is one', async () => {
+  const { changes } = await watch(works, (s) => [s < 200 ? 'unsent' : 'response', 0]);
+  expect(changes).toEqual(['0 unconfirmed', '201 given']);
+});
+
+test('a task that has begun to respond between two requests is found out when it gets a successor', async () => {
+  const starts = (s: number) => (s < 185 ? silence : (['response', 0] as const));
+  expect((await watch(starts, noProxy, 190)).changes).toContain('190 unconfirmed');
 });

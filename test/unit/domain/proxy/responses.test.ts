@@ -6,7 +6,6 @@ import type { PortResponse } from '../../../../domain/model/sockets.ts';
 import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
-import { socketsChanged } from '../../../../domain/proxy/socket-reports.ts';
 import { proxyTasks } from '../../../../domain/proxy/checks.ts';
 import { isWanted } from '../../../../domain/task-state.ts';
 import { proxyServiceOf } from '../../../../domain/store/lookups.ts';
@@ -40,8 +39,8 @@ function crashProxy(world: World): void {
   world.apply([{ op: 'patch', kind: 'task', id, fields }]);
 }
 
-function addNewVersion(world: World): void {
-  const { sockets: _, ...old } = newest(world);
+function addNewVersion(world: World, id = 'update'): void {
+  const { sockets: _, ...old } = world.tasks('web')[0] as Task;
   const status = { ...old.status, state: 'starting' } as const;
   world.apply([
     {
@@ -49,8 +48,8 @@ function addNewVersion(world: World): void {
       kind: 'task',
       object: {
         ...old,
-        id: 'update',
-        slot: 2,
+        id,
+        slot: world.tasks('web').length + 1,
         status,
         byUpdate: true,
         specVersion: old.specVersion + 1,
@@ -65,6 +64,7 @@ test.each<[Response | undefined, boolean]>([
   [{ state: 'overdue', isServerUp: true }, true],
   [{ state: 'given' }, false],
   [{ state: 'unknown' }, true],
+  [{ state: 'unconfirmed' }, true],
 ])('after a version that responds, a new task with %j waits: %s', (response, mustWait) => {
   const world = running({ state: 'given' });
   addNewVersion(world);
@@ -84,6 +84,7 @@ test.each<[string, (world: World) => unknown]>([
     world.run(1_000);
     addNewVersion(world);
     expect(respond(world, { state: 'unknown' }).mustWait).toBe(false);
+    expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(false);
     // it may ignore other senders
     expect(respond(world, { state: 'awaited' }).mustWait).toBe(false);
   },
@@ -125,35 +126,59 @@ test.each([
   expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
 });
 
-test.each([
-  ['given', true],
-  ['overdue', false],
-] as const)(
-  'a silent task waits for the result of its predecessor, and after %s it waits: %s',
-  (state, mustWait) => {
-    const world = running({ state: 'awaited', isServerUp: true });
+test('a task that waits only for its confirmation continues when the proxy is gone', () => {
+  const world = running({ state: 'given' });
+  addNewVersion(world);
+  expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(true);
+  world.send('proxy.disable', {});
+  world.apply(proxyTasks(world.store).map(({ id }) => ({ op: 'delete', kind: 'task', id })));
+  expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(false);
+});
+
+test('a new task waits for an old proxy that has just crashed, and has no successor yet', () => {
+  const world = running({ state: 'given' });
+  world.now += 3_600_000;
+  addNewVersion(world);
+  crashProxy(world);
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+});
+
+test.each<[Response, boolean]>([
+  [{ state: 'awaited' }, true],
+  [{ state: 'unconfirmed' }, true],
+  // these may be servers for WebSockets only
+  [{ state: 'awaited', isServerUp: true }, false],
+  [{ state: 'overdue', isServerUp: true }, false],
+  [{ state: 'overdue' }, false],
+  [{ state: 'unknown' }, false],
+])(
+  'a silent task waits for ten seconds while a predecessor with %j is asked again, and then: %s',
+  (response, mustWait) => {
+    const world = running(response);
     const old = newest(world);
+    const reportOld = () =>
+      listen(world, old, { open: [80], responses: [{ port: 80, ...response }] });
+    expect(reportOld().hasSuccessor).toBeUndefined();
     addNewVersion(world);
+    expect(reportOld().hasSuccessor).toBe(true);
+    world.now += 9_999;
     expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
     expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(1);
-    listen(world, old, { open: [80], responses: [{ port: 80, state }] });
+    world.now += 1;
+    expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
+    // the other replicas do not wait again
+    addNewVersion(world, 'update2');
     expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
   },
 );
 
-test('an update of a server that ignores requests by design waits for ten seconds at most', () => {
-  const world = running({ state: 'awaited', isServerUp: true });
+test('a silent task continues to wait if its predecessor responds when it is asked again', () => {
+  const world = running({ state: 'overdue', isServerUp: true });
+  const old = newest(world);
   addNewVersion(world);
-  const task = newest(world);
-  const mustWaitAfter = (ms: number) =>
-    socketsChanged(
-      world.store,
-      task.nodeId,
-      task.id,
-      { open: [80], unreachable: [], exposed: [], responses: [{ port: 80, state: 'awaited' }] },
-      task.meta.createdAt + ms,
-    ).result.mustWait;
-  expect([9_999, 10_000].map(mustWaitAfter)).toEqual([true, false]);
+  listen(world, old, { open: [80], responses: [{ port: 80, state: 'given' }] });
+  world.now += 60_000;
+  expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
 });
 
 test('an update waits for a proxy that is starting', () => {
@@ -179,6 +204,7 @@ test.each<[Response['state'], string]>([
   ['given', 'ok'],
   ['unknown', 'unchecked'],
   ['awaited', 'pending'],
+  ['unconfirmed', 'pending'],
   ['overdue', 'error'],
 ])('beside a replica that responds, one that is %s makes the site %s', (state, status) => {
   const world = running({ state: 'given' });
@@ -206,6 +232,7 @@ test('nothing waits for a node of an earlier version, nor after a version that h
   const [old, mute] = [running({ state: 'given' }), running({ state: 'overdue' })];
   for (const world of [old, mute]) addNewVersion(world);
   expect(listen(old, newest(old), { open: [80] }).mustWait).toBe(false);
+  mute.now += 10_000;
   expect(respond(mute, { state: 'awaited' }).mustWait).toBe(false);
 });
 

@@ -7,8 +7,9 @@ import { proxyServiceOf } from '../../../../../../domain/store/lookups.ts';
 import { replicas } from '../../../../domain/orchestrate/world.ts';
 import { describeNode, listen, publish, serve, withProxy } from '../../../../domain/proxy/world.ts';
 
-function leaderWith(reply: object) {
+function leaderWith(...replies: readonly object[]) {
   const world = withProxy();
+  if (replies.length > 1) world.send('proxy.enable', { constraints: ['node.id!=none'] });
   publish(world, 'web', { host: 'a.example', port: '80' }, replicas(1));
   world.run(1_000);
   serve(world, proxyServiceOf(world.store)?.id ?? '');
@@ -17,12 +18,11 @@ function leaderWith(reply: object) {
   const sent: unknown[] = [];
   const probes = new ProxyProbes({
     async request(_, body) {
-      sent.push(body);
-      return reply;
+      return replies[(sent.push(body) - 1) % replies.length];
     },
   });
   const relay = (port = 80, nodeId = task.nodeId) =>
-    probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false }, world.now);
+    probes.relay(world.store, nodeId, { taskId: task.id, port, isMalformed: false });
   return { world, task, sent, relay };
 }
 
@@ -40,7 +40,7 @@ test.each([true, false])(
 test('a proxy of an earlier version is not asked', async () => {
   const { world, sent, relay } = leaderWith({ ok: true, status: 404 });
   describeNode(world, 'n1', 23);
-  expect(await relay()).toEqual({});
+  await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
   expect(sent).toEqual([]);
 });
 
@@ -52,10 +52,15 @@ test('the node is told to ask again while the proxy is starting', async () => {
   await expect(relay()).rejects.toMatchObject({ code: 'Unavailable' });
 });
 
-test('a failure of the proxy’s node does not count as the task’s silence', async () => {
-  const error = { code: 'Internal', message: 'no container' };
-  expect(await leaderWith({ ok: false, error }).relay()).toEqual({});
-});
+test.each(['Internal', 'ResourceExhausted'])(
+  'a refusal of the proxy’s node with %s says nothing about the task, and the next proxy is asked',
+  async (code) => {
+    const refusal = { ok: false, error: { code, message: 'no' } };
+    await expect(leaderWith(refusal).relay()).rejects.toMatchObject({ code: 'Unavailable' });
+    const { relay } = leaderWith(refusal, { ok: true, status: 0, isSilent: true });
+    expect(await relay()).toEqual({ isSilent: true });
+  },
+);
 
 test('a node cannot aim the proxy at another node’s task, or at a port without a route', async () => {
   const { sent, relay } = leaderWith({ ok: true, status: 0 });
