@@ -17,7 +17,8 @@ function inheritedPauseEnd(view: View): number {
 
 /** Raises the cluster's feature level to what all of its managers support. */
 export function featureLevelOf(ports: ReconcilerPorts): ClusterReconciler {
-  let notBefore = inheritedPauseEnd(ports.view);
+  // the previous leader's clock may have been ahead
+  let notBefore = Math.min(inheritedPauseEnd(ports.view), ports.now() + afterDemotionMs);
   return {
     name: 'feature-level',
     observe(applied) {

@@ -18,28 +18,31 @@ const portsOf = (world: World): ReconcilerPorts => ({
   },
 });
 
-test('a new leader raises the feature level only 5 s after a possible demotion', async () => {
-  const manager = {
-    addr: 'a:1',
-    bus: 'a:2',
-    route: 'a:3',
-    reachability: 'reachable',
-    featureLevel: 3,
-  } as const;
-  const world = new World(
-    { op: 'put', kind: 'node', object: nodeDraft('a', { manager }) },
-    { op: 'put', kind: 'node', object: nodeDraft('demoted') },
-  );
-  const log = { generation: 2, form: 'several' } as const;
-  world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { log })]);
-  let now = world.store.node('demoted')?.meta.updatedAt ?? 0;
-  const { plan } = featureLevelOf({ ...portsOf(world), now: () => now });
-  await plan();
-  expect(world.store.cluster()?.featureLevel).not.toBe(3);
-  now += 5_000;
-  await plan();
-  expect(world.store.cluster()?.featureLevel).toBe(3);
-});
+test.each([0, 3_600_000])(
+  'a new leader whose clock is %i ms behind raises the feature level 5 s after a possible demotion',
+  async (behindMs) => {
+    const manager = {
+      addr: 'a:1',
+      bus: 'a:2',
+      route: 'a:3',
+      reachability: 'reachable',
+      featureLevel: 3,
+    } as const;
+    const world = new World(
+      { op: 'put', kind: 'node', object: nodeDraft('a', { manager }) },
+      { op: 'put', kind: 'node', object: nodeDraft('demoted') },
+    );
+    const log = { generation: 2, form: 'several' } as const;
+    world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { log })]);
+    let now = (world.store.node('demoted')?.meta.updatedAt ?? 0) - behindMs;
+    const { plan } = featureLevelOf({ ...portsOf(world), now: () => now });
+    await plan();
+    expect(world.store.cluster()?.featureLevel).not.toBe(3);
+    now += 5_000;
+    await plan();
+    expect(world.store.cluster()?.featureLevel).toBe(3);
+  },
+);
 
 test('a second low disk of a node is reported at the next check', async () => {
   const world = new RecoveryWorld();
