@@ -27,10 +27,15 @@ flock -o ${installLock} bash "$dir/deploy/install" --copy 2>&1 | tee -pa ${insta
 
 const startPackageScript = 'systemctl --quiet enable natswarm && systemctl restart natswarm';
 
+/** A shell's exit code after SIGKILL. */
+const killedCode = 137;
+
 export function outputOf({ code, stdout, stderr }: Outcome, what: string): string {
   if (code === 0) return stdout;
   if (code === sshFailed)
     throw new Error(`the SSH connection was lost during ${what}, whose result is unknown`);
+  // the last line of a killed program is no cause
+  if (code === killedCode) throw new Error(`${what} was killed; the server may be out of memory`);
   throw new Error(`${what} failed: ${(stderr || stdout).trim().split('\n').at(-1)}`);
 }
 
