@@ -10,7 +10,9 @@ SLOWLY=(env LD_PRELOAD="$LIBFAKETIME" FAKETIME='+1d x0.2' FAKETIME_DONT_FAKE_MON
 CLI=("${SLOWLY[@]}" node "$REPO/dist/cmd/cli.js")
 
 on() { ssh "vm$1" "${@:2}"; }
-natswarm() { "${CLI[@]}" "$@"; }
+natswarm() ( echo "$BASHPID" >>"$work/clients" && exec "${CLI[@]}" "$@" )
+# libfaketime leaves two files for each process
+forget_clock() { rm -f /dev/shm/{faketime_shm,sem.faketime_sem}_"$1"; }
 
 # prints PATTERN COMMAND…: the command succeeds, and a line of its output matches.
 prints() {
@@ -46,7 +48,8 @@ stop() {
   local pid
   pid=$(cat "$work/$1.pid")
   kill -KILL "$pid" || true
-  rm -f "$work/$1.pid" /dev/shm/{faketime_shm,sem.faketime_sem}_"$pid"
+  rm -f "$work/$1.pid"
+  forget_clock "$pid"
 }
 
 choose_ports() {
@@ -171,6 +174,7 @@ step_up() {
 }
 
 step_down() {
-  local file
+  local file pid
   for file in "$work"/*.pid; do [ ! -e "$file" ] || stop "$(basename "$file" .pid)"; done
+  [ ! -e "$work/clients" ] || while read -r pid; do forget_clock "$pid"; done <"$work/clients"
 }

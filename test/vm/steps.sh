@@ -151,6 +151,8 @@ step_needrestart() {
   docker swarm update --autolock >/dev/null
   for n in 1 2; do
     daemon=$(main_pid "$n" natswarm) sshd=$(main_pid "$n" ssh)
+    # a user's file that sorts late, and replaces the overrides with Debian's defaults
+    on "$n" 'sed -n "/^.nrconf{override_rc} = {/,/^};/p" /etc/needrestart/needrestart.conf | tee /etc/needrestart/conf.d/zz-local.conf | grep -q dbus'
     on "$n" 'cd /usr/lib/x86_64-linux-gnu && cp -p libc.so.6 libc.new && mv libc.new libc.so.6'
     prints '^ systemctl restart natswarm.service$' on "$n" 'needrestart -l -r a 2>&1'
     [ "$(main_pid "$n" ssh)" != "$sshd" ] || die "needrestart has not restarted sshd on vm$n"
