@@ -380,7 +380,7 @@ export interface Task extends Stored {
   readonly isServing?: boolean;
   /** Of a task with routes. Nodes of earlier versions do not report them. */
   readonly sockets?: TaskSockets;
-  /** Its update waits until it responds to requests. */
+  /** Its update waits until it responds to requests, even if the proxy is lost. */
   readonly awaitsResponse?: boolean;
 }
 

@@ -8,7 +8,7 @@ import { type Change, patchOf } from '../store/changes.ts';
 import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
-import { expectsProbingProxy } from './checks.ts';
+import { expectsProbingProxy, probingProxies } from './checks.ts';
 import { foundPortOf, isListening, isOnLoopback, listeningText, stillStarting } from './ports.ts';
 import {
   hasSuccessor,
@@ -66,10 +66,8 @@ export function socketsChanged(
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
   // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
-  // But a silent task that is held back already stays so: the loss of the proxy must not cost the version that works.
-  const provable = expectsProbingProxy(view, now)
-    ? routes
-    : routes.filter((route) => task.awaitsResponse && silenceOf(route, task) !== 'unconfirmed');
+  // But a task that has kept a running proxy waiting stays held: the loss of the proxy must not cost the version that works.
+  const provable = task.awaitsResponse || expectsProbingProxy(view, now) ? routes : [];
   const silent = provable.find((route) => wouldBeWorse(view, route, task, now));
   const awaited = dead ?? silent;
   const isInRollout = task.byUpdate === true || isActive(service) || isPaused(service);
@@ -78,7 +76,8 @@ export function socketsChanged(
   const mustWait = awaited !== undefined && isInRollout && !hasSidecars;
   const isShown = mustWait && task.status.state === 'starting';
   const status = isShown ? { ...task.status, ...waitOf(awaited, task) } : task.status;
-  const awaitsResponse = (mustWait && silent !== undefined) || undefined;
+  const hasHadProxy = task.awaitsResponse === true || probingProxies(view).length > 0;
+  const awaitsResponse = (mustWait && silent !== undefined && hasHadProxy) || undefined;
   const isSame =
     sameData([sockets, status], [before.sockets, before.status]) &&
     awaitsResponse === before.awaitsResponse;

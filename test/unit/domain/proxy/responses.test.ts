@@ -104,12 +104,19 @@ test.each(['awaited', 'overdue'] as const)(
 test.each<[string, (world: World) => unknown]>([
   ['is disabled', (world) => world.send('proxy.disable', {})],
   ['has crashed', crashProxy],
+  [
+    'is lost',
+    (world) =>
+      world.apply(proxyTasks(world.store).map(({ id }) => ({ op: 'delete', kind: 'task', id }))),
+  ],
 ])('a task that is held back stays so when the proxy %s', (_, change) => {
   const world = running({ state: 'given' });
   addNewVersion(world);
   expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
   change(world);
   expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+  // the proxy's request may have been lost with it
+  expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(true);
   expect(respond(world, { state: 'given' }).mustWait).toBe(false);
 });
 
@@ -126,12 +133,12 @@ test.each([
   expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
 });
 
-test('a task that waits only for its confirmation continues when the proxy is gone', () => {
+test('a task does not continue to wait for a proxy that has never started', () => {
   const world = running({ state: 'given' });
+  crashProxy(world);
   addNewVersion(world);
   expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(true);
-  world.send('proxy.disable', {});
-  world.apply(proxyTasks(world.store).map(({ id }) => ({ op: 'delete', kind: 'task', id })));
+  world.now += 600_000;
   expect(respond(world, { state: 'unconfirmed' }).mustWait).toBe(false);
 });
 
