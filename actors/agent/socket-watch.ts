@@ -24,6 +24,8 @@ const paces = {
 const answerMs = 5_000;
 /** A report without news is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
+/** A shorter failure to list the sockets may be that of a busy engine, ms. */
+const unreadableMs = 3_000;
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
 
 /** Follows the sockets of one routed task, and reports their changes to the leader. */
@@ -42,6 +44,8 @@ export class SocketWatch {
   /** The leader's response to `#last`; undefined while it has not taken it. */
   #verdict: SocketsVerdict | undefined;
   #wasReady = false;
+  /** By the leader's latest verdict. */
+  #wasHeld: boolean;
   #hasExited = false;
   #closedUntil = -Infinity;
 
@@ -50,18 +54,24 @@ export class SocketWatch {
     this.task = task;
     this.#open = open;
     this.#last = task.sockets;
+    this.#wasHeld = task.awaitsResponse === true;
     this.#changedAt = ports.clock.now();
   }
 
   async run(): Promise<void> {
     const { clock, log } = this.#ports;
     const { signal } = this.#end;
+    let failingSince: number | undefined;
     while (!signal.aborted) {
-      await this.#round().catch((error: unknown) => {
+      try {
+        await this.#round();
+        failingSince = undefined;
+      } catch (error) {
         log('sockets_not_read', { task: this.task.id, error: shortErrorText(error) }, 'warn');
-        // unknown sockets must not block a rollout
-        this.#verdict = accepted;
-      });
+        failingSince ??= clock.now();
+        // sockets that stay unknown must not block a rollout, but they are no reason to end a wait either
+        if (!this.#wasHeld && clock.now() - failingSince >= unreadableMs) this.#verdict = accepted;
+      }
       this.#looked.notify();
       // the verdict tells a silent task about its successor
       const isSilent = this.#responded().some(
@@ -71,7 +81,11 @@ export class SocketWatch {
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
       const ms = pollMs(pace, clock.now() - this.#changedAt);
       // a response may have arrived during the round
-      if (this.#verdict === accepted || sameData(this.#responded(), this.#last?.responses))
+      if (
+        failingSince !== undefined ||
+        this.#verdict === accepted ||
+        sameData(this.#responded(), this.#last?.responses)
+      )
         await untilDone(signal, (own) =>
           Promise.race([this.#poked.next(own), pause(clock, ms, own)]),
         );
@@ -125,6 +139,7 @@ export class SocketWatch {
     if (!isDue && sameData(sockets, this.#last)) return;
     [this.#last, this.#reportedAt] = [sockets, now];
     this.#verdict = await this.#report(sockets);
+    this.#wasHeld = this.#verdict?.mustWait ?? this.#wasHeld;
     this.#wasReady ||= this.#verdict?.isReady === true;
     if (this.#verdict?.probes && !this.#end.signal.aborted)
       this.#follow(this.#routed, this.#verdict.probes);
