@@ -8,6 +8,7 @@ import { pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { RoutedTask } from './ports/proxy.ts';
+import { shortErrorText } from './task-status.ts';
 
 const pace = { firstMs: 250, maxMs: 1_000 } as const;
 const answerMs = 2_000;
@@ -38,18 +39,23 @@ export async function drain(
   const began = clock.now();
   let terms: DrainTerms | undefined;
   let sorter: StreamSorter | undefined;
+  // a failure shows nothing about the requests, so the wait continues
+  const noteFailure = (error: unknown): 'unknown' => {
+    log('sockets_not_read', { task: task.id, error: shortErrorText(error) }, 'warn');
+    return 'unknown';
+  };
   for (; !scope.aborted; await pause(clock, pollMs(pace, clock.now() - began), scope)) {
     const answer = terms?.isDropped ? terms : await termsOf(ports, task.id);
     if (answer === 'refused') return;
     terms = answer ?? terms;
     const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
     const isOver = clock.now() - began >= limitMs;
-    const open = await routed.connections(terms?.proxies ?? []);
-    if (open === undefined) return;
-    if (!terms?.isDropped && !isOver) continue;
+    const open = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
+    if (open === undefined || (open === 'unknown' && isOver)) return;
+    if (open === 'unknown' || (!terms?.isDropped && !isOver)) continue;
     sorter ??= new StreamSorter(limitMs);
     const streams = sorter.streamsIn(open, clock.now(), isOver);
-    if (closesStreams) await routed.close(streams);
+    if (closesStreams) await routed.close(streams).catch(noteFailure);
     const requests = open.length - streams.length;
     if (requests === 0) return;
     if (isOver) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
