@@ -29,7 +29,7 @@ export const directoriesLevel = controllersLevel;
 
 /**
  * The feature levels of a cluster, and what each adds. A cluster reaches a level when all of its managers support it; decisions
- * must not use features of higher levels. A release with something that older ones do not understand adds a level.
+ * must not use features of higher levels. A version with something that older ones do not understand adds a level.
  */
 export const featureLevels: readonly { readonly level: number; readonly adds: string }[] = [
   { level: 1, adds: 'managers and nodes report the levels that they support' },

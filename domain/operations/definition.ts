@@ -27,7 +27,7 @@ export interface Definition {
   /** It takes Docker's filters, and returns objects by ID in pages. */
   readonly isList?: true;
   readonly http?: HttpBinding;
-  /** Where earlier releases ignored its unknown fields. Elsewhere they are refused. */
+  /** Where earlier versions ignored its unknown fields. Elsewhere they are refused. */
   readonly ignoresUnknown?: 'everywhere' | 'http';
   /** The feature level that it needs, and the feature's name in the plural. */
   readonly feature?: readonly [level: number, name: string];
@@ -44,7 +44,7 @@ export interface HttpBinding {
   readonly status?: 201 | 204;
 }
 
-/** For the operations of earlier releases. */
+/** For the operations of earlier versions. */
 export const lenientFor = <Permission extends Definition['permission']>(permission: Permission) =>
   ({ ignoresUnknown: 'everywhere', permission }) as const;
 

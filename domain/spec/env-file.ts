@@ -24,5 +24,5 @@ export function envValue(raw: string): string {
   return quoted?.[2] ?? raw.replace(/\s+#.*$/, '').trim();
 }
 
-/** Earlier releases only removed the quotes, and took a comment for a part of the value. */
+/** Earlier versions only removed the quotes, and took a comment for a part of the value. */
 export const unquoted = (raw: string): string => raw.replace(/^(["'])(.*)\1$/, '$2');
