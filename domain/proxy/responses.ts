@@ -90,7 +90,7 @@ export function silenceText(route: ServiceRoute, task: Task): string {
   const { state } = responseOf(route, task) ?? {};
   const listens = `${task.serviceName} listens on port ${portOf(route, task)}`;
   if (state === 'unconfirmed')
-    return `${listens} and responds to its node, but no proxy has been able to send it a request`;
+    return `${listens}, and has responded to its node, but not yet to a proxy`;
   return state === 'unknown'
     ? `${listens}, but does not admit its node, and has not responded to a proxy`
     : `${listens}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;

@@ -245,6 +245,7 @@ test('nothing waits for a node of an earlier version, nor after a version that h
 
 test.each<[readonly Response[], object]>([
   [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app') }],
+  [[{ state: 'unconfirmed' }], { Waiting: expect.stringContaining('not yet to a proxy') }],
   [[{ state: 'overdue' }], { Error: expect.stringContaining('HEAD /app'), MayPass: true }],
   [
     [{ state: 'given' }, { state: 'overdue', isServerUp: true }],
