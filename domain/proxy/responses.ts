@@ -91,9 +91,11 @@ export function silenceText(route: ServiceRoute, task: Task): string {
   const listens = `${task.serviceName} listens on port ${portOf(route, task)}`;
   if (state === 'unconfirmed')
     return `${listens}, and has responded to its node, but not yet to a proxy`;
-  return state === 'unknown'
-    ? `${listens}, but does not admit its node, and has not responded to a proxy`
-    : `${listens}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}`;
+  if (state === 'unknown')
+    return `${listens}, but does not admit its node, and has not responded to a proxy`;
+  // every healthy task is in this state for a moment
+  const yet = state === 'overdue' ? '' : ' yet';
+  return `${listens}, but does not respond to HEAD ${pathOf(route)} over ${schemeOf(route, task) ?? 'http'}${yet}`;
 }
 
 /** The names of the routes on which a task of the service has responded, including this one. */

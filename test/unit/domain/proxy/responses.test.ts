@@ -244,7 +244,7 @@ test('nothing waits for a node of an earlier version, nor after a version that h
 });
 
 test.each<[readonly Response[], object]>([
-  [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app') }],
+  [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app over http yet') }],
   [[{ state: 'unconfirmed' }], { Waiting: expect.stringContaining('not yet to a proxy') }],
   [[{ state: 'overdue' }], { Error: expect.stringContaining('HEAD /app'), MayPass: true }],
   [
