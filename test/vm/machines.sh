@@ -6,13 +6,13 @@ TRAEFIK=$OUTSIDE:5000/traefik:v3
 # Emulated machines are dozens of times slower than real ones. Their clocks and that of the CLI are slowed down, or time limits would expire.
 # They start a day ahead, so that Pebble's certificates are valid when they arrive.
 LIBFAKETIME=/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1
-SLOWLY=(env LD_PRELOAD="$LIBFAKETIME" FAKETIME='+1d x0.2' FAKETIME_DONT_FAKE_MONOTONIC=0 NO_FAKE_STAT=1)
+# libfaketime leaves files in /dev/shm, so each program gets one of its own.
+SLOWLY=(unshare --mount sh -ec 'mount -t tmpfs tmpfs /dev/shm; exec "$@"' slowly
+  env LD_PRELOAD="$LIBFAKETIME" FAKETIME='+1d x0.2' FAKETIME_DONT_FAKE_MONOTONIC=0 NO_FAKE_STAT=1)
 CLI=("${SLOWLY[@]}" node "$REPO/dist/cmd/cli.js")
 
 on() { ssh "vm$1" "${@:2}"; }
-natswarm() ( echo "$BASHPID" >>"$work/clients" && exec "${CLI[@]}" "$@" )
-# libfaketime leaves two files for each process
-forget_clock() { rm -f /dev/shm/{faketime_shm,sem.faketime_sem}_"$1"; }
+natswarm() { "${CLI[@]}" "$@"; }
 
 # prints PATTERN COMMAND…: the command succeeds, and a line of its output matches.
 prints() {
@@ -49,7 +49,6 @@ stop() {
   pid=$(cat "$work/$1.pid")
   kill -KILL "$pid" || true
   rm -f "$work/$1.pid"
-  forget_clock "$pid"
 }
 
 choose_ports() {
@@ -174,7 +173,6 @@ step_up() {
 }
 
 step_down() {
-  local file pid
+  local file
   for file in "$work"/*.pid; do [ ! -e "$file" ] || stop "$(basename "$file" .pid)"; done
-  [ ! -e "$work/clients" ] || while read -r pid; do forget_clock "$pid"; done <"$work/clients"
 }
