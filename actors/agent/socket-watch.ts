@@ -24,8 +24,6 @@ const paces = {
 const answerMs = 5_000;
 /** A report without news is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
-/** A shorter failure to list the sockets may be that of a busy engine, ms. */
-const unreadableMs = 3_000;
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
 
 /** Follows the sockets of one routed task, and reports their changes to the leader. */
@@ -33,6 +31,7 @@ export class SocketWatch {
   readonly task: Task;
   readonly #ports: UplinkPorts;
   readonly #open: () => Promise<RoutedTask>;
+  readonly #onListed: () => unknown;
   #routed: RoutedTask | undefined;
   #responses: readonly ResponseWatch[] | undefined;
   #reportedAt = -Infinity;
@@ -46,10 +45,18 @@ export class SocketWatch {
   #wasReady = false;
   /** By the leader's latest verdict. */
   #wasHeld: boolean;
+  /** Of the latest looks. */
+  #failure: { readonly error: string; readonly since: number } | undefined;
   #hasExited = false;
   #closedUntil = -Infinity;
 
-  constructor(ports: UplinkPorts, task: Task, open: () => Promise<RoutedTask>) {
+  constructor(
+    ports: UplinkPorts,
+    task: Task,
+    open: () => Promise<RoutedTask>,
+    onListed: () => unknown,
+  ) {
+    this.#onListed = onListed;
     this.#ports = ports;
     this.task = task;
     this.#open = open;
@@ -61,16 +68,14 @@ export class SocketWatch {
   async run(): Promise<void> {
     const { clock, log } = this.#ports;
     const { signal } = this.#end;
-    let failingSince: number | undefined;
     while (!signal.aborted) {
       try {
         await this.#round();
-        failingSince = undefined;
-      } catch (error) {
-        log('sockets_not_read', { task: this.task.id, error: shortErrorText(error) }, 'warn');
-        failingSince ??= clock.now();
-        // sockets that stay unknown must not block a rollout, but they are no reason to end a wait either
-        if (!this.#wasHeld && clock.now() - failingSince >= unreadableMs) this.#verdict = accepted;
+        this.#failure = undefined;
+      } catch (cause) {
+        const error = shortErrorText(cause);
+        log('sockets_not_read', { task: this.task.id, error }, 'warn');
+        this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
       this.#looked.notify();
       // the verdict tells a silent task about its successor
@@ -82,7 +87,7 @@ export class SocketWatch {
       const ms = pollMs(pace, clock.now() - this.#changedAt);
       // a response may have arrived during the round
       if (
-        failingSince !== undefined ||
+        this.#failure !== undefined ||
         this.#verdict === accepted ||
         sameData(this.#responded(), this.#last?.responses)
       )
@@ -92,13 +97,21 @@ export class SocketWatch {
     }
   }
 
-  /** Resolves when no rollout has to wait for the task: with false if its container has exited. */
-  async passed(scope: AbortSignal): Promise<boolean> {
+  /**
+   * Resolves when no rollout has to wait for the task, or its container has exited. A task that is not held back yet also ends the
+   * wait if its sockets cannot be listed for `patienceMs`.
+   */
+  async passed(
+    patienceMs: number,
+    scope: AbortSignal,
+  ): Promise<'passed' | 'exited' | { readonly error: string }> {
     while (!this.#hasExited && this.#verdict?.mustWait !== false) {
+      const failure = this.#wasHeld ? undefined : this.#failure;
+      if (failure && this.#ports.clock.now() - failure.since >= patienceMs) return failure;
       await this.#looked.next(scope);
       if (scope.aborted) throw abortedError();
     }
-    return !this.#hasExited;
+    return this.#hasExited ? 'exited' : 'passed';
   }
 
   /** Looks and reports now. */
@@ -128,6 +141,7 @@ export class SocketWatch {
     const seen = await this.#routed.sockets();
     this.#hasExited = seen === undefined;
     if (seen === undefined || this.#end.signal.aborted) return this.stop();
+    this.#onListed();
     const [now, { isClosed }] = [this.#ports.clock.now(), this];
     const found = isClosed ? { ...seen, open: [], unreachable: [] } : seen;
     const isSame = sameData({ ...this.#last, isSettled: undefined, responses: undefined }, found);

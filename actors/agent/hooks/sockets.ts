@@ -12,12 +12,15 @@ import { dropMs } from './networks.ts';
 
 /** How long a sidecar's stop is taken to last, unless its replacement starts earlier, ms. */
 const sidecarStopMs = 15_000;
+/** How long a starting task waits while its sockets cannot be listed. */
+const unlistedMs = { guarded: 30_000, others: 3_000 } as const;
 
 /** Tells the leader where routed tasks listen. During a rollout, a task starts until it responds on the ports of its routes. Drains them. */
 export class SocketsHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #host: () => Promise<ProxyHost>;
   readonly #watches = new Map<string, SocketWatch>();
+  #hasListed = false;
 
   constructor(ports: UplinkPorts, host: () => Promise<ProxyHost>) {
     this.#ports = ports;
@@ -33,8 +36,18 @@ export class SocketsHook implements TaskHook {
   async started(task: Task, scope: AbortSignal): Promise<void> {
     this.#watches.get(task.owner?.id ?? '')?.closeFor(0);
     if (task.proxyRole !== 'backend') return;
-    if (!(await this.#watchOf(task).passed(scope)) && task.byUpdate)
+    // A task of which nothing is known must not replace one that works. But on a node that has never been able to list sockets,
+    // updates continue as in earlier versions.
+    const isGuarded = task.byUpdate === true && this.#hasListed;
+    const patienceMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
+    const outcome = await this.#watchOf(task).passed(patienceMs, scope);
+    if (outcome === 'exited' && task.byUpdate)
       throw new EngineError('the container exited before it listened on its route’s port', false);
+    if (typeof outcome === 'object' && isGuarded)
+      throw new EngineError(
+        `its node cannot list the container’s sockets: ${outcome.error}`,
+        false,
+      );
   }
 
   /** The listeners of a task may be those of its sidecar. */
@@ -70,7 +83,12 @@ export class SocketsHook implements TaskHook {
   #watchOf(task: Task): SocketWatch {
     const known = this.#watches.get(task.id);
     if (known !== undefined) return known;
-    const watch = new SocketWatch(this.#ports, task, async () => (await this.#host()).routed(task));
+    const watch = new SocketWatch(
+      this.#ports,
+      task,
+      async () => (await this.#host()).routed(task),
+      () => (this.#hasListed = true),
+    );
     this.#watches.set(task.id, watch);
     background(watch.run(), this.#ports.log, 'task_hook_failed');
     return watch;
