@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
-import { resultsAtRate, visit } from '../support/https.ts';
+import { resultsAtRate, TRAEFIK, visit } from '../support/https.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
 import { untilManagers } from '../support/swarm-hosts.ts';
 import { mustRun, powerOn } from '../support/volumes.ts';
@@ -49,6 +49,18 @@ test('a version that was deployed without a proxy is not ok before one has confi
   // its server is up, and no version has responded, as with a server for WebSockets only
   expect([...statuses]).toEqual(['pending', 'unchecked']);
   await swarm.manager.mustDocker('stack', 'rm', 'works', 'hangs');
+});
+
+test('a healthy update does not wait for a proxy that cannot start', async () => {
+  const { manager } = swarm;
+  await swarm.mustDeploy('alone', project('alone', {}));
+  await mustRun(manager, 'proxy', 'disable', '--force');
+  await manager.daemon.natswarm({}, 'proxy', 'enable', '--image=missing:1');
+  await swarm.mustDeploy('alone', project('alone', { NAME: 'next' }), '--timeout=90s');
+  await mustRun(manager, 'proxy', 'enable', `--image=${TRAEFIK}`);
+  await swarm.untilStatus('alone', 'ok');
+  expect(await visit(swarm.at('alone'))).toMatch(/^200 next/);
+  await manager.mustDocker('stack', 'rm', 'alone');
 });
 
 test('a held version stays so through the loss of the leader, the proxy and its own node', async () => {
