@@ -55,7 +55,7 @@ test('a healthy update does not wait for a proxy that cannot start', async () =>
   const { manager } = swarm;
   await swarm.mustDeploy('alone', project('alone', {}));
   await mustRun(manager, 'proxy', 'disable', '--force');
-  await manager.daemon.natswarm({}, 'proxy', 'enable', '--image=missing:1');
+  await mustRun(manager, 'proxy', 'enable', '--detach', '--image=missing:1');
   await swarm.mustDeploy('alone', project('alone', { NAME: 'next' }), '--timeout=90s');
   await mustRun(manager, 'proxy', 'enable', `--image=${TRAEFIK}`);
   await swarm.untilStatus('alone', 'ok');
