@@ -80,9 +80,7 @@ export class ResponseWatch {
     while (this.#response.state === 'unconfirmed' && clock.now() < end) {
       await pause(clock, confirmAgainMs, scope);
       if (scope.aborted) return;
-      const result = await this.#relay('confirmation');
-      if (result !== 'unsent')
-        this.#set({ port, state: result === 'response' ? 'given' : 'awaited' });
+      if ((await this.#relay('confirmation')) === 'response') this.#set({ port, state: 'given' });
     }
     if (clock.now() < end) await pause(clock, end - clock.now(), scope);
   }
@@ -160,6 +158,8 @@ export class ResponseWatch {
       this.#relayed.delete(purpose);
       const isNews = !isMalformed && at >= (this.#proxySaw?.at ?? -Infinity);
       if (isNews && result !== 'unsent') this.#proxySaw = { result, at };
+      if (isNews && result === 'silence' && this.#response.state === 'unconfirmed')
+        this.#set({ port: this.probe.port, state: 'awaited' });
       return result;
     });
   }

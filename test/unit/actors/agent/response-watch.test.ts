@@ -161,6 +161,11 @@ test.each<[string, Behaviour<RelayResult>, readonly string[]]>([
     (s) => (s < 40 ? ['unsent', 0] : silence),
     ['0 unconfirmed', '102 awaited', '104 awaited up', '222 overdue up'],
   ],
+  [
+    'hangs, and the first request of the proxy is lost',
+    (s) => (s < 3 ? ['unsent', 0] : s < 60 ? ['unsent', 65] : silence),
+    ['0 unconfirmed', '128 awaited', '128 awaited up', '188 overdue up'],
+  ],
   ['works, also during a long election', (s) => [s > 0 ? 'unsent' : 'response', 0], ['0 given']],
 ])('an application that responds to its node, and behind that %s', async (_, toProxy, expected) => {
   const { changes, mostRelayed } = await watch(works, toProxy);
