@@ -180,21 +180,20 @@ withDeno('a client that was removed is cut off at once', async () => {
     'removed',
     `const swarm = await Swarm.connect(${JSON.stringify(identity)});
     await swarm.request('service.create', { spec: ${JSON.stringify(spec)} });
-    // while it is still connected it is told that it may not ask
-    for (;;)
-      try {
-        await swarm.askUntil('client.self', {}, AbortSignal.timeout(3_000));
-      } catch (error) {
-        if (error.reason !== 'client-removed') continue;
-        told('cut off');
-        Deno.exit(0);
-      }`,
+    // a request would be refused even before the connection is closed, which proves less
+    for await (const { status } of swarm.connection.follow()) if (status === 'refused') break;
+    await swarm.request('client.self', {}).catch((error) => told(error.reason));
+    Deno.exit(0);`,
   );
   const isIn = async (): Promise<boolean> =>
     (await daemon.docker('service', 'inspect', 'in')).code === 0;
   await until(isIn, 30_000, 'the program to be in');
   expect(await daemon.natswarm({}, 'client', 'rm', 'removed')).toMatchObject({ code: 0 });
-  expect(await ended).toMatchObject({ stdout: 'cut off\n', stderr: '' });
+  expect(await ended).toEqual({
+    code: 0,
+    stdout: 'client-removed\n',
+    stderr: expect.stringMatching(/^natswarm: .*natswarm client create\n$/),
+  });
 });
 
 withDeno('neither a certificate with another key gets in, nor that of a node', async () => {
