@@ -57,9 +57,8 @@ describe('messages are lost and late besides', () => {
     // too rare for each fate to happen
     const rare = ['copies', 'forget', 'lead', 'renewal', 'manager.seated'];
     const others = new Set(rare);
-    // 54 has the rarest
-    const seeds = [54, ...Array.from({ length: 20 }, (_, n) => n + 1)];
-    for (const seed of seeds) {
+    // about one seed in ten has the rarest, and each change of timing makes it another one
+    for (const seed of range(1, 201)) {
       if (missing.size + others.size === 0) break;
       const options = { seed, hosts: 4, powerOffEveryMs: 20_000, mishapRate: 0.3 };
       const { failure, mishaps } = await simulateHandover(options);
