@@ -18,3 +18,11 @@ export class SwarmError extends Error {
 /** Whether the same request may succeed later, without anybody's help. */
 export const isPassing = (error: unknown): boolean =>
   error instanceof SwarmError && (error.code === 'Unavailable' || error.reason === 'too-fast');
+
+/** The leader was lost while it had the request, which may or may not have been applied. */
+export const isUndecided = (error: unknown): boolean =>
+  error instanceof SwarmError && ['lost-leadership', 'no-answer'].includes(error.reason ?? '');
+
+/** A manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
+export const isLeaderless = (error: unknown): boolean =>
+  isUndecided(error) || (error instanceof SwarmError && error.reason === 'no-leader');

@@ -2,7 +2,7 @@ import { limits } from '../domain/limits.ts';
 import { ChangeSignal } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { sharedScope } from '../lib/scopes.ts';
-import { isPassing, SwarmError } from './errors.ts';
+import { isLeaderless, isPassing, SwarmError } from './errors.ts';
 import type { ClientLink } from './link.ts';
 
 export interface LeaseOptions {
@@ -121,7 +121,7 @@ export class Lease {
       return (result as { readonly Held: boolean }).Held;
     } catch (error) {
       const isBusy = error instanceof SwarmError && error.code === 'ResourceExhausted';
-      if (isBusy || isPassing(error)) return undefined;
+      if (isBusy || isPassing(error) || isLeaderless(error)) return undefined;
       throw error;
     }
   }

@@ -4,7 +4,7 @@ import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope } from '../lib/scopes.ts';
 import { ConnectionMonitor, type ConnectionPorts, type ConnectionState } from './connection.ts';
-import { isPassing, SwarmError } from './errors.ts';
+import { isLeaderless, isPassing, SwarmError } from './errors.ts';
 
 export interface ConnectOptions {
   /**
@@ -213,7 +213,9 @@ export class ClientLink {
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));
       } catch (error) {
-        if (!isPassing(error) || this.#connection.isClosed() || this.clock.now() > end) throw error;
+        // a call reports the lack of a leader, as the docker CLI does; what runs without a limit outlasts it
+        const isRetried = isPassing(error) || (isLeaderless(error) && !Number.isFinite(end));
+        if (!isRetried || this.#connection.isClosed() || this.clock.now() > end) throw error;
       }
       await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
     }

@@ -15,7 +15,7 @@ import {
 } from 'xstate';
 import { didYouMean } from '../domain/nearest.ts';
 import { Queue } from '../lib/async.ts';
-import { SwarmError } from './errors.ts';
+import { isUndecided, SwarmError } from './errors.ts';
 import { followObject, hasCode, pollMs, type Reading } from './follow-object.ts';
 import type { AnySwarm } from './swarm.ts';
 
@@ -151,7 +151,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
         if (mustCheck) await this.#read();
         await this.#send(command);
       } catch (error) {
-        this.fail(error, hasCode(error, 'Unavailable') ? 'unknown' : 'refused');
+        const isUnknown = hasCode(error, 'Unavailable') || isUndecided(error);
+        this.fail(error, isUnknown ? 'unknown' : 'refused');
       } finally {
         this.#open -= 1;
       }

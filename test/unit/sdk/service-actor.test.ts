@@ -121,6 +121,18 @@ test('a command without a response has an unknown outcome', async () => {
   actor.stop();
 });
 
+test.each([
+  ['lost-leadership', 'unknown'],
+  ['no-answer', 'unknown'],
+  ['no-leader', 'refused'],
+])('after a command has failed with %s, the outcome is %s', async (reason, outcome) => {
+  const { state, actor } = await patched();
+  state.patches[0]?.(new SwarmError('Unknown', 'no leader', reason));
+  await expect(succeeded(actor)).rejects.toMatchObject({ reason });
+  expect(actor.getSnapshot().context.outcome).toBe(outcome);
+  actor.stop();
+});
+
 test('a removal by someone else is no success', async () => {
   const { state, actor } = await patched();
   state.status = new SwarmError('NotFound', 'no such service');
