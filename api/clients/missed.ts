@@ -11,6 +11,7 @@ import type { Node } from '../../domain/model/objects.ts';
 import type { RecordPlace } from '../../domain/record-place.ts';
 import type { RequestOf } from '../../domain/operations/mod.ts';
 import { plainFields } from '../../domain/same-data.ts';
+import type { Queue } from '../../lib/async.ts';
 import type { PastPage, PastQuestion } from '../watch/past.ts';
 import type { EventFeed, EventPage, PlacedEvent } from './event-feed.ts';
 import { toldEvent } from './event-feed.ts';
@@ -33,13 +34,15 @@ export class MissedEvents {
     this.#feed = feed;
   }
 
+  /** @param reads the client's expensive reads. Requests wait for a leader before they queue there, or they would pile up without one */
   async answer(
     client: Client,
     asked: Asked,
+    reads: Queue,
   ): Promise<{ readonly result: PastPage; readonly index: number }> {
     // only other managers may have the last records of a lost leader
     const { index } = await this.#options.manager.read();
-    return { result: await this.#page(client, asked), index };
+    return { result: await reads.run(() => this.#page(client, asked)), index };
   }
 
   /**

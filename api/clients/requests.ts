@@ -242,7 +242,7 @@ export class ClientRequests {
     if (name === 'client.self')
       return { result: { ...client.spec, Events: subjectsHeardBy(client) } };
     if (name === 'client.renew') return this.#renew(certified, request);
-    if (name === 'event.missed') return expensive.run(() => this.#missed.answer(client, request));
+    if (name === 'event.missed') return this.#missed.answer(client, request, expensive);
     if (name === 'service.logs') return expensive.run(() => this.#logs(id, request));
     if (name === 'actor.keep') return this.#keep(client.id, sender, { ...request, id });
     if (name === 'actor.kept') return this.#kept(client.id, id);
