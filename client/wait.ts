@@ -1,6 +1,6 @@
 /** How commands wait: `poll` for a result, and `retry` for a swarm that is briefly away. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hasReason } from '../domain/fault-reasons.ts';
+import { isLeaderless } from '../domain/fault-reasons.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { Unresponsive } from './ask-daemon.ts';
 import { during } from './progress.ts';
@@ -21,8 +21,7 @@ export interface Patience {
 }
 
 /** An election, or a daemon that is too busy to respond, as it is right after its server has booted. No wait ends for that. */
-const isBrief = (error: unknown): boolean =>
-  error instanceof Unresponsive || hasReason(error, 'no-leader', 'lost-leadership', 'no-answer');
+const isBrief = (error: unknown): boolean => error instanceof Unresponsive || isLeaderless(error);
 
 /** The daemon is not there, or not ready. Docker's API sends some final refusals with other statuses from 500 on. */
 export const isUnavailable = (error: unknown): boolean =>

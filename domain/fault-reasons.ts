@@ -28,3 +28,11 @@ export function hasReason(error: unknown, ...reasons: readonly FaultReason[]): b
   const { reason = reasonByText(errorText(error)) } = (error ?? {}) as { readonly reason?: string };
   return reasons.some((one) => one === reason);
 }
+
+/** The leader was lost while it had the request, which may or may not have been applied. */
+export const isUndecided = (error: unknown): boolean =>
+  hasReason(error, 'lost-leadership', 'no-answer');
+
+/** A manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
+export const isLeaderless = (error: unknown): boolean =>
+  hasReason(error, 'no-leader') || isUndecided(error);

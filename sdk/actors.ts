@@ -193,10 +193,13 @@ export class OwnActors {
   ): Promise<void> {
     if (!(await lease.decided(scope))) decided();
     for (let tenure; (tenure = await lease.acquire(scope)); ) {
-      const { signal } = tenure;
+      const { signal, isHeld } = tenure;
       const fence = { holder: lease.holder, signal };
-      const kept = run.keep && (await KeptState.load(this.#link, name, run.onFailure, fence));
-      if (!tenure.isHeld() || scope.aborted) continue;
+      const isDue = (): boolean => isHeld() && !scope.aborted;
+      const kept = await this.#link.withLeader(async () =>
+        run.keep && isDue() ? KeptState.load(this.#link, name, run.onFailure, fence) : undefined,
+      );
+      if (!isDue()) continue;
       this.#start(name, logic, { ...run, kept });
       decided();
       await inScope([scope, signal], aborted);

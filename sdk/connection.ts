@@ -39,6 +39,8 @@ export class ConnectionMonitor implements Connection {
   readonly #listeners = new Set<(state: ConnectionState) => void>();
   #state: ConnectionState = { status: 'connected' };
   #outage: AbortController | undefined;
+  #settledAt = Number.NEGATIVE_INFINITY;
+  #stallWarnedAt = Number.NEGATIVE_INFINITY;
 
   constructor(ports: ConnectionPorts) {
     this.#ports = ports;
@@ -71,7 +73,19 @@ export class ConnectionMonitor implements Connection {
   settle(state: ConnectionState): void {
     this.#outage?.abort();
     this.#outage = undefined;
+    this.#settledAt = this.#ports.clock.now();
     this.#set(state);
+  }
+
+  /** Notes that a request has been waiting for a leader since this time. All that wait together share one warning. */
+  stalled(since: number): void {
+    const { clock, warn } = this.#ports;
+    // a time without a connection has its own warning
+    const start = Math.max(since, this.#settledAt);
+    const isLong = this.#state.status === 'connected' && clock.now() - start >= quietMs;
+    if (!isLong || this.#stallWarnedAt >= start) return;
+    this.#stallWarnedAt = clock.now();
+    warn('the swarm has no leader that responds; run "natswarm doctor" on a manager. Retrying');
   }
 
   async #diagnose(outage: AbortSignal): Promise<void> {

@@ -5,7 +5,7 @@ import { gap } from '../domain/model/event-id.ts';
 import { limits } from '../domain/limits.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
-import { inScope } from '../lib/scopes.ts';
+import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
 import { SwarmError } from './errors.ts';
 import { type ChangeEvent, changeEventOf, type EventOptions } from './events.ts';
 import { warnOfFilter } from './filter-check.ts';
@@ -90,7 +90,9 @@ export class Consumer {
         if (!scope.aborted) onRole?.('standby');
       }
     } finally {
-      await this.#acknowledge(undefined, lastAckMs).catch(() => {
+      await untilDone(sharedScope().signal, (last) =>
+        Promise.race([this.#acknowledge(last), pause(this.#link.clock, lastAckMs, last)]),
+      ).catch(() => {
         // the next holder repeats these events
       });
       await this.#lease.release();
@@ -160,20 +162,16 @@ export class Consumer {
     return false;
   }
 
-  async #acknowledge(signal?: AbortSignal, timeoutMs?: number): Promise<void> {
+  async #acknowledge(signal: AbortSignal): Promise<void> {
     if (this.#unacknowledged === undefined) return;
-    await this.#ask('ack', { event: this.#unacknowledged }, signal, timeoutMs);
+    await this.#ask('ack', { event: this.#unacknowledged }, signal);
     this.#unacknowledged = undefined;
   }
 
-  async #ask(
-    verb: string,
-    fields: object,
-    signal?: AbortSignal,
-    timeoutMs?: number,
-  ): Promise<unknown> {
+  async #ask(verb: string, fields: object, signal: AbortSignal): Promise<unknown> {
+    const link = this.#link;
     const body = { id: this.#name, holder: this.#lease.holder, ...fields };
-    const ask = () => this.#link.askNow(`consumer.${verb}`, body, timeoutMs);
-    return (await this.#link.again(ask, signal, timeoutMs)).result;
+    const ask = () => link.askNow(`consumer.${verb}`, body);
+    return (await link.withLeader(() => link.again(ask, signal), signal)).result;
   }
 }

@@ -1,3 +1,5 @@
+import { isLeaderless } from '../domain/fault-reasons.ts';
+
 /** Thrown when a request fails. */
 export class SwarmError extends Error {
   override readonly name = 'SwarmError';
@@ -19,10 +21,9 @@ export class SwarmError extends Error {
 export const isPassing = (error: unknown): boolean =>
   error instanceof SwarmError && (error.code === 'Unavailable' || error.reason === 'too-fast');
 
-/** The leader was lost while it had the request, which may or may not have been applied. */
-export const isUndecided = (error: unknown): boolean =>
-  error instanceof SwarmError && ['lost-leadership', 'no-answer'].includes(error.reason ?? '');
+export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
+  error instanceof SwarmError && codes.includes(error.code);
 
-/** A manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
-export const isLeaderless = (error: unknown): boolean =>
-  isUndecided(error) || (error instanceof SwarmError && error.reason === 'no-leader');
+/** No manager has responded, or no leader. */
+export const isOutage = (error: unknown): boolean =>
+  hasCode(error, 'Unavailable') || isLeaderless(error);

@@ -90,8 +90,15 @@ async function* follow(
   const place = from ?? { after: isFollowing ? index : 0 };
   const begin = since === undefined ? place : { since: since.toISOString() };
   const generation = generationOf(String(after));
+  let mayWait = false;
+  const readPage = async (asked: object): Promise<Missed> => {
+    const read = () => link.askAgain('event.missed', asked, signal);
+    const answer = await (mayWait ? link.withLeader(read, signal) : read());
+    mayWait = isFollowing;
+    return answer.result as Missed;
+  };
   if (!isFollowing) {
-    yield* missed(link, begin, generation, signal);
+    yield* missed(readPage, begin, generation);
     return;
   }
 
@@ -111,7 +118,7 @@ async function* follow(
   try {
     for await (const next of queue)
       if (next === 'look') {
-        last = yield* missed(link, last?.place ?? begin, last?.generation ?? generation, signal);
+        last = yield* missed(readPage, last?.place ?? begin, last?.generation ?? generation);
       } else if (last === undefined || isLater(placeOf(next.id), last.place)) {
         last = { place: placeOf(next.id), generation: generationOf(next.id) };
         yield next;
@@ -135,15 +142,13 @@ interface Cursor {
 
 /** The events behind a place or since a time. Returns where they end. */
 async function* missed(
-  link: ClientLink,
+  readPage: (asked: object) => Promise<Missed>,
   from: RecordPlace | { readonly since: string },
   knownGeneration: number,
-  signal: AbortSignal | undefined,
 ): AsyncGenerator<ChangeEvent, Cursor> {
   let generation = knownGeneration;
   for (let asked: object = from; ; ) {
-    const { result } = await link.askAgain('event.missed', asked, signal);
-    const { isWhole, isMore, next, events } = result as Missed;
+    const { isWhole, isMore, next, events } = await readPage(asked);
     const [first] = events;
     if (first !== undefined && generationOf(first.id) < knownGeneration)
       throw new SwarmError('InvalidArgument', '"after" is not an event of this swarm');

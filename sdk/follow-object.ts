@@ -1,11 +1,12 @@
 import { sameData } from '../domain/same-data.ts';
-import { SwarmError } from './errors.ts';
+import { hasCode } from './errors.ts';
 import { type ChangeEvent, type EventOptions, gap } from './events.ts';
 import type { BusAnswer } from './link.ts';
 
 /** What it takes to follow an object. */
 export interface SwarmReader {
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer>;
+  withLeader<T>(attempt: () => Promise<T>, signal?: AbortSignal): Promise<T>;
   events(options: EventOptions): AsyncGenerator<ChangeEvent, void>;
 }
 
@@ -31,9 +32,6 @@ export interface EventSubject {
 /** Changes within this time are read together, ms. */
 const settleMs = 100;
 export const pollMs = 1_000;
-
-export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
-  error instanceof SwarmError && codes.includes(error.code);
 
 /** Undefined if the object does not exist. */
 export const ifFound = <T>(read: Promise<T>): Promise<T | undefined> =>
@@ -66,7 +64,12 @@ export async function* followObject<R extends Reading<unknown>>(
       wake();
     }
   };
-  const listening = listen(last.index);
+  const { index: first } = last;
+  const listening = swarm
+    .withLeader(() => listen(first), end.signal)
+    .catch((error: unknown) => {
+      if (!end.signal.aborted) throw error;
+    });
   const onEnd = (): void => {
     isEnded = true;
     wake();
@@ -88,7 +91,7 @@ export async function* followObject<R extends Reading<unknown>>(
       const isPoll = !isChanged;
       isChanged = false;
       const before: R = last;
-      last = await read();
+      last = await swarm.withLeader(read, signal);
       if (last === undefined) return;
       if (!isPoll || !sameData(before.view, last.view)) yield last;
     }

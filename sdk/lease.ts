@@ -2,7 +2,7 @@ import { limits } from '../domain/limits.ts';
 import { ChangeSignal } from '../lib/async.ts';
 import { pause } from '../lib/clock.ts';
 import { sharedScope } from '../lib/scopes.ts';
-import { isLeaderless, isPassing, SwarmError } from './errors.ts';
+import { hasCode, isOutage } from './errors.ts';
 import type { ClientLink } from './link.ts';
 
 export interface LeaseOptions {
@@ -41,6 +41,8 @@ export class Lease {
   #expiry: number | undefined;
   #isAnswered = false;
   #failure: unknown;
+  /** When the first of the latest requests that no leader responded to was sent. */
+  #stalledSince: number | undefined;
 
   constructor(
     link: ClientLink,
@@ -116,13 +118,18 @@ export class Lease {
   /** Undefined during an outage. */
   async #hold(): Promise<boolean | undefined> {
     const timeoutMs = limits.leaseMsDefault;
+    const since = this.#stalledSince ?? this.#link.clock.now();
+    this.#stalledSince = undefined;
     try {
       const { result } = await this.#link.askNow(`${this.#noun}.hold`, this.#request, timeoutMs);
       return (result as { readonly Held: boolean }).Held;
     } catch (error) {
-      const isBusy = error instanceof SwarmError && error.code === 'ResourceExhausted';
-      if (isBusy || isPassing(error) || isLeaderless(error)) return undefined;
-      throw error;
+      if (hasCode(error, 'ResourceExhausted')) return undefined;
+      // this request usually times out before the manager stops looking for a leader
+      if (!isOutage(error)) throw error;
+      this.#stalledSince = since;
+      this.#link.monitor.stalled(since);
+      return undefined;
     }
   }
 

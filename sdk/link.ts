@@ -1,10 +1,11 @@
 import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
+import { isLeaderless } from '../domain/fault-reasons.ts';
 import { Queue, within } from '../lib/async.ts';
 import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope } from '../lib/scopes.ts';
 import { ConnectionMonitor, type ConnectionPorts, type ConnectionState } from './connection.ts';
-import { isLeaderless, isPassing, SwarmError } from './errors.ts';
+import { isPassing, SwarmError } from './errors.ts';
 
 export interface ConnectOptions {
   /**
@@ -213,11 +214,27 @@ export class ClientLink {
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));
       } catch (error) {
-        // a call reports the lack of a leader, as the docker CLI does; what runs without a limit outlasts it
-        const isRetried = isPassing(error) || (isLeaderless(error) && !Number.isFinite(end));
-        if (!isRetried || this.#connection.isClosed() || this.clock.now() > end) throw error;
+        if (!isPassing(error) || this.#connection.isClosed() || this.clock.now() > end) throw error;
       }
       await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
+    }
+  }
+
+  /**
+   * Repeats `attempt` while the managers have no leader. It is for consumers, actors and streams that have begun. Calls report a missing
+   * leader instead, as the docker CLI does, and programs rely on that.
+   */
+  async withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal = never): Promise<T> {
+    const since = this.clock.now();
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isLeaderless(error)) throw error;
+      }
+      this.monitor.stalled(since);
+      await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
+      signal.throwIfAborted();
     }
   }
 

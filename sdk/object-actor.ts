@@ -13,10 +13,11 @@ import {
   setup,
   waitFor,
 } from 'xstate';
+import { isUndecided } from '../domain/fault-reasons.ts';
 import { didYouMean } from '../domain/nearest.ts';
 import { Queue } from '../lib/async.ts';
-import { isUndecided, SwarmError } from './errors.ts';
-import { followObject, hasCode, pollMs, type Reading } from './follow-object.ts';
+import { hasCode, SwarmError } from './errors.ts';
+import { followObject, pollMs, type Reading } from './follow-object.ts';
 import type { AnySwarm } from './swarm.ts';
 
 /**
@@ -185,7 +186,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
   }
 
   async #read(): Promise<Reading<View> | undefined> {
-    const reading = await this.#kind.read(this.#input, this.#end.signal);
+    const reading = await this.#withLeader((signal) => this.#kind.read(this.#input, signal));
     const isRemoving = this.#applied?.type === 'remove';
     if (reading === undefined) {
       const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
@@ -208,15 +209,23 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     const outcome = this.#kind.outcomeOf(view, this.#applied);
     if (outcome !== 'succeeded' || this.#outcome !== 'pending') return outcome;
     if (unprovenMs !== undefined) return 'pending';
-    if (this.#asked === undefined) return 'succeeded';
+    const asked = this.#asked;
+    if (asked === undefined) return 'succeeded';
     try {
-      const isIntact = await this.#kind.isIntact?.(this.#input, this.#asked, this.#end.signal);
+      const isIntact = await this.#withLeader(async (signal) =>
+        this.#kind.isIntact?.(this.#input, asked, signal),
+      );
       return isIntact === false ? 'replaced' : 'succeeded';
     } catch (error) {
       // the actor still follows the object
       this.fail(error, 'unknown');
       return 'unknown';
     }
+  }
+
+  #withLeader<T>(read: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { signal } = this.#end;
+    return this.#input.swarm.withLeader(() => read(signal), signal);
   }
 
   /** Time has no events, and the client may lack the permission for those of the object. */

@@ -2,7 +2,8 @@ import { convergenceOf, isUpdatePaused, type ServiceReason } from '../domain/mod
 import type { ApiService, ApiTask } from '../domain/model/docker-api.ts';
 import type { ResponseOf } from '../domain/operations/mod.ts';
 import { serviceStatusOf } from '../domain/stacks/service-status.ts';
-import { followObject, hasCode, ifFound, type Reading, type SwarmReader } from './follow-object.ts';
+import { hasCode } from './errors.ts';
+import { followObject, ifFound, type Reading, type SwarmReader } from './follow-object.ts';
 
 export type { SwarmReader };
 

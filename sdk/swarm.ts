@@ -6,7 +6,7 @@ import { inScope, sharedScope, untilDone } from '../lib/scopes.ts';
 import { OwnActors, type RunOptions } from './actors.ts';
 import type { Connection } from './connection.ts';
 import { type ConsumeOptions, Consumer, type EventHandler } from './consumer.ts';
-import { SwarmError } from './errors.ts';
+import { isOutage, SwarmError } from './errors.ts';
 import { type EventOptions, followEvents } from './events.ts';
 import { followPush, type NodePush, type PushOptions } from './image-push.ts';
 import { type BusAnswer, type ClientLink, untold } from './link.ts';
@@ -89,6 +89,10 @@ export class AnySwarm {
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
     return this.#link.askAgain(operation, body, signal);
   }
+  /** @internal */
+  withLeader<T>(attempt: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return this.#link.withLeader(attempt, signal);
+  }
 
   /**
    * Lists all objects of a kind, sorted by ID. Handles pagination.
@@ -165,8 +169,6 @@ export class AnySwarm {
 
   /** Distributes a locally built or loaded image. Rejects if a node did not receive it. */
   async pushImage(image: string, options: PushOptions = {}): Promise<readonly NodePush[]> {
-    const isOutage = (error: unknown): boolean =>
-      error instanceof SwarmError && error.code === 'Unavailable';
     const ended = await followPush(callOf(this, options), image, options, isOutage);
     const failed = ended.filter(({ State }) => State === 'failed');
     if (failed.length === 0) return ended;

@@ -31,6 +31,7 @@ function scripted() {
         ? Promise.reject(status)
         : Promise.resolve({ result: status, index: 1 });
     },
+    withLeader: (read: () => Promise<unknown>) => read(),
     async *events({ signal }: EventOptions): AsyncGenerator<ChangeEvent, void> {
       state.isListening = true;
       signal?.addEventListener('abort', () => state.push('end'));
