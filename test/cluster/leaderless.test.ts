@@ -1,0 +1,118 @@
+// A program runs while one of two managers is down, so that the other responds without a leader.
+
+import { randomBytes } from 'node:crypto';
+import { afterEach, expect, test } from '@jest/globals';
+import { createActor } from 'xstate';
+import { noLeaderText } from '../../domain/errors.ts';
+import { Swarm, serviceActor, succeeded } from '../../sdk/mod.ts';
+import { letIn } from '../support/bus-clients.ts';
+import { builtEntry, type Daemon } from '../support/daemon.ts';
+import { until } from '../support/engine.ts';
+import { startHosts } from '../support/hosts.ts';
+import { daemonOf, releasedProgram } from '../support/released-program.ts';
+import { latestRelease } from '../support/releases.ts';
+import { swarmOfManagers, untilManagers, write } from '../support/swarm-hosts.ts';
+
+const cleanups: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+});
+
+async function start(release?: string) {
+  const hosts = await startHosts(2);
+  cleanups.push(() => hosts.down());
+  await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
+  const entry = release ? releasedProgram(release, hosts.dir) : builtEntry;
+  const [first, second] = hosts.all.map((host) => daemonOf(host, entry)) as [Daemon, Daemon];
+  await Promise.all([first.start(), second.start()]);
+  await swarmOfManagers(hosts.all);
+  const host = hosts.host(1);
+  const warnings: string[] = [];
+  const identity = await letIn(first.socket, hosts.dir, 'program', 'services');
+  const swarm = await Swarm.connect(identity, { onWarning: (text) => warnings.push(text) });
+  cleanups.push(() => swarm.close());
+  return {
+    swarm,
+    survivor: first,
+    create: (name: string) => write(host, name),
+    untilWarned: (cause = /no leader/) =>
+      until(() => warnings.some((text) => cause.test(text)), 30_000, 'a warning'),
+    loseQuorum: async (): Promise<void> => {
+      await hosts.host(2).powerOff();
+      // the program reconnects, whichever server it had, and its streams ask for what they have missed
+      const server = first.serverPid();
+      expect(server).toBeGreaterThan(0);
+      process.kill(server, 'SIGKILL');
+    },
+    regainQuorum: async (): Promise<void> => {
+      await hosts.host(2).boot();
+      await second.start();
+      await untilManagers(hosts.all);
+    },
+  };
+}
+
+const refusal = { code: 'Unknown', message: noLeaderText };
+
+test.each([
+  ['this version', undefined],
+  [latestRelease, latestRelease],
+])(
+  'with managers of %s, running streams and actors wait, and calls and new streams reject',
+  async (_, release) => {
+    const { swarm, create, untilWarned, loseQuorum, regainQuorum } = await start(release);
+    await create('before');
+    const events = swarm.events({ after: 0, types: ['natswarm.service.created'] });
+    expect((await events.next()).value?.data.name).toBe('before');
+    const next = events.next();
+
+    await loseQuorum();
+    await untilWarned();
+    const actor = createActor(serviceActor, { input: { swarm, name: 'before' } }).start();
+    cleanups.push(() => actor.stop());
+    await expect(swarm.list('service')).rejects.toMatchObject(refusal);
+    await expect(swarm.service('before').follow().next()).rejects.toMatchObject(refusal);
+    await expect(swarm.events().next()).rejects.toMatchObject(refusal);
+
+    await regainQuorum();
+    await create('after');
+    expect((await next).value?.data.name).toBe('after');
+    expect(await succeeded(actor)).toMatchObject({ running: 0, desired: 0 });
+  },
+);
+
+type Scene = Awaited<ReturnType<typeof start>>;
+
+async function crowd({ swarm, untilWarned }: Scene): Promise<void> {
+  await untilWarned();
+  const streams = Array.from({ length: 30 }, () => swarm.events().next());
+  await Promise.all(streams.map((stream) => expect(stream).rejects.toMatchObject(refusal)));
+}
+
+/** Until it can read the log again, the manager may not know a client that is only seconds old. That is no removal. */
+async function crash({ swarm, survivor, untilWarned }: Scene): Promise<void> {
+  await survivor.kill();
+  await survivor.start();
+  await untilWarned(/no leader|no manager accepts/);
+  expect(swarm.connection.state.status).not.toBe('refused');
+}
+
+test.each([
+  ['30 new streams are rejected without piling up', crowd],
+  ['the other manager crashes too', crash],
+])('a consumer waits while %s', async (_, meanwhile) => {
+  const scene = await start();
+  const { swarm, create, loseQuorum, regainQuorum } = scene;
+  const handled = new Set<string>();
+  const options = { after: 0, types: ['natswarm.service.created'] } as const;
+  const consuming = swarm.consume('names', options, ({ data }) => handled.add(data.name));
+  await create('before');
+  await until(() => handled.has('before'), 5_000, 'the first event');
+
+  await loseQuorum();
+  await meanwhile(scene);
+  await regainQuorum();
+  await create('after');
+  await Promise.race([consuming, until(() => handled.has('after'), 10_000, 'the second event')]);
+  expect([...handled]).toEqual(['before', 'after']);
+});
