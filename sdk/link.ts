@@ -1,11 +1,11 @@
 import { errors, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
-import { isLeaderless } from '../domain/fault-reasons.ts';
+import { hasReason, isLeaderless } from '../domain/fault-reasons.ts';
 import { Queue, within } from '../lib/async.ts';
 import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope } from '../lib/scopes.ts';
 import { ConnectionMonitor, type ConnectionPorts, type ConnectionState } from './connection.ts';
-import { isPassing, SwarmError } from './errors.ts';
+import { hasCode, isPassing, SwarmError } from './errors.ts';
 
 export interface ConnectOptions {
   /**
@@ -209,11 +209,15 @@ export class ClientLink {
     patienceMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
     const end = this.clock.now() + patienceMs;
-    for (;;) {
+    for (let mayBeApplied = false; ; ) {
       signal.throwIfAborted();
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));
       } catch (error) {
+        // `no-leader` promises that nothing was done, but the manager knows only of this attempt
+        if (mayBeApplied && error instanceof SwarmError && hasReason(error, 'no-leader'))
+          throw new SwarmError(error.code, error.message, 'no-answer');
+        mayBeApplied ||= hasCode(error, 'Unavailable');
         if (!isPassing(error) || this.#connection.isClosed() || this.clock.now() > end) throw error;
       }
       await inScope([signal], (scope) => pause(this.clock, retryMs, scope));

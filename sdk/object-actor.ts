@@ -16,7 +16,7 @@ import {
 import { isUndecided } from '../domain/fault-reasons.ts';
 import { didYouMean } from '../domain/nearest.ts';
 import { Queue } from '../lib/async.ts';
-import { hasCode, SwarmError } from './errors.ts';
+import { hasCode, isOutage, SwarmError } from './errors.ts';
 import { followObject, pollMs, type Reading } from './follow-object.ts';
 import type { AnySwarm } from './swarm.ts';
 
@@ -148,15 +148,19 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     this.#open += 1;
     return this.#turns.run(async () => {
       if (isFirst) [this.#outcome, this.#asked] = ['pending', undefined];
+      let outage: unknown;
       try {
         if (mustCheck) await this.#read();
         await this.#send(command);
       } catch (error) {
         const isUnknown = hasCode(error, 'Unavailable') || isUndecided(error);
         this.fail(error, isUnknown ? 'unknown' : 'refused');
+        if (isOutage(error)) outage = error;
       } finally {
         this.#open -= 1;
       }
+      // the next read reports the outcome, but it would wait for the end of the outage
+      if (outage !== undefined) this.fail(outage, this.#outcome);
       await this.#read();
     });
   }

@@ -3,7 +3,7 @@ import type { ServiceSpec } from '../domain/model/spec.ts';
 import { ignoredFields } from '../domain/spec/ignored-fields.ts';
 import { serviceType } from '../domain/spec/service.ts';
 import { type AskedSpec, hasAsked, withPatch } from './asked-spec.ts';
-import { SwarmError } from './errors.ts';
+import { isOutage, SwarmError } from './errors.ts';
 import { ifFound } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
 import { isSettled, isStopped, readService, type ServiceView } from './service-view.ts';
@@ -74,7 +74,9 @@ async function send(
     case 'rollback': {
       const restored = specsOf(input, signal).then(({ PreviousSpec }) => PreviousSpec);
       // a client that may not read the spec can still roll it back
-      await restored.catch(() => undefined);
+      await restored.catch((error: unknown) => {
+        if (isOutage(error)) throw error;
+      });
       await service.rollback();
       return { restored, patch: {} };
     }

@@ -88,6 +88,13 @@ test('a signal ends the wait', async () => {
   await expect(duringElection(() => wait(end.signal))).rejects.toBe('enough');
 });
 
+test('a call stays undecided if its response is lost, and its repetition finds no leader', async () => {
+  const errors = [{ code: 'Unavailable' }, noLeader];
+  const connection = connectionWith(() => ({ ok: false, error: errors.shift() }));
+  const call = new AnySwarm(new ClientLink('program', connection)).service('web').scale(2);
+  await expect(call).rejects.toMatchObject({ code: 'Unknown', reason: 'no-answer' });
+});
+
 test('a push that has begun outlasts an election', async () => {
   const node = { NodeID: 'a', Pin: { key: 'app' } };
   const replies = [

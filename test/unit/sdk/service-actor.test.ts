@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { createActor, waitFor } from 'xstate';
+import { isLeaderless } from '../../../domain/fault-reasons.ts';
 import { SwarmError } from '../../../sdk/errors.ts';
 import type { ChangeEvent, EventOptions } from '../../../sdk/events.ts';
 import { succeeded } from '../../../sdk/object-actors.ts';
@@ -10,6 +11,7 @@ import type { AnySwarm } from '../../../sdk/swarm.ts';
 
 const settled = { Name: 'web', Reason: 'running', Running: 1, Desired: 1, Reasons: [] };
 const updating = { ...settled, Reason: 'updating', Update: 'updating' };
+const noLeader = new SwarmError('Unknown', 'no leader', 'no-leader');
 const tick = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
 /** The test ends each patch, and sends each event. */
@@ -24,14 +26,18 @@ function scripted() {
   const swarm = {
     askUntil: (operation: string) => {
       const status =
-        operation === 'service.get'
+        operation === 'service.get' && !isLeaderless(state.status)
           ? { Spec: { Labels: {}, Mode: { Global: {} }, ...state.spec } }
           : state.status;
       return status instanceof SwarmError
         ? Promise.reject(status)
         : Promise.resolve({ result: status, index: 1 });
     },
-    withLeader: (read: () => Promise<unknown>) => read(),
+    // no leader is ever elected
+    withLeader: (read: () => Promise<unknown>) =>
+      read().catch((error: unknown) =>
+        isLeaderless(error) ? new Promise(() => undefined) : Promise.reject(error),
+      ),
     async *events({ signal }: EventOptions): AsyncGenerator<ChangeEvent, void> {
       state.isListening = true;
       signal?.addEventListener('abort', () => state.push('end'));
@@ -52,7 +58,7 @@ function scripted() {
         state.isListening = false;
       }
     },
-    service: () => ({}),
+    service: () => ({ rollback: () => Promise.resolve() }),
     call: () =>
       new Promise((resolve, reject) =>
         state.patches.push((error) => (error ? reject(error) : resolve({}))),
@@ -128,9 +134,20 @@ test.each([
   ['no-leader', 'refused'],
 ])('after a command has failed with %s, the outcome is %s', async (reason, outcome) => {
   const { state, actor } = await patched();
+  state.status = noLeader;
   state.patches[0]?.(new SwarmError('Unknown', 'no leader', reason));
   await expect(succeeded(actor)).rejects.toMatchObject({ reason });
   expect(actor.getSnapshot().context.outcome).toBe(outcome);
+  actor.stop();
+});
+
+test('a rollback is refused if no leader can tell where it leads', async () => {
+  const { state, actor } = scripted();
+  await succeeded(actor.start());
+  state.status = noLeader;
+  actor.send({ type: 'rollback' });
+  await tick();
+  expect(actor.getSnapshot().context).toMatchObject({ outcome: 'refused', error: noLeader });
   actor.stop();
 });
 
