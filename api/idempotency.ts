@@ -1,3 +1,4 @@
+import { hasReason, isUndecided } from '../domain/fault-reasons.ts';
 import { type Caller, ok, type RouteReply } from './call.ts';
 import type { LocalSwarm } from './ports.ts';
 
@@ -7,7 +8,13 @@ export async function replyAgain(
   { idempotencyKey: key }: Caller,
   error: unknown,
 ): Promise<RouteReply> {
-  const done = key === undefined ? undefined : (await swarm.read()).get('request', key);
+  // a second wait for a leader would outlast the client's timeout
+  if (key === undefined || hasReason(error, 'no-leader')) throw error;
+  const view = await swarm.read().catch((unread: unknown) => {
+    // the read's `no-leader` would tell the client that nothing was done
+    throw isUndecided(error) ? error : unread;
+  });
+  const done = view.get('request', key);
   if (done === undefined) throw error;
   return ok({ ID: done.objectId });
 }
