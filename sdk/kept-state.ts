@@ -1,3 +1,4 @@
+import { errorText } from '../domain/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { SwarmError } from './errors.ts';
 import type { ClientLink } from './link.ts';
@@ -22,6 +23,8 @@ export class KeptState {
   #text: string | undefined;
   /** The stored value. */
   #sent: string | undefined;
+  /** Why the latest attempt has stored nothing. */
+  #failure: string | undefined;
   #isSending = false;
   #sending: Promise<void> | undefined;
   /** The last value: it is sent without a pause, and given up sooner. */
@@ -77,6 +80,10 @@ export class KeptState {
     const timer = setTimeout(() => this.#givenUp.abort(new Error('no manager answers')), lastMs);
     await this.#sending;
     clearTimeout(timer);
+    const failure =
+      this.#text === this.#sent ? this.#failure : errorText(this.#givenUp.signal.reason);
+    if (failure !== undefined)
+      this.#link.warn(`the last state of actor ${this.#name} may not be saved: ${failure}`);
   }
 
   async #send(): Promise<void> {
@@ -87,7 +94,9 @@ export class KeptState {
         const body = { id: this.#name, state: this.#value, holder: this.#holder };
         await this.#link.askAgain('actor.keep', body, this.#givenUp.signal);
         this.#sent = text;
+        this.#failure = undefined;
       } catch (error) {
+        this.#failure = errorText(error);
         this.#onFailure?.(error);
         const isWrong = error instanceof SwarmError && error.code === 'InvalidArgument';
         if (isWrong || this.#last.signal.aborted) this.#sent = text;

@@ -15,9 +15,10 @@ async function keeper(...refusals: readonly string[]) {
     kept.push(state);
     return Promise.resolve({ result: {} });
   };
-  const link = { askAgain } as unknown as ClientLink;
+  const warnings: string[] = [];
+  const link = { askAgain, warn: (text: string) => warnings.push(text) } as unknown as ClientLink;
   const state = await KeptState.load(link, 'a', (error) => failures.push(String(error)));
-  return { state, kept, failures };
+  return { state, kept, failures, warnings };
 }
 
 test('the newest state is kept, and nothing is sent twice', async () => {
@@ -35,12 +36,21 @@ test('what was refused for now is sent again; what is wrong is not', async () =>
   while (later.kept.length === 0) await new Promise((resolve) => setTimeout(resolve, 20));
   expect(later.failures).toHaveLength(1);
   await later.state.end();
+  expect(later.warnings).toEqual([]);
 
   const wrong = await keeper('InvalidArgument');
   wrong.state.set({ n: 1 });
   await wrong.state.end();
   expect(wrong.kept).toEqual([]);
   expect(wrong.failures).toHaveLength(1);
+});
+
+test('a last state that is not saved has a warning', async () => {
+  const { state, kept, warnings } = await keeper('Unknown');
+  state.set({ n: 1 });
+  await state.end();
+  expect(kept).toEqual([]);
+  expect(warnings).toEqual([expect.stringContaining('actor a')]);
 });
 
 test('what is no JSON is refused where it is given', async () => {
