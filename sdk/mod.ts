@@ -2,9 +2,11 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { connect, type NatsConnection } from 'nats';
+import { errorText } from '../domain/errors.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { untilDone } from '../lib/scopes.ts';
 import { Credentials } from './credentials.ts';
+import { SwarmError } from './errors.ts';
 import { ClientLink, type ConnectOptions, connectionOptions } from './link.ts';
 import { AnySwarm } from './swarm.ts';
 
@@ -54,6 +56,8 @@ async function connectWith(credentials: Credentials): Promise<NatsConnection> {
   });
   return Promise.race([connecting, refused]).catch(async (error: unknown) => {
     connecting.then((late) => late.close()).catch(() => undefined);
-    throw (await diagnosis) ?? error;
+    // a manager may accept the probe a moment after it has turned this connection away
+    const text = `the connection to the bus failed (${errorText(error)}); try again`;
+    throw (await diagnosis) ?? new SwarmError('Unavailable', text);
   });
 }
