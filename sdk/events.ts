@@ -28,6 +28,8 @@ export interface EventOptions<Selector extends TypeSelector = TypeSelector>
   readonly isFollowing?: boolean;
   /** Types, such as `natswarm.task.failed`, or all of a kind: `natswarm.task.*`. Unless it lists `natswarm.gap`, a gap is a warning. */
   readonly types?: readonly Selector[] | undefined;
+  /** @internal Whether it waits for a missing leader. By default, a following stream does once it has begun. */
+  readonly awaitsLeader?: boolean;
 }
 
 /** An event as managers send it. */
@@ -90,11 +92,11 @@ async function* follow(
   const place = from ?? { after: isFollowing ? index : 0 };
   const begin = since === undefined ? place : { since: since.toISOString() };
   const generation = generationOf(String(after));
-  let mayWait = false;
+  let mayWait = options.awaitsLeader ?? false;
   const readPage = async (asked: object): Promise<Missed> => {
     const read = () => link.askAgain('event.missed', asked, signal);
     const answer = await (mayWait ? link.withLeader(read, signal) : read());
-    mayWait = isFollowing;
+    mayWait = options.awaitsLeader ?? isFollowing;
     return answer.result as Missed;
   };
   if (!isFollowing) {

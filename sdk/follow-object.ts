@@ -6,7 +6,6 @@ import type { BusAnswer } from './link.ts';
 /** What it takes to follow an object. */
 export interface SwarmReader {
   askUntil(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer>;
-  withLeader<T>(attempt: () => Promise<T>, signal?: AbortSignal): Promise<T>;
   events(options: EventOptions): AsyncGenerator<ChangeEvent, void>;
 }
 
@@ -44,7 +43,10 @@ export const ifFound = <T>(read: Promise<T>): Promise<T | undefined> =>
 export async function* followObject<R extends Reading<unknown>>(
   swarm: SwarmReader,
   read: () => Promise<R | undefined>,
-  signal?: AbortSignal,
+  {
+    signal,
+    awaitsLeader,
+  }: { readonly signal: AbortSignal | undefined; readonly awaitsLeader: boolean },
 ): AsyncGenerator<R, void> {
   let last = await read();
   if (last === undefined) return;
@@ -57,19 +59,15 @@ export async function* followObject<R extends Reading<unknown>>(
   let isEnded = false;
   let wake = (): void => undefined;
   const listen = async (after: number): Promise<void> => {
-    for await (const { type, index, data } of swarm.events({ after, signal: end.signal })) {
+    const events = swarm.events({ after, awaitsLeader, signal: end.signal });
+    for await (const { type, index, data } of events) {
       const isNews = last && index >= last.index && last.isAbout(data as EventSubject);
       if (type !== gap && !isNews) continue;
       isChanged = true;
       wake();
     }
   };
-  const { index: first } = last;
-  const listening = swarm
-    .withLeader(() => listen(first), end.signal)
-    .catch((error: unknown) => {
-      if (!end.signal.aborted) throw error;
-    });
+  const listening = listen(last.index);
   const onEnd = (): void => {
     isEnded = true;
     wake();
@@ -91,7 +89,7 @@ export async function* followObject<R extends Reading<unknown>>(
       const isPoll = !isChanged;
       isChanged = false;
       const before: R = last;
-      last = await swarm.withLeader(read, signal);
+      last = await read();
       if (last === undefined) return;
       if (!isPoll || !sameData(before.view, last.view)) yield last;
     }

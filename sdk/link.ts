@@ -225,7 +225,7 @@ export class ClientLink {
   }
 
   /**
-   * Repeats `attempt` while the managers have no leader. It is for consumers, actors and streams that have begun. Calls report a missing
+   * Repeats `attempt` while the managers have no leader. It is for consumers, actors and running event streams. Calls report a missing
    * leader instead, as the docker CLI does, and programs rely on that.
    */
   async withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal = never): Promise<T> {

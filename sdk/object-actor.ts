@@ -135,7 +135,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
 
   async follow(): Promise<void> {
     const read = () => this.#turns.run(() => this.#read());
-    for await (const _ of followObject(this.#input.swarm, read, this.#end.signal));
+    const options = { signal: this.#end.signal, awaitsLeader: true };
+    for await (const _ of followObject(this.#input.swarm, read, options));
     if (this.#outcome === 'pending')
       throw new SwarmError('Unavailable', 'the connection was closed');
   }

@@ -110,6 +110,8 @@ export async function* followService(
   id: string,
   signal?: AbortSignal,
 ): AsyncGenerator<ServiceView, void> {
-  for await (const { view } of followObject(swarm, () => readService(swarm, id, signal), signal))
+  const read = () => readService(swarm, id, signal);
+  // scripts wait for a result with this, and rely on an error if there is no leader
+  for await (const { view } of followObject(swarm, read, { signal, awaitsLeader: false }))
     yield view;
 }

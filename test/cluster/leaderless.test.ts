@@ -58,20 +58,23 @@ test.each([
   ['this version', undefined],
   [latestRelease, latestRelease],
 ])(
-  'with managers of %s, running streams and actors wait, and calls and new streams reject',
+  'with managers of %s, event streams and actors wait; calls, watches and new streams reject',
   async (_, release) => {
     const { swarm, create, untilWarned, loseQuorum, regainQuorum } = await start(release);
     await create('before');
     const events = swarm.events({ after: 0, types: ['natswarm.service.created'] });
     expect((await events.next()).value?.data.name).toBe('before');
     const next = events.next();
+    const views = swarm.service('before').follow();
+    await views.next();
+    const watched = views.next().catch((error: unknown) => error);
 
     await loseQuorum();
     await untilWarned();
     const actor = createActor(serviceActor, { input: { swarm, name: 'before' } }).start();
     cleanups.push(() => actor.stop());
     await expect(swarm.list('service')).rejects.toMatchObject(refusal);
-    await expect(swarm.service('before').follow().next()).rejects.toMatchObject(refusal);
+    expect(await watched).toMatchObject(refusal);
     await expect(swarm.events().next()).rejects.toMatchObject(refusal);
 
     await regainQuorum();
