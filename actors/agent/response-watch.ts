@@ -87,7 +87,10 @@ export class ResponseWatch {
 
   async #untilResponse(round: AbortController, scope: AbortSignal): Promise<void> {
     const { clock, log } = this.#ports;
-    const [{ port }, since] = [this.probe, clock.now()];
+    const { port } = this.probe;
+    // the silence may have begun with a confirmation between two rounds
+    const since =
+      (this.#response.state === 'awaited' ? this.#proxySaw?.at : undefined) ?? clock.now();
     let unconnected = 0;
     const succeed = (state: 'given' | 'unconfirmed' = 'given'): void => {
       if (!scope.aborted) this.#set({ port, state });
@@ -140,7 +143,7 @@ export class ResponseWatch {
     const direct = await ask(this.probe, isMalformed, scope);
     const { result, at = 0 } = this.#proxySaw ?? {};
     const isConfirmed = result === 'response' && clock.now() - at < timeMs.confirm;
-    if (scope.aborted || (direct === 'response' && (isMalformed || isConfirmed))) return direct;
+    if (scope.aborted || (direct === 'response' && isConfirmed)) return direct;
     const purpose = direct === 'response' ? 'confirmation' : 'replacement';
     const relayed = await this.#relay(isMalformed ? 'malformed' : purpose);
     if (relayed !== 'unsent') return relayed;
@@ -148,7 +151,7 @@ export class ResponseWatch {
     if (direct !== 'response') return direct === 'forbidden' ? 'unreachable' : direct;
     // the absence of a proxy undoes neither a silence nor a confirmation
     if (this.#proxySaw?.result === 'silence') return undefined;
-    return this.#response.state === 'given' ? direct : 'unconfirmed';
+    return isMalformed || this.#response.state === 'given' ? direct : 'unconfirmed';
   }
 
   #relay(purpose: Purpose): Promise<RelayResult> {

@@ -66,7 +66,7 @@ test.each<[string, Behaviour, readonly string[]]>([
   [
     'hangs for five minutes',
     (s) => (s > 50 && s < 350 ? silence : ['response', 0]),
-    ['0 unconfirmed', '180 overdue', '360 overdue up', '360 unconfirmed'],
+    ['0 unconfirmed', '180 overdue', '360 unconfirmed'],
   ],
   [
     'ignores requests for 35 s',
@@ -145,26 +145,27 @@ test.each<[string, Behaviour, Behaviour<RelayResult>, readonly string[]]>([
 
 // An allow list may reject the node with any status, and then looks like an application that works.
 test.each<[string, Behaviour<RelayResult>, readonly string[]]>([
-  ['hangs', () => silence, ['2 awaited up', '120 overdue up']],
+  ['hangs', () => silence, ['120 overdue']],
   [
-    'hangs later',
-    (s) => (s < 50 ? ['response', 0] : silence),
-    ['0 given', '420 overdue', '450 overdue up'],
+    'serves only WebSockets',
+    (_, isMalformed) => (isMalformed ? ['response', 0] : silence),
+    ['2 awaited up', '120 overdue up'],
   ],
+  ['hangs later', (s) => (s < 50 ? ['response', 0] : silence), ['0 given', '420 overdue']],
   [
     'hangs, also after the proxy has stopped',
     (s) => (s < 50 ? silence : ['unsent', 0]),
-    ['2 awaited up', '120 overdue up'],
+    ['120 overdue'],
   ],
   [
     'hangs during an election',
     (s) => (s < 40 ? ['unsent', 0] : silence),
-    ['0 unconfirmed', '102 awaited', '104 awaited up', '222 overdue up'],
+    ['0 unconfirmed', '102 awaited', '162 overdue'],
   ],
   [
     'hangs, and the first request of the proxy is lost',
     (s) => (s < 3 ? ['unsent', 0] : s < 60 ? ['unsent', 65] : silence),
-    ['0 unconfirmed', '128 awaited', '128 awaited up', '188 overdue up'],
+    ['0 unconfirmed', '128 awaited', '188 overdue'],
   ],
   ['works, also during a long election', (s) => [s > 0 ? 'unsent' : 'response', 0], ['0 given']],
 ])('an application that responds to its node, and behind that %s', async (_, toProxy, expected) => {
@@ -175,7 +176,7 @@ test.each<[string, Behaviour<RelayResult>, readonly string[]]>([
 
 test('an application that ignores requests during its start does not wait for their timeout', async () => {
   const starts = (s: number) => (s < 10 ? silence : (['response', 0] as const));
-  expect((await watch(starts, starts)).changes).toEqual(['14 awaited up', '14 given']);
+  expect((await watch(starts, starts)).changes).toEqual(['14 given']);
 });
 
 test('a working application is asked through a proxy once in five minutes', async () => {
