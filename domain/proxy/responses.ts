@@ -76,14 +76,16 @@ export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: n
   const isBeingAsked = !tasks.some(
     (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= askAgainMs,
   );
-  const mayWork = ({ state, isServerUp }: PortResponse): boolean =>
-    // a server for WebSockets only is up and will never respond, so its updates must not wait for more than the next request
-    isBeingAsked || state === 'unconfirmed' || (state === 'awaited' && !isServerUp);
+  const mayBeBetter = ({ state, isServerUp }: PortResponse): boolean => {
+    if (isBeingAsked || state === 'unconfirmed') return true;
+    // a server for WebSockets only will never respond, so its successor only has to be up as well
+    return isServerUp ? !responseOf(route, task)?.isServerUp : state === 'awaited';
+  };
   return tasks
     .filter((old) => old.status.state === 'running' && isWanted(old.desired))
     .filter((old) => old.specVersion < task.specVersion)
     .flatMap((old) => responseOf(route, old) ?? [])
-    .some(mayWork);
+    .some(mayBeBetter);
 }
 
 export function silenceText(route: ServiceRoute, task: Task): string {

@@ -51,6 +51,21 @@ test('a version that was deployed without a proxy is not ok before one has confi
   await swarm.manager.mustDocker('stack', 'rm', 'works', 'hangs');
 });
 
+test('a server that ignores ordinary requests is replaced only by one that is up too', async () => {
+  const containers = async (): Promise<readonly string[]> =>
+    (await swarm.manager.engine.mustDocker('ps', '-qfname=chat_web')).split('\n');
+  const version = (environment: object) =>
+    project('chat', environment, [`node.hostname==${swarm.manager.name}`]);
+  await swarm.mustDeploy('chat', version({ STALL: '900000' }));
+  const [first] = await containers();
+  const mute = await swarm.deploy('chat', version({ SERVER: 'mute' }), '--timeout=30s');
+  expect(mute).toMatchObject({ code: 1, output: expect.stringContaining('did not converge') });
+  expect(await containers()).toContain(first);
+  await swarm.mustDeploy('chat', version({ STALL: '900000', NAME: 'next' }));
+  expect(await containers()).not.toContain(first);
+  await swarm.manager.mustDocker('stack', 'rm', 'chat');
+});
+
 test('a healthy update does not wait for a proxy that cannot start', async () => {
   const { manager } = swarm;
   await swarm.mustDeploy('alone', project('alone', {}));

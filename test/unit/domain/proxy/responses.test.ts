@@ -150,17 +150,22 @@ test('a new task waits for an old proxy that has just crashed, and has no succes
   expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
 });
 
-test.each<[Response, boolean]>([
-  [{ state: 'awaited' }, true],
-  [{ state: 'unconfirmed' }, true],
+const silent: Response = { state: 'awaited' };
+const up: Response = { state: 'awaited', isServerUp: true };
+
+test.each<[Response, boolean, Response]>([
+  [{ state: 'awaited' }, true, silent],
+  [{ state: 'unconfirmed' }, true, silent],
   // these may be servers for WebSockets only
-  [{ state: 'awaited', isServerUp: true }, false],
-  [{ state: 'overdue', isServerUp: true }, false],
-  [{ state: 'overdue' }, false],
-  [{ state: 'unknown' }, false],
+  [{ state: 'awaited', isServerUp: true }, false, up],
+  [{ state: 'overdue', isServerUp: true }, false, up],
+  [{ state: 'awaited', isServerUp: true }, true, silent],
+  [{ state: 'overdue', isServerUp: true }, true, silent],
+  [{ state: 'overdue' }, false, silent],
+  [{ state: 'unknown' }, false, silent],
 ])(
-  'a silent task waits for ten seconds while a predecessor with %j is asked again, and then: %s',
-  (response, mustWait) => {
+  'a silent task waits for ten seconds while a predecessor with %j is asked again, and then: %s, with %j',
+  (response, mustWait, next) => {
     const world = running(response);
     const old = newest(world);
     const reportOld = () =>
@@ -169,13 +174,13 @@ test.each<[Response, boolean]>([
     addNewVersion(world);
     expect(reportOld().hasSuccessor).toBe(true);
     world.now += 9_999;
-    expect(respond(world, { state: 'awaited' }).mustWait).toBe(true);
+    expect(respond(world, next).mustWait).toBe(true);
     expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(1);
     world.now += 1;
-    expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
+    expect(respond(world, next).mustWait).toBe(mustWait);
     // the other replicas do not wait again
     addNewVersion(world, 'update2');
-    expect(respond(world, { state: 'awaited' }).mustWait).toBe(mustWait);
+    expect(respond(world, next).mustWait).toBe(mustWait);
   },
 );
 
