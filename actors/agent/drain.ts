@@ -2,7 +2,7 @@ import { drainReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { DrainTerms } from '../../domain/proxy/drain.ts';
-import { StreamSorter } from '../../domain/proxy/streams.ts';
+import { isOpenProbe, StreamSorter } from '../../domain/proxy/streams.ts';
 import { drainLimitOf } from '../../domain/spec/drain-label.ts';
 import { pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
@@ -54,9 +54,10 @@ export async function drain(
     if (open === undefined || (open === 'unknown' && isOver)) return;
     if (open === 'unknown' || (!terms?.isDropped && !isOver)) continue;
     sorter ??= new StreamSorter(limitMs);
-    const streams = sorter.streamsIn(open, clock.now(), isOver);
+    const visits = open.filter((one) => !isOpenProbe(one));
+    const streams = sorter.streamsIn(visits, clock.now(), isOver);
     if (closesStreams) await routed.close(streams).catch(noteFailure);
-    const requests = open.length - streams.length;
+    const requests = visits.length - streams.length;
     if (requests === 0) return;
     if (isOver) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
   }

@@ -7,6 +7,7 @@ export interface Connection {
   readonly port: number;
   /** The task has responded with "101 Switching Protocols". */
   readonly isUpgraded: boolean;
+  readonly receivedBytes: number;
   readonly sentBytes: number;
   /** Bytes that the proxy has not taken yet. */
   readonly queuedBytes: number;
@@ -14,6 +15,13 @@ export interface Connection {
   readonly sentAgoMs: number;
   readonly receivedAgoMs: number;
 }
+
+/** Traefik's forwarding headers make each of its requests longer than this. */
+const probeBytesMax = 150;
+
+/** natswarm's own request also comes from a proxy's address, and a server for WebSockets only never responds to it. */
+export const isOpenProbe = ({ receivedBytes, sentBytes }: Connection): boolean =>
+  sentBytes === 0 && receivedBytes > 0 && receivedBytes <= probeBytesMax;
 
 /** Events arrive more slowly than this, and downloads faster. It is measured over at least `spanMs`. */
 const trickle = { bytesPerMs: 16, spanMs: 1_000 } as const;

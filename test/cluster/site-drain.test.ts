@@ -145,6 +145,15 @@ test('streams are closed, so an application that waits for its connections holds
   await remove('chat');
 });
 
+test('a drain does not wait for natswarm’s own request, which stays open for a minute', async () => {
+  const version = (NAME: string) => project('deaf', { NAME, STALL: '900000' }, {}, { drain: '5m' });
+  await swarm.mustDeploy('deaf', version('a'));
+  const began = performance.now();
+  await swarm.mustDeploy('deaf', version('b'));
+  expect(performance.now() - began).toBeLessThan(45_000);
+  await remove('deaf');
+});
+
 test('the label changes the limit of the very update that adds it, and the drain is not part of --timeout', async () => {
   await Promise.all(['long', 'short'].map((site) => swarm.mustDeploy(site, project(site))));
   const [long, short] = [slowly('long', 75_000), slowly('short', 25_000)];

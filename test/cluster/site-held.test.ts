@@ -62,7 +62,12 @@ test('a server that ignores ordinary requests is replaced only by one that is up
   expect(mute).toMatchObject({ code: 1, output: expect.stringContaining('did not converge') });
   expect(await containers()).toContain(first);
   await swarm.mustDeploy('chat', version({ STALL: '900000', NAME: 'next' }));
-  expect(await containers()).not.toContain(first);
+  // a deploy does not wait for the old tasks to stop
+  await until(
+    async () => !(await containers()).includes(first as string),
+    5_000,
+    'the old task to stop',
+  );
   await swarm.manager.mustDocker('stack', 'rm', 'chat');
 });
 

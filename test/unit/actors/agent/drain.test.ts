@@ -10,6 +10,7 @@ const request = {
   port: 80,
   isUpgraded: false,
   sentBytes: 0,
+  receivedBytes: 300,
   queuedBytes: 0,
   sentAgoMs: 0,
   receivedAgoMs: 0,
