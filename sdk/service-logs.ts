@@ -24,8 +24,10 @@ export async function* readServiceLogs(
   swarm: Pick<SwarmReader, 'askUntil'>,
   id: string,
   { since, tail, isFollowing = true, signal }: LogOptions,
+  warn?: (message: string) => void,
 ): AsyncGenerator<LogLine, void> {
   let places: object | undefined;
+  let warned = new Set<string>();
   for (;;) {
     const asked = { id, tail, since: since?.toISOString(), places };
     const answer = await swarm.askUntil('service.logs', asked, signal).catch((error: unknown) => {
@@ -33,6 +35,11 @@ export async function* readServiceLogs(
     });
     if (answer === undefined) return;
     const page = answer.result as Page;
+    // A cause that lasts is in every page, and is reported once.
+    const causes = new Set(page.omitted?.map(({ message }) => message));
+    for (const cause of causes)
+      if (!warned.has(cause)) warn?.(`the logs of service ${id} are incomplete: ${cause}`);
+    warned = causes;
     for (const line of page.lines) {
       if (signal?.aborted) return;
       yield line;

@@ -273,7 +273,7 @@ export class Service {
   }
   /** Streams the logs of all tasks until the signal aborts. Requires the `logs` permission, or a permission for this service. */
   logs(options: LogOptions = {}): AsyncGenerator<LogLine, void> {
-    return readServiceLogs(this.#swarm, this.name, options);
+    return readServiceLogs(this.#swarm, this.name, options, this.#warn);
   }
   get(options?: CallOptions): Promise<ServiceObject> {
     return this.#swarm.call('service.get', { id: this.name }, options);

@@ -1,19 +1,26 @@
-import { daemonFault } from '../../domain/errors.ts';
+import { daemonFault, errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { RequestOf } from '../../domain/operations/mod.ts';
+import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
 
 type Asked = Omit<RequestOf<'service.logs'>, 'id'>;
+type Omission = NonNullable<ResponseOf<'service.logs'>['omitted']>[number];
 
 interface TaskLine {
   /** Time with nanoseconds. */
   readonly time: string;
   readonly stream: 'stdout' | 'stderr';
   readonly text: string;
+}
+
+interface TaskPage {
+  readonly lines: readonly TaskLine[];
+  readonly isMore: boolean;
+  readonly omitted?: Omission;
 }
 
 /** The newest tasks are read for one page. */
@@ -34,26 +41,31 @@ type LogSource = Pick<Deps, 'swarm' | 'readers' | 'logTurns'>;
  * newest known line of each task, by its ID: where to continue. Each task has its own, because the clocks differ and a node may be away.
  */
 export async function readLogPage(source: LogSource, tasks: Iterable<Task>, asked: Asked) {
-  const read = [...tasks]
-    .filter(({ status }) => status.container !== undefined)
-    .sort((a, b) => b.meta.createdAt - a.meta.createdAt)
-    .slice(0, tasksMax);
+  const started = [...tasks].filter(({ status }) => status.container !== undefined);
+  const read = started.sort((a, b) => b.meta.createdAt - a.meta.createdAt).slice(0, tasksMax);
   const room = Math.max(bytesOfTaskMin, Math.floor(bytesMax / Math.max(1, read.length)));
   const pages = await Promise.all(
     read.map(async (task) => {
       const place = asked.places?.[task.id] ?? asked.since;
-      const { lines, isMore } = await linesOf(source, task, optionsFor(place, asked), room);
-      const time = lines[newestIn(lines)]?.time ?? place;
-      return { task, lines, isMore, places: time === undefined ? [] : [[task.id, time] as const] };
+      const page = await pageOf(source, task, optionsFor(place, asked), room);
+      const time = page.lines[newestIn(page.lines)]?.time ?? place;
+      return { ...page, task, places: time === undefined ? [] : [[task.id, time] as const] };
     }),
   );
   const lines = pages.flatMap(({ task, lines: own }) =>
     own.map((line) => ({ ...line, task: task.id, node: task.nodeId })),
   );
+  const omitted = pages.flatMap((page) => page.omitted ?? []);
+  if (started.length > tasksMax)
+    omitted.push({
+      reason: 'too-many-tasks',
+      message: `only the newest ${tasksMax} tasks are read`,
+    });
   return {
     lines: lines.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0)),
     places: Object.fromEntries(pages.flatMap(({ places }) => places)),
     isMore: pages.some(({ isMore }) => isMore),
+    ...(omitted.length > 0 && { omitted }),
   };
 }
 
@@ -65,20 +77,43 @@ function optionsFor(place: string | undefined, { places, tail = tailUsual }: Ask
     follow: false,
     timestamps: true,
     details: false,
-    tail: String(isNew ? Math.min(tail, linesBehindMax) : linesBehindMax),
+    tail: isNew ? String(tail) : 'all',
     since: place === undefined ? '' : stampBehind(place),
   };
 }
 
-/** Returns lines of at most `room` bytes, but at least one. None if the node does not answer. */
+/** Reads from the last `linesBehindMax` lines of a log, and reports it if wanted lines precede them. */
+async function pageOf(
+  source: LogSource,
+  task: Task,
+  wanted: LogQuery,
+  room: number,
+): Promise<TaskPage> {
+  const scope = timeoutSignal(patienceMs);
+  if (wanted.tail !== 'all' && Number(wanted.tail) <= linesBehindMax)
+    return linesOf(source, task, wanted, room, scope);
+  const within = (tail: number, bytes: number): Promise<TaskPage> =>
+    linesOf(source, task, { ...wanted, tail: String(tail) }, bytes, scope);
+  const page = await within(linesBehindMax, room);
+  if (!page.isMore && page.lines.length < linesBehindMax / 2) return page;
+  // The engine does not say whether its search has reached the first wanted line. If it has, a longer search finds the same line.
+  const longer = await within(2 * linesBehindMax, 0);
+  if (longer.omitted !== undefined) return { ...page, omitted: longer.omitted };
+  if (longer.lines[0]?.time === page.lines[0]?.time) return page;
+  const message = `only the last ${linesBehindMax} lines of task ${task.id} are read`;
+  return { ...page, omitted: { reason: 'too-many-lines', message, task: task.id } };
+}
+
+/** Returns lines of at most `room` bytes, but at least one. */
 async function linesOf(
   { swarm, readers, logTurns }: LogSource,
   task: Task,
   options: LogQuery,
   room: number,
-): Promise<{ readonly lines: readonly TaskLine[]; readonly isMore: boolean }> {
-  if (readers.logTasks >= limits.logTasksReadMax) return { lines: [], isMore: false };
-  const scope = timeoutSignal(patienceMs);
+  scope: AbortSignal,
+): Promise<TaskPage> {
+  if (readers.logTasks >= limits.logTasksReadMax)
+    return { ...empty, omitted: unreadable(task, 'the manager is reading too many logs') };
   const lines: TaskLine[] = [];
   let left = room;
   readers.logTasks += 1;
@@ -94,13 +129,31 @@ async function linesOf(
         if (line !== undefined) lines.push(line);
       }
     }
-  } catch {
-    return { lines: [], isMore: false };
+  } catch (error) {
+    const { code, reason } = error instanceof Fault ? error : {};
+    // The log was removed with its container, which `docker service logs` does not report either.
+    if (reason === 'no-container') return empty;
+    const isAway = code === 'Unavailable' || scope.aborted;
+    return { ...empty, omitted: isAway ? noAnswer(task) : unreadable(task, errorText(error)) };
   } finally {
     readers.logTasks -= 1;
   }
-  return { lines, isMore: false };
+  return { lines, isMore: false, ...(scope.aborted && { omitted: noAnswer(task) }) };
 }
+
+const empty: TaskPage = { lines: [], isMore: false };
+
+const noAnswer = ({ id, nodeId }: Task): Omission => ({
+  reason: 'no-answer',
+  message: `node ${nodeId} did not respond in time`,
+  task: id,
+});
+
+const unreadable = ({ id }: Task, cause: string): Omission => ({
+  reason: 'unreadable',
+  message: `task ${id}: ${cause}`,
+  task: id,
+});
 
 function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
   const raw = Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString();

@@ -72,6 +72,12 @@ const rotate = (kind: DependencyKind) =>
     response: v.object({ ...changed.entries, Services: v.exactOptional(v.array(v.string())) }),
   }) as const;
 
+const logOmission = v.object({
+  reason: v.picklist(['no-answer', 'unreadable', 'too-many-lines', 'too-many-tasks']),
+  message: v.string(),
+  task: v.exactOptional(v.string()),
+});
+
 const logLine = v.object({
   time: v.string(),
   stream: v.picklist(['stdout', 'stderr']),
@@ -148,6 +154,7 @@ export const objectOperations = {
       lines: v.array(logLine),
       places: v.record(v.string(), v.string()),
       isMore: v.boolean(),
+      omitted: v.exactOptional(v.array(logOmission)),
     }),
   },
   'service.rebalance': {

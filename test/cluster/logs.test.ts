@@ -2,9 +2,12 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
+import { Swarm } from '../../sdk/mod.ts';
+import { letIn } from '../support/bus-clients.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { until, WEB_1 } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
@@ -20,6 +23,7 @@ const ids = new Map<Host, string>();
 beforeAll(async () => {
   hosts = await startHosts(3);
   [leader, follower, worker] = [hosts.host(1), hosts.host(2), hosts.host(3)];
+  await hosts.connectMachine(`nst${randomBytes(4).toString('hex')}`);
   await hosts.loadImage();
   await hosts.startDaemons();
   await leader.mustDocker('swarm', 'init', '--advertise-addr', leader.ip);
@@ -197,6 +201,40 @@ test('a worker that is killed and comes back is named once, and no line is missi
   await leader.mustDocker('service', 'rm', 'counts');
 });
 
+/** The lines and the warnings that a program gets from the SDK. */
+async function readByProgram(
+  name: string,
+  tail: number,
+): Promise<{ lines: string[]; warnings: string[] }> {
+  const lines: string[] = [];
+  const warnings: string[] = [];
+  const identity = await letIn(leader.daemon.socket, hosts.dir, `${name}-${tail}`, 'logs');
+  const swarm = await Swarm.connect(identity, { onWarning: (text) => warnings.push(text) });
+  try {
+    for await (const { text } of swarm.service(name).logs({ tail, isFollowing: false }))
+      lines.push(text);
+  } finally {
+    await swarm.close();
+  }
+  return { lines, warnings };
+}
+
+test('a program that asks for more lines than it can get is warned', async () => {
+  await service('long', 'replicated', 'seq 10001');
+  await until(
+    async () => (await logs(leader, '--raw', '--tail=1', 'long')).includes('10001'),
+    20_000,
+    'the last line',
+  );
+  const lines = Array.from({ length: 10_000 }, (_, n) => String(n + 2));
+  expect(await readByProgram('long', 10_000)).toEqual({ lines, warnings: [] });
+  expect(await readByProgram('long', 10_001)).toEqual({
+    lines,
+    warnings: [expect.stringContaining('only the last 10000 lines')],
+  });
+  await leader.mustDocker('service', 'rm', 'long');
+});
+
 test('a node that is away is named at the end, and keeps nobody from the others', async () => {
   await hosts.cut(worker);
   const away = async (): Promise<boolean> =>
@@ -207,6 +245,11 @@ test('a node that is away is named at the end, and keeps nobody from the others'
   const lines = await logs(leader, '--raw', 'talks');
   expect(lines.filter((line) => /^h[12] /.test(line))).toHaveLength(8);
   expect(lines.filter((line) => line.includes('incomplete log stream'))).toHaveLength(1);
+  const program = await readByProgram('talks', 100);
+  expect(program.lines.toSorted()).toEqual(said.filter((line) => !line.startsWith('h3')));
+  expect(program.warnings).toEqual([
+    `the logs of service talks are incomplete: node ${ids.get(worker)} did not respond in time`,
+  ]);
 });
 
 test('the docker CLI reaches the container of a task by its name, wherever it runs', async () => {

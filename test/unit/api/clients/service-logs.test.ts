@@ -1,6 +1,8 @@
 import { expect, test } from '@jest/globals';
 import type { LogReading } from '../../../../actors/manager/remote/task-logs.ts';
 import { readLogPage, stampBehind } from '../../../../api/clients/service-logs.ts';
+import { Fault } from '../../../../domain/errors.ts';
+import { limits } from '../../../../domain/limits.ts';
 import type { LogChunk } from '../../../../domain/logs/frames.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 
@@ -145,4 +147,54 @@ test('a node that does not answer keeps the lines of the others', async () => {
   expect(lines.map(({ text }) => text)).toEqual(['two']);
   expect(places).toEqual({ b: time(2) });
   expect(source.readers.logTasks).toBe(0);
+});
+
+test.each([
+  [
+    new Fault('Unavailable', 'away'),
+    [{ reason: 'no-answer', message: 'node n-a did not respond in time', task: 'a' }],
+  ],
+  [
+    new Fault('Unknown', 'no reading'),
+    [{ reason: 'unreadable', message: 'task a: no reading', task: 'a' }],
+  ],
+  [new Fault('Unknown', 'removed', 'manager', 'no-container'), undefined],
+])('what a page says of a log that fails with %s', async (fault, expected) => {
+  const { source, tasks } = new Logs({ a: [[1, 'one']] });
+  const taskLogs = (): never => {
+    throw fault;
+  };
+  const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
+  expect(page.omitted).toEqual(expected);
+});
+
+test('a manager that reads too many logs says so', async () => {
+  const { source, tasks } = new Logs({ a: [[1, 'one']] });
+  source.readers.logTasks = limits.logTasksReadMax;
+  expect((await readLogPage(source, tasks, {})).omitted).toMatchObject([{ reason: 'unreadable' }]);
+});
+
+test.each([
+  [32, undefined],
+  [33, ['too-many-tasks']],
+])('a page of %i tasks omits %j', async (length, reasons) => {
+  const { source, tasks } = new Logs(Object.fromEntries(Array.from({ length }, (_, n) => [n, []])));
+  const { omitted } = await readLogPage(source, tasks, {});
+  expect(omitted?.map(({ reason }) => reason)).toEqual(reasons);
+});
+
+test.each([
+  [{}, undefined],
+  [{ tail: 10_000 }, undefined],
+  [{ tail: 10_001 }, ['too-many-lines']],
+  [{ since: time(0) }, ['too-many-lines']],
+  [{ places: { a: time(1) } }, ['too-many-lines']],
+  [{ places: { a: time(2) } }, undefined],
+])('of 10,002 lines, a page for %j omits %j', async (asked, reasons) => {
+  for (const text of ['short', 'long'.repeat(50)]) {
+    const a = Array.from({ length: 10_002 }, (_, n) => [n + 1, text] as const);
+    const { source, tasks } = new Logs({ a });
+    const { omitted } = await readLogPage(source, tasks, asked);
+    expect(omitted?.map(({ reason }) => reason)).toEqual(reasons);
+  }
 });
