@@ -47,9 +47,13 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   const pages = await Promise.all(
     read.map(async (task) => {
       const place = asked.places?.[task.id] ?? asked.since;
-      const page = await pageOf(source, task, optionsFor(place, asked), room);
+      const isNew = place === undefined && asked.places === undefined;
+      const tail = isNew ? (asked.tail ?? tailUsual) : Number.POSITIVE_INFINITY;
+      // A tail of 0 reads the last line too, because the next page continues behind it.
+      const page = await pageOf(source, task, { place, tail: Math.max(1, tail) }, room);
       const time = page.lines[newestIn(page.lines)]?.time ?? place;
-      return { ...page, task, places: time === undefined ? [] : [[task.id, time] as const] };
+      const lines = tail === 0 ? [] : page.lines;
+      return { ...page, lines, task, places: time === undefined ? [] : [[task.id, time] as const] };
     }),
   );
   const lines = pages.flatMap(({ task, lines: own }) =>
@@ -69,15 +73,14 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   };
 }
 
-function optionsFor(place: string | undefined, { places, tail = tailUsual }: Asked): LogQuery {
-  const isNew = place === undefined && places === undefined;
+function optionsFor(place: string | undefined, tail: number): LogQuery {
   return {
     stdout: true,
     stderr: true,
     follow: false,
     timestamps: true,
     details: false,
-    tail: isNew ? String(tail) : 'all',
+    tail: String(tail),
     since: place === undefined ? '' : stampBehind(place),
   };
 }
@@ -86,14 +89,13 @@ function optionsFor(place: string | undefined, { places, tail = tailUsual }: Ask
 async function pageOf(
   source: LogSource,
   task: Task,
-  wanted: LogQuery,
+  wanted: { readonly place: string | undefined; readonly tail: number },
   room: number,
 ): Promise<TaskPage> {
   const scope = timeoutSignal(patienceMs);
-  if (wanted.tail !== 'all' && Number(wanted.tail) <= linesBehindMax)
-    return linesOf(source, task, wanted, room, scope);
   const within = (tail: number, bytes: number): Promise<TaskPage> =>
-    linesOf(source, task, { ...wanted, tail: String(tail) }, bytes, scope);
+    linesOf(source, task, optionsFor(wanted.place, tail), bytes, scope);
+  if (wanted.tail <= linesBehindMax) return within(wanted.tail, room);
   const page = await within(linesBehindMax, room);
   if (!page.isMore && page.lines.length < linesBehindMax / 2) return page;
   // The engine does not say whether its search has reached the first wanted line. If it has, a longer search finds the same line.

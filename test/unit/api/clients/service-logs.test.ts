@@ -198,3 +198,18 @@ test.each([
     expect(omitted?.map(({ reason }) => reason)).toEqual(reasons);
   }
 });
+
+test('after a tail of 0, only new lines follow', async () => {
+  const before = new Logs({ a: [[1, 'old']], b: [] });
+  const { lines, places } = await readLogPage(before.source, before.tasks, { tail: 0 });
+  expect(lines).toEqual([]);
+  const after = new Logs({
+    a: [
+      [1, 'old'],
+      [2, 'new'],
+    ],
+    b: [[3, 'first']],
+  });
+  const next = await readLogPage(after.source, after.tasks, { tail: 0, places });
+  expect(next.lines.map(({ text }) => text)).toEqual(['new', 'first']);
+});
