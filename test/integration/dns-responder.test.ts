@@ -65,21 +65,25 @@ const inside = new DnsResponder({
   port: 0,
   report: (event, fields) => failures.push(`${event} ${JSON.stringify(fields)}`),
 });
-const resolver = new Resolver({ timeout: 20_000, tries: 1 });
+
+/** Each query gets its own: after a few fast responses, c-ares shortens the timeout to about a second. */
+function resolver(): Resolver {
+  const fresh = new Resolver({ timeout: 20_000, tries: 1 });
+  fresh.setServers([`${host}:${String(inside.portOf(host))}`]);
+  return fresh;
+}
 
 beforeAll(async () => {
   await outside.listen(host);
   await inside.listen(host);
   refusing.bind(0, host);
   await once(refusing, 'listening');
-  resolver.setServers([`${host}:${String(inside.portOf(host))}`]);
 });
 beforeEach(() => {
   // the first does not answer at all
   upstreams = ['127.0.0.1:9', `${host}:${String(outside.portOf(host))}`];
 });
 afterAll(async () => {
-  resolver.cancel();
   refusing.close();
   await Promise.all([inside.stop(), outside.stop()]);
 });
@@ -98,41 +102,43 @@ const question = (name: string, type: 'A' | 'AAAA' = 'A'): Packet => ({
 });
 
 test('names of the cluster have their addresses, and no others', async () => {
-  expect(await resolver.resolve4('web', { ttl: true })).toEqual([{ address: '10.0.1.2', ttl: 0 }]);
-  expect((await resolver.resolve4('tasks.web')).toSorted()).toEqual(['10.0.1.3', '10.0.1.4']);
-  await expect(resolver.resolve6('web')).rejects.toMatchObject({ code: 'ENODATA' });
-  expect(await resolver.resolve6('dual')).toEqual(['fd00::2']);
-  expect(await resolver.resolve4('dual')).toEqual(['10.0.1.2']);
-  await expect(resolver.resolve4('nobody')).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  expect(await resolver().resolve4('web', { ttl: true })).toEqual([
+    { address: '10.0.1.2', ttl: 0 },
+  ]);
+  expect((await resolver().resolve4('tasks.web')).toSorted()).toEqual(['10.0.1.3', '10.0.1.4']);
+  await expect(resolver().resolve6('web')).rejects.toMatchObject({ code: 'ENODATA' });
+  expect(await resolver().resolve6('dual')).toEqual(['fd00::2']);
+  expect(await resolver().resolve4('dual')).toEqual(['10.0.1.2']);
+  await expect(resolver().resolve4('nobody')).rejects.toMatchObject({ code: 'ENOTFOUND' });
 });
 
 test('each of several addresses is told first at times', async () => {
   const first = new Set<string | undefined>();
-  while (first.size < 2) first.add((await resolver.resolve4('tasks.web'))[0]);
+  while (first.size < 2) first.add((await resolver().resolve4('tasks.web'))[0]);
   expect(first).toEqual(new Set(['10.0.1.3', '10.0.1.4']));
 });
 
 test('addresses have names', async () => {
-  expect(await resolver.reverse('10.0.1.2')).toEqual(['web.shop']);
-  expect(await resolver.reverse('fd00::2')).toEqual(['web.shop']);
+  expect(await resolver().reverse('10.0.1.2')).toEqual(['web.shop']);
+  expect(await resolver().reverse('fd00::2')).toEqual(['web.shop']);
 });
 
 test('other names are asked of the next name server that answers', async () => {
-  expect(await resolver.resolve4('example.org')).toEqual(['192.0.2.1']);
-  await expect(resolver.resolve4('example.com')).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  expect(await resolver().resolve4('example.org')).toEqual(['192.0.2.1']);
+  await expect(resolver().resolve4('example.com')).rejects.toMatchObject({ code: 'ENOTFOUND' });
 });
 
 test('where nobody can be asked the answer says so at once', async () => {
   upstreams = [];
-  await expect(resolver.resolve4('example.org')).rejects.toMatchObject({ code: 'ESERVFAIL' });
+  await expect(resolver().resolve4('example.org')).rejects.toMatchObject({ code: 'ESERVFAIL' });
 });
 
 test('a name that may be one outside leads there, and else to the container that has it', async () => {
-  expect(await resolver.resolve4('example.net')).toEqual(['192.0.2.1']);
-  expect(await resolver.resolve4('db.example')).toEqual(['10.0.1.9']);
-  await expect(resolver.resolve6('db.example')).rejects.toMatchObject({ code: 'ENODATA' });
+  expect(await resolver().resolve4('example.net')).toEqual(['192.0.2.1']);
+  expect(await resolver().resolve4('db.example')).toEqual(['10.0.1.9']);
+  await expect(resolver().resolve6('db.example')).rejects.toMatchObject({ code: 'ENODATA' });
   upstreams = [];
-  expect(await resolver.resolve4('db.example')).toEqual(['10.0.1.9']);
+  expect(await resolver().resolve4('db.example')).toEqual(['10.0.1.9']);
 });
 
 test.each([
@@ -144,7 +150,7 @@ test.each([
 ])('a name server %s is passed over', async (_, server) => {
   const address = typeof server === 'string' ? server : server();
   upstreams = [address, `${host}:${String(outside.portOf(host))}`];
-  expect(await resolver.resolve4('example.org')).toEqual(['192.0.2.1']);
+  expect(await resolver().resolve4('example.org')).toEqual(['192.0.2.1']);
   upstreams = [address];
   expect((await askByHand(question('example.org'))).answers).toEqual([]);
 });
@@ -155,7 +161,7 @@ test('a client that waits for a second only has the answer of the last server, t
   const first = `${host}:${silent.address().port}`;
   upstreams = [first, first, `${host}:${String(outside.portOf(host))}`];
   timeoutMs = 1_000;
-  expect(await resolver.resolve4('example.org')).toEqual(['192.0.2.1']);
+  expect(await resolver().resolve4('example.org')).toEqual(['192.0.2.1']);
   timeoutMs = 5_000;
 });
 
@@ -173,7 +179,7 @@ test('a network that is removed while a name is asked for takes only that answer
   asked.writeUInt8(0x80, 2);
   silent.send(asked, from.port, host);
   // what came of it is over when a later question has its answer
-  expect(await resolver.resolve4('example.org')).toEqual(['192.0.2.1']);
+  expect(await resolver().resolve4('example.org')).toEqual(['192.0.2.1']);
 });
 
 test('a question that something here fails at is reported, and the next one answered', async () => {
@@ -185,7 +191,7 @@ test('a question that something here fails at is reported, and the next one answ
 });
 
 test('an answer that is too long for UDP comes whole by TCP', async () => {
-  expect((await resolver.resolve4('many')).toSorted()).toEqual(many.toSorted());
+  expect((await resolver().resolve4('many')).toSorted()).toEqual(many.toSorted());
 });
 
 const withEdns = (name: string, udpPayloadSize: number): Packet => ({
@@ -220,7 +226,7 @@ test.each([
 });
 
 test('a service of more tasks than any message holds is found by TCP', async () => {
-  expect((await resolver.resolve4('huge')).length).toBeGreaterThan(4_000);
+  expect((await resolver().resolve4('huge')).length).toBeGreaterThan(4_000);
 });
 
 test('several questions on one TCP connection are answered, however they are cut', async () => {
