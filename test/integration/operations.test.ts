@@ -171,7 +171,9 @@ test('readers see alerts and disks; only administrators change targets and empty
 test('a client that is limited to a stack claims no path of another’s domain', async () => {
   // the proxy has no node, and its CA no listener
   const settings = { directory: 'https://127.0.0.1:1/', constraints: ['node.id==none'] };
-  await bus('proxy.enable', { email: 'ops@shop.example', ...settings });
+  // The daemon shares this machine's network, where port 80 may be in use. No machine has this address, so nothing is taken over.
+  const publishLabels = ['natswarm.publish.bind=203.0.113.80', 'natswarm.publish.take-over=true'];
+  await bus('proxy.enable', { email: 'ops@shop.example', publishLabels, ...settings });
   const spec = (stack: string, path: string) => ({
     Name: `${stack}_web`,
     Labels: {
