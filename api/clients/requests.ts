@@ -27,6 +27,7 @@ import type { Discovery } from './discovery.ts';
 import { judged } from './judged.ts';
 import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
+import { tooOld } from '../older-node.ts';
 import { readLogPage } from './service-logs.ts';
 import { subjectsHeardBy } from './subjects.ts';
 
@@ -265,7 +266,10 @@ export class ClientRequests {
     const view = manager.view();
     if (view.service(service) === undefined)
       throw new Fault('NotFound', `service ${service} not found`);
-    return { result: await readLogPage(api, view.tasksOfService(service), request) };
+    const older = (nodeId: string): string | undefined => tooOld(view, nodeId, 'logs');
+    const { swarm, readers, logTurns } = api;
+    const source = { swarm, readers, logTurns, older };
+    return { result: await readLogPage(source, view.tasksOfService(service), request) };
   }
 
   async #kept(client: string, name: string): Promise<Answer> {

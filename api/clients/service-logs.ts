@@ -1,4 +1,4 @@
-import { daemonFault, errorText, Fault } from '../../domain/errors.ts';
+import { daemonFault, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
@@ -6,6 +6,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
+import { logFailureOf } from '../logs/failure.ts';
 
 type Asked = Omit<RequestOf<'service.logs'>, 'id'>;
 type Omission = NonNullable<ResponseOf<'service.logs'>['omitted']>[number];
@@ -34,7 +35,10 @@ const patienceMs = 5_000;
 const linesBehindMax = 10_000;
 const tailUsual = 100;
 
-type LogSource = Pick<Deps, 'swarm' | 'readers' | 'logTurns'>;
+interface LogSource extends Pick<Deps, 'swarm' | 'readers' | 'logTurns'> {
+  /** Why a node cannot read logs; undefined if it can. */
+  readonly older: (nodeId: string) => string | undefined;
+}
 
 /**
  * Reads one page of the logs of these tasks, the oldest lines first, as far as the clocks of the nodes agree. `places` has the time of the
@@ -108,14 +112,18 @@ async function pageOf(
 
 /** Returns lines of at most `room` bytes, but at least one. */
 async function linesOf(
-  { swarm, readers, logTurns }: LogSource,
+  { swarm, readers, logTurns, older }: LogSource,
   task: Task,
   options: LogQuery,
   room: number,
   scope: AbortSignal,
 ): Promise<TaskPage> {
+  const failed = (error: unknown): TaskPage => {
+    const failure = logFailureOf(task, error, older(task.nodeId));
+    return { lines: [], isMore: false, ...(failure && { omitted: { ...failure, task: task.id } }) };
+  };
   if (readers.logTasks >= limits.logTasksReadMax)
-    return { ...empty, omitted: unreadable(task, 'the manager is reading too many logs') };
+    return failed(new Error('the manager is reading too many logs'));
   const lines: TaskLine[] = [];
   let left = room;
   readers.logTasks += 1;
@@ -132,30 +140,16 @@ async function linesOf(
       }
     }
   } catch (error) {
-    const { code, reason } = error instanceof Fault ? error : {};
-    // The log was removed with its container, which `docker service logs` does not report either.
-    if (reason === 'no-container') return empty;
-    const isAway = code === 'Unavailable' || scope.aborted;
-    return { ...empty, omitted: isAway ? noAnswer(task) : unreadable(task, errorText(error)) };
+    if (!scope.aborted) return failed(error);
   } finally {
     readers.logTasks -= 1;
   }
-  return { lines, isMore: false, ...(scope.aborted && { omitted: noAnswer(task) }) };
+  return {
+    ...(scope.aborted && failed(new Fault('Unavailable', 'timeout'))),
+    lines,
+    isMore: false,
+  };
 }
-
-const empty: TaskPage = { lines: [], isMore: false };
-
-const noAnswer = ({ id, nodeId }: Task): Omission => ({
-  reason: 'no-answer',
-  message: `node ${nodeId} did not respond in time`,
-  task: id,
-});
-
-const unreadable = ({ id }: Task, cause: string): Omission => ({
-  reason: 'unreadable',
-  message: `task ${id}: ${cause}`,
-  task: id,
-});
 
 function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
   const raw = Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString();

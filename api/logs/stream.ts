@@ -1,5 +1,4 @@
 import type { LogItem, NodeAway } from '../../actors/manager/remote/task-logs.ts';
-import { errorText, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import { frame, toFrames } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
@@ -12,6 +11,7 @@ import type { LocalSwarm } from '../ports.ts';
 import type { Readers } from '../http/readers.ts';
 import type { Sink } from '../http/sink.ts';
 import type { Turns } from '../turns.ts';
+import { logFailureOf } from './failure.ts';
 import { remark, withTaskDetails } from './line.ts';
 
 export interface LogStreamOptions {
@@ -119,7 +119,8 @@ export class LogStream {
       if (readers.logTasks > unpacedMax) await turns.next(signal);
       if (!signal.aborted) await this.#relay(task, options);
     } catch (error) {
-      this.#note(task, error);
+      const failure = logFailureOf(task, error, this.#options.older(task.nodeId));
+      if (failure !== undefined) this.#reasons.add(failure.message);
     }
     readers.logTasks -= 1;
     this.#reading -= 1;
@@ -163,15 +164,6 @@ export class LogStream {
       `node ${away} is not available; its lines follow when it is back`;
     const line = remark(text, task, log, wallNow());
     return isTty ? line : frame(2, line);
-  }
-
-  #note(task: Task, error: unknown): void {
-    const { code, reason } = error instanceof Fault ? error : {};
-    // The log was removed with its container: Swarm does not report those either.
-    if (reason === 'no-container') return;
-    const { nodeId } = task;
-    const away = this.#options.older(nodeId) ?? `node ${nodeId} is not available`;
-    this.#reasons.add(code === 'Unavailable' ? away : `task ${task.id}: ${errorText(error)}`);
   }
 
   async #tellMissing(): Promise<void> {

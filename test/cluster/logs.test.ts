@@ -248,7 +248,7 @@ test('a node that is away is named at the end, and keeps nobody from the others'
   const program = await readByProgram('talks', 100);
   expect(program.lines.toSorted()).toEqual(said.filter((line) => !line.startsWith('h3')));
   expect(program.warnings).toEqual([
-    `the logs of service talks are incomplete: node ${ids.get(worker)} did not respond in time`,
+    `the logs of service talks are incomplete: node ${ids.get(worker)} is not available`,
   ]);
 });
 

@@ -30,6 +30,7 @@ class Logs {
 
   readonly source = {
     readers: { logTasks: 0 },
+    older: () => undefined,
     logTurns: { next: () => Promise.resolve() },
     swarm: { taskLogs: (reading: LogReading) => this.#read(reading) },
   } as unknown as Parameters<typeof readLogPage>[0];
@@ -152,7 +153,7 @@ test('a node that does not answer keeps the lines of the others', async () => {
 test.each([
   [
     new Fault('Unavailable', 'away'),
-    [{ reason: 'no-answer', message: 'node n-a did not respond in time', task: 'a' }],
+    [{ reason: 'no-answer', message: 'node n-a is not available', task: 'a' }],
   ],
   [
     new Fault('Unknown', 'no reading'),
@@ -166,6 +167,20 @@ test.each([
   };
   const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
   expect(page.omitted).toEqual(expected);
+});
+
+test('a node that is too old to send logs is named as such', async () => {
+  const { source, tasks } = new Logs({ a: [[1, 'one']] });
+  const taskLogs = (): never => {
+    throw new Fault('Unavailable', 'away');
+  };
+  const older = (node: string): string => `${node} is old`;
+  const page = await readLogPage(
+    { ...source, older, swarm: { ...source.swarm, taskLogs } },
+    tasks,
+    {},
+  );
+  expect(page.omitted).toEqual([{ reason: 'no-answer', message: 'n-a is old', task: 'a' }]);
 });
 
 test('a manager that reads too many logs says so', async () => {
