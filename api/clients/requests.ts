@@ -19,6 +19,7 @@ import type { Caller } from '../call.ts';
 import { clientFault, describeError } from '../http/errors.ts';
 import { Filters } from '../http/filters.ts';
 import { replyAgain } from '../idempotency.ts';
+import { tooOld } from '../older-node.ts';
 import { grantClient } from '../operations/client.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import type { ConsumerOperation, Consumers } from './consumers.ts';
@@ -27,7 +28,6 @@ import type { Discovery } from './discovery.ts';
 import { judged } from './judged.ts';
 import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
-import { tooOld } from '../older-node.ts';
 import { readLogPage } from './service-logs.ts';
 import { subjectsHeardBy } from './subjects.ts';
 

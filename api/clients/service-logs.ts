@@ -2,26 +2,21 @@ import { daemonFault, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
+import { LogPage, type LogPlace, offsetMax, type TaskLine } from '../../domain/logs/page.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Deps } from '../call.ts';
-import { logFailureOf } from '../logs/failure.ts';
+import { type LogFailure, logFailureOf } from '../logs/failure.ts';
 
 type Asked = Omit<RequestOf<'service.logs'>, 'id'>;
 type Omission = NonNullable<ResponseOf<'service.logs'>['omitted']>[number];
 
-interface TaskLine {
-  /** Time with nanoseconds. */
-  readonly time: string;
-  readonly stream: 'stdout' | 'stderr';
-  readonly text: string;
-}
-
 interface TaskPage {
   readonly lines: readonly TaskLine[];
   readonly isMore: boolean;
-  readonly omitted?: Omission;
+  readonly next: LogPlace | undefined;
+  readonly omitted: readonly Omission[];
 }
 
 /** The newest tasks are read for one page. */
@@ -50,20 +45,27 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   const room = Math.max(bytesOfTaskMin, Math.floor(bytesMax / Math.max(1, read.length)));
   const pages = await Promise.all(
     read.map(async (task) => {
-      const place = asked.places?.[task.id] ?? asked.since;
+      const time = asked.places?.[task.id];
+      const start =
+        asked.since === undefined ? undefined : { time: asked.since, offset: undefined };
+      const place = time === undefined ? start : { time, offset: asked.offsets?.[task.id] };
       const isNew = place === undefined && asked.places === undefined;
       const tail = isNew ? (asked.tail ?? tailUsual) : Number.POSITIVE_INFINITY;
       // A tail of 0 reads the last line too, because the next page continues behind it.
       const page = await pageOf(source, task, { place, tail: Math.max(1, tail) }, room);
-      const time = page.lines[newestIn(page.lines)]?.time ?? place;
-      const lines = tail === 0 ? [] : page.lines;
-      return { ...page, lines, task, places: time === undefined ? [] : [[task.id, time] as const] };
+      return { ...page, lines: tail === 0 ? [] : page.lines, task };
     }),
   );
   const lines = pages.flatMap(({ task, lines: own }) =>
     own.map((line) => ({ ...line, task: task.id, node: task.nodeId })),
   );
-  const omitted = pages.flatMap((page) => page.omitted ?? []);
+  const places: Record<string, string> = {};
+  const offsets: Record<string, number> = {};
+  for (const { task, next } of pages) {
+    if (next !== undefined) places[task.id] = next.time;
+    if (next?.offset !== undefined && next.offset <= offsetMax) offsets[task.id] = next.offset;
+  }
+  const omitted = pages.flatMap((page) => page.omitted);
   if (started.length > tasksMax)
     omitted.push({
       reason: 'too-many-tasks',
@@ -71,13 +73,15 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
     });
   return {
     lines: lines.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0)),
-    places: Object.fromEntries(pages.flatMap(({ places }) => places)),
+    places,
+    offsets,
     isMore: pages.some(({ isMore }) => isMore),
     ...(omitted.length > 0 && { omitted }),
   };
 }
 
-function optionsFor(place: string | undefined, tail: number): LogQuery {
+function optionsFor(place: LogPlace | undefined, tail: number): LogQuery {
+  const stamp = place?.offset === undefined ? stampBehind : stampAt;
   return {
     stdout: true,
     stderr: true,
@@ -85,47 +89,61 @@ function optionsFor(place: string | undefined, tail: number): LogQuery {
     timestamps: true,
     details: false,
     tail: String(tail),
-    since: place === undefined ? '' : stampBehind(place),
+    since: place === undefined ? '' : stamp(place.time),
   };
 }
 
-/** Reads from the last `linesBehindMax` lines of a log, and reports it if wanted lines precede them. */
+/** Reads from the last `linesBehindMax` lines of a log, and reports it if wanted lines may be missing. */
 async function pageOf(
   source: LogSource,
   task: Task,
-  wanted: { readonly place: string | undefined; readonly tail: number },
+  { place, tail }: { readonly place: LogPlace | undefined; readonly tail: number },
   room: number,
 ): Promise<TaskPage> {
   const scope = timeoutSignal(patienceMs);
-  const within = (tail: number, bytes: number): Promise<TaskPage> =>
-    linesOf(source, task, optionsFor(wanted.place, tail), bytes, scope);
-  if (wanted.tail <= linesBehindMax) return within(wanted.tail, room);
-  const page = await within(linesBehindMax, room);
-  if (!page.isMore && page.lines.length < linesBehindMax / 2) return page;
-  // The engine does not say whether its search has reached the first wanted line. If it has, a longer search finds the same line.
-  const longer = await within(2 * linesBehindMax, 0);
-  if (longer.omitted !== undefined) return { ...page, omitted: longer.omitted };
-  if (longer.lines[0]?.time === page.lines[0]?.time) return page;
-  const message = `only the last ${linesBehindMax} lines of task ${task.id} are read`;
-  return { ...page, omitted: { reason: 'too-many-lines', message, task: task.id } };
+  const searched = Math.min(tail, linesBehindMax) + Math.min(place?.offset ?? 0, offsetMax);
+  const page = new LogPage(place, room);
+  const failure = await fill(page, source, task, optionsFor(place, searched), scope);
+  const { lines, isFull } = page;
+  const next = page.next(searched);
+  const omitted: Omission[] = failure === undefined ? [] : [{ ...failure, task: task.id }];
+  const note = (reason: Omission['reason'], text: string): void =>
+    void omitted.push({ reason, message: `task ${task.id}: ${text}`, task: task.id });
+  const missing = 'lines may be missing';
+  if (page.hasGap)
+    note(
+      'gap',
+      `${missing} after ${place?.time}, because the log was rotated or more than ${linesBehindMax} lines were unread`,
+    );
+  if ((next?.offset ?? 0) > offsetMax)
+    note(
+      'gap',
+      `${missing} after ${next?.time}, because a line is too long or the node's clock was set back`,
+    );
+  // Without a known line to look for, only a longer search shows whether the engine has reached the first wanted line. A short page
+  // needs none; the margin is for lines that are out of order.
+  const isLong = isFull || lines.length >= linesBehindMax / 2;
+  if (place?.offset === undefined && tail > searched && isLong) {
+    const longer = new LogPage(place, 0);
+    await fill(longer, source, task, optionsFor(place, 2 * searched), scope);
+    if (longer.lines[0]?.time !== lines[0]?.time)
+      note('too-many-lines', `${missing}, because only the last ${linesBehindMax} lines are read`);
+  }
+  return { lines, isMore: isFull, next, omitted };
 }
 
-/** Returns lines of at most `room` bytes, but at least one. */
-async function linesOf(
+/** Reads until the page is full or the log ends. The lines before a failure stay in the page. */
+async function fill(
+  page: LogPage,
   { swarm, readers, logTurns, older }: LogSource,
   task: Task,
   options: LogQuery,
-  room: number,
   scope: AbortSignal,
-): Promise<TaskPage> {
-  const failed = (error: unknown): TaskPage => {
-    const failure = logFailureOf(task, error, older(task.nodeId));
-    return { lines: [], isMore: false, ...(failure && { omitted: { ...failure, task: task.id } }) };
-  };
+): Promise<LogFailure | undefined> {
+  const failed = (error: unknown): LogFailure | undefined =>
+    logFailureOf(task, error, older(task.nodeId));
   if (readers.logTasks >= limits.logTasksReadMax)
     return failed(new Error('the manager is reading too many logs'));
-  const lines: TaskLine[] = [];
-  let left = room;
   readers.logTasks += 1;
   try {
     await logTurns.next(scope);
@@ -133,10 +151,9 @@ async function linesOf(
     for await (const item of swarm.taskLogs({ task, options, share, scope })) {
       if ('away' in item) continue;
       for (const chunk of item) {
-        left -= chunk.data.length;
-        if (left < 0 && lines.length > 0) return { lines: wholeTimes(lines), isMore: true };
         const line = lineIn(chunk);
-        if (line !== undefined) lines.push(line);
+        if (line !== undefined) page.add(line, chunk.data.length);
+        if (page.isFull) return undefined;
       }
     }
   } catch (error) {
@@ -144,11 +161,7 @@ async function linesOf(
   } finally {
     readers.logTasks -= 1;
   }
-  return {
-    ...(scope.aborted && failed(new Fault('Unavailable', 'timeout'))),
-    lines,
-    isMore: false,
-  };
+  return scope.aborted ? failed(new Fault('Unavailable', 'timeout')) : undefined;
 }
 
 function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
@@ -157,27 +170,16 @@ function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
   return time === undefined ? undefined : { time, stream, text };
 }
 
-/** Index of the first line with the newest time. The engine writes the two streams concurrently, so it need not be the last line. */
-const newestIn = (lines: readonly TaskLine[]): number =>
-  lines.reduce((newest, { time }, n) => (time > (lines[newest]?.time ?? '') ? n : newest), 0);
-
-/**
- * The engine continues at the first line behind a time, and the pieces of a long line have the same time. So a page ends before its newest
- * line, or contains as many as fit.
- */
-function wholeTimes(lines: readonly TaskLine[]): readonly TaskLine[] {
-  const end = newestIn(lines);
-  return end === 0 ? lines : lines.slice(0, end);
-}
-
 const nanosPerS = 1_000_000_000n;
 
-/** The next nanosecond after a time, in the form of Docker's API: seconds with nine decimals. Throws `InvalidArgument`. */
-export function stampBehind(time: string): string {
+export const stampBehind = (time: string): string => stampAt(time, 1n);
+
+/** A time in the form of Docker's API: seconds with nine decimals. Throws `InvalidArgument`. */
+function stampAt(time: string, laterNanos = 0n): string {
   const ms = Date.parse(time);
   if (Number.isNaN(ms)) throw daemonFault('InvalidArgument', `invalid time ${time.slice(0, 100)}`);
   const [, digits = ''] = /\.(\d{1,9})/.exec(time) ?? [];
   const seconds = BigInt(Math.floor(ms / 1_000));
-  const nanos = seconds * nanosPerS + BigInt(digits.padEnd(9, '0')) + 1n;
+  const nanos = seconds * nanosPerS + BigInt(digits.padEnd(9, '0')) + laterNanos;
   return `${nanos / nanosPerS}.${String(nanos % nanosPerS).padStart(9, '0')}`;
 }

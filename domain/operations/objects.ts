@@ -73,7 +73,7 @@ const rotate = (kind: DependencyKind) =>
   }) as const;
 
 const logOmission = v.object({
-  reason: v.picklist(['no-answer', 'unreadable', 'too-many-lines', 'too-many-tasks']),
+  reason: v.picklist(['no-answer', 'unreadable', 'gap', 'too-many-lines', 'too-many-tasks']),
   message: v.string(),
   task: v.exactOptional(v.string()),
 });
@@ -139,7 +139,7 @@ export const objectOperations = {
   'service.logs': {
     ...lenientFor('logs'),
     summary:
-      'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` says where to continue',
+      'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` and `offsets` say where to continue',
     effect: 'read',
     request: {
       id,
@@ -149,10 +149,15 @@ export const objectOperations = {
         objectOf<Record<string, string>>(),
         'from the previous response, to get only newer lines',
       ),
+      offsets: takes(
+        v.record(v.string(), whole, 'object'),
+        'from the previous response, together with `places`',
+      ),
     },
     response: v.object({
       lines: v.array(logLine),
       places: v.record(v.string(), v.string()),
+      offsets: v.exactOptional(v.record(v.string(), v.number())),
       isMore: v.boolean(),
       omitted: v.exactOptional(v.array(logOmission)),
     }),

@@ -235,6 +235,35 @@ test('a program that asks for more lines than it can get is warned', async () =>
   await leader.mustDocker('service', 'rm', 'long');
 });
 
+test('a program that follows gets long lines whole, and is warned of what the rotation deletes', async () => {
+  const where = `--constraint=node.id==${ids.get(worker)}`;
+  const small = ['--log-driver=json-file', '--log-opt=max-size=2m', '--log-opt=max-file=1'];
+  await service('rotates', 'replicated', 'echo first', where, ...small);
+  const warnings: string[] = [];
+  const identity = await letIn(leader.daemon.socket, hosts.dir, 'rotates', 'logs');
+  const swarm = await Swarm.connect(identity, { onWarning: (text) => warnings.push(text) });
+  const followed = swarm.service('rotates').logs({ signal: AbortSignal.timeout(120_000) });
+  const textUntil = async (last: string): Promise<string> => {
+    const { value } = await followed.next();
+    return value === undefined || value.text === last ? '' : value.text + (await textUntil(last));
+  };
+  const write = async (bytes: number, last: string): Promise<void> => {
+    const script = `(head -c ${bytes} /dev/zero | tr '\\0' x; echo; echo ${last}) >/proc/1/fd/1`;
+    await leader.mustDocker('exec', 'rotates.1', 'sh', '-c', script);
+  };
+  try {
+    await textUntil('first');
+    await write(1_000_000, 'second');
+    expect([(await textUntil('second')).length, warnings]).toEqual([1_000_000, []]);
+    await write(1_500_000, 'third');
+    expect((await textUntil('third')).length).toBeLessThan(1_500_000);
+    expect(warnings).toEqual([expect.stringContaining('the log was rotated')]);
+  } finally {
+    await swarm.close();
+  }
+  await leader.mustDocker('service', 'rm', 'rotates');
+});
+
 test('a node that is away is named at the end, and keeps nobody from the others', async () => {
   await hosts.cut(worker);
   const away = async (): Promise<boolean> =>

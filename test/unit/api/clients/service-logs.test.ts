@@ -37,13 +37,14 @@ class Logs {
 
   async *#read({ task, options }: LogReading): AsyncGenerator<readonly LogChunk[]> {
     const since = Number(options.since.split('.')[1] ?? 0);
-    const written = this.#written[task.id] ?? [];
+    const written = (this.#written[task.id] ?? []).slice(-Number(options.tail));
     // like Docker's: everything from the first such line on
     const first = written.findIndex(([at]) => at >= since);
     const behind = first < 0 ? [] : written.slice(first);
-    yield behind
-      .slice(-Number(options.tail))
-      .map(([at, text]) => ({ stream: 'stdout', data: Buffer.from(`${time(at)} ${text}\n`) }));
+    yield behind.map(([at, text]) => ({
+      stream: 'stdout',
+      data: Buffer.from(`${time(at)} ${text}\n`),
+    }));
   }
 
   /** Page by page until there is no more. */
@@ -227,4 +228,71 @@ test('after a tail of 0, only new lines follow', async () => {
   });
   const next = await readLogPage(after.source, after.tasks, { tail: 0, places });
   expect(next.lines.map(({ text }) => text)).toEqual(['new', 'first']);
+});
+
+type Written = readonly (readonly [time: number, text: string])[];
+
+/** Follows one task with offsets, as the SDK does, while its log goes through these states. */
+async function follow(
+  start: object,
+  ...states: readonly Written[]
+): Promise<{ texts: string[]; reasons: string[] }> {
+  const texts: string[] = [];
+  const reasons: string[] = [];
+  let asked = start;
+  for (const a of states) {
+    const { source, tasks } = new Logs({ a });
+    for (let isMore = true; isMore; ) {
+      const page = await readLogPage(source, tasks, asked);
+      texts.push(...page.lines.map(({ text }) => text.trim()));
+      reasons.push(...(page.omitted ?? []).map(({ reason }) => reason));
+      asked = { places: page.places, offsets: page.offsets };
+      ({ isMore } = page);
+    }
+  }
+  return { texts, reasons };
+}
+
+/** In `1a 1b 2c`, the digits are the times of the lines a, b and c. */
+const logOf = (text: string): Written =>
+  [...text.matchAll(/(\d)(\w)/g)].map(([, at, line = '']) => [Number(at), line]);
+
+test.each([
+  ['rotation of unread lines', {}, ['1a', '3c', '3c 4d'], 'acd', ['gap']],
+  ['rotation that leaves no line', {}, ['1a', '', '3c'], 'ac', ['gap']],
+  ['rotation after a tail of 0', { tail: 0 }, ['1a', '3c'], 'c', ['gap']],
+  ['rotation of lines that were read', {}, ['1a 2b', '2b 3c'], 'abc', []],
+  ['a start at which no line was written', { since: time(2) }, ['1a', '1a 3b'], 'b', []],
+  ['a line that is still being written', {}, ['1a', '1a 1b', '1a 1b 1c 2d'], 'abcd', []],
+  ['a late line of the other stream', {}, ['2a', '2a 1b', '2a 1b 3c'], 'abc', []],
+  ['a tail within a long line', { tail: 1 }, ['1a 1b', '1a 1b', '1a 1b 1c'], 'bc', []],
+  ['a tail behind a newer line', { tail: 1 }, ['2a 1b', '2a 1b 3c'], 'bc', []],
+])('following through %s', async (_, start, states, texts, reasons) => {
+  expect(await follow(start, ...states.map(logOf))).toEqual({ texts: texts.split(''), reasons });
+});
+
+test.each([
+  [10_000, []],
+  [10_001, ['gap']],
+])('a follower that is %i lines behind is told %j', async (count, reasons) => {
+  const written = many(count + 1, 'x');
+  expect((await follow({}, written.slice(0, 1), written)).reasons).toEqual(reasons);
+});
+
+test.each([
+  [256, 256, []],
+  [1_000, 279, ['gap']],
+])('of a line of %i pieces, a follower gets %i and is told %j', async (length, count, reasons) => {
+  const texts = Array.from({ length }, (_, n) => String(n));
+  const pieces = texts.map((text) => [1, text.padEnd(16_384)] as const);
+  expect(await follow({}, [], [...pieces, [2, 'after']])).toEqual({
+    texts: [...texts.slice(0, count), 'after'],
+    reasons,
+  });
+});
+
+test('an offset that a client made up neither lengthens the search nor hides newer lines', async () => {
+  const asked = { places: { a: time(1) }, offsets: { a: Number.MAX_SAFE_INTEGER } };
+  expect((await follow(asked, logOf('1a 2b'))).texts).toEqual(['b']);
+  expect((await follow(asked, many(20_000, 'x'))).texts.length).toBeLessThanOrEqual(10_256);
 });
