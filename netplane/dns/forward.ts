@@ -40,6 +40,8 @@ export async function askUpstreams(
   const asked: Promise<Buffer>[] = [];
   try {
     for (const server of known) {
+      // After a stall, the time may be up already. Nothing would close the socket of another query.
+      if (end.signal.aborted) break;
       const last = ask(server);
       asked.push(last);
       const silence = pause(silenceMs, undefined, { signal: end.signal });

@@ -7,6 +7,7 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { decode, encode, type Packet, streamDecode, streamEncode } from 'dns-packet';
 import type { NameSource } from '../../netplane/dns/ports.ts';
+import { askUpstreams } from '../../netplane/dns/forward.ts';
 import { DnsResponder } from '../../netplane/dns/responder.ts';
 
 const host = '127.0.0.1';
@@ -163,6 +164,16 @@ test('a client that waits for a second only has the answer of the last server, t
   timeoutMs = 1_000;
   expect(await resolver().resolve4('example.org')).toEqual(['192.0.2.1']);
   timeoutMs = 5_000;
+});
+
+test('no server is asked after the timeout, even if the process has stalled until then', async () => {
+  const silent = createSocket('udp4').bind(0, host).unref();
+  await once(silent, 'listening');
+  const first = `${host}:${silent.address().port}`;
+  const servers = [first, first, `${host}:${String(outside.portOf(host))}`];
+  const answer = askUpstreams({ servers, timeoutMs: 40 }, encode(question('example.org')), 'udp');
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+  expect(await answer).toBeUndefined();
 });
 
 test('a network that is removed while a name is asked for takes only that answer with it', async () => {
