@@ -27,10 +27,10 @@ export async function* readServiceLogs(
   warn?: (message: string) => void,
 ): AsyncGenerator<LogLine, void> {
   let places: object | undefined;
-  let offsets: object | undefined;
+  let marks: object | undefined;
   let warned = new Set<string>();
   for (;;) {
-    const asked = { id, tail, since: since?.toISOString(), places, offsets };
+    const asked = { id, tail, since: since?.toISOString(), places, marks };
     const answer = await swarm.askUntil('service.logs', asked, signal).catch((error: unknown) => {
       if (signal?.aborted !== true) throw error;
     });
@@ -45,7 +45,7 @@ export async function* readServiceLogs(
       if (signal?.aborted) return;
       yield line;
     }
-    ({ places, offsets } = page);
+    ({ places, marks } = page);
     if (page.isMore) continue;
     if (!isFollowing) return;
     await sleep(lookEveryMs, signal);

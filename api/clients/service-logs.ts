@@ -1,8 +1,11 @@
+import { createHash } from 'node:crypto';
+import { StringDecoder } from 'node:string_decoder';
 import { daemonFault, Fault } from '../../domain/errors.ts';
 import { limits } from '../../domain/limits.ts';
 import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
-import { LogPage, type LogPlace, offsetMax, type TaskLine } from '../../domain/logs/page.ts';
+import { LogPage, type LogPlace, type ReadLine, type TaskLine } from '../../domain/logs/page.ts';
+import { timeOf } from '../../domain/logs/place.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
@@ -30,6 +33,11 @@ const patienceMs = 5_000;
 const linesBehindMax = 10_000;
 const tailUsual = 100;
 
+const gapCauses = {
+  gone: `the log was rotated or more than ${linesBehindMax} lines were unread`,
+  'too-long': "a line is too long or the node's clock was set back",
+} as const;
+
 interface LogSource extends Pick<Deps, 'swarm' | 'readers' | 'logTurns'> {
   /** Why a node cannot read logs; undefined if it can. */
   readonly older: (nodeId: string) => string | undefined;
@@ -46,9 +54,8 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   const pages = await Promise.all(
     read.map(async (task) => {
       const time = asked.places?.[task.id];
-      const start =
-        asked.since === undefined ? undefined : { time: asked.since, offset: undefined };
-      const place = time === undefined ? start : { time, offset: asked.offsets?.[task.id] };
+      const start = asked.since === undefined ? undefined : { time: asked.since, mark: undefined };
+      const place = time === undefined ? start : { time, mark: asked.marks?.[task.id] };
       const isNew = place === undefined && asked.places === undefined;
       const tail = isNew ? (asked.tail ?? tailUsual) : Number.POSITIVE_INFINITY;
       // A tail of 0 reads the last line too, because the next page continues behind it.
@@ -57,13 +64,13 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
     }),
   );
   const lines = pages.flatMap(({ task, lines: own }) =>
-    own.map((line) => ({ ...line, task: task.id, node: task.nodeId })),
+    own.map(({ time, stream, text }) => ({ time, stream, text, task: task.id, node: task.nodeId })),
   );
   const places: Record<string, string> = {};
-  const offsets: Record<string, number> = {};
+  const marks: Record<string, string> = {};
   for (const { task, next } of pages) {
     if (next !== undefined) places[task.id] = next.time;
-    if (next?.offset !== undefined && next.offset <= offsetMax) offsets[task.id] = next.offset;
+    if (next?.mark !== undefined) marks[task.id] = next.mark;
   }
   const omitted = pages.flatMap((page) => page.omitted);
   if (started.length > tasksMax)
@@ -74,14 +81,14 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   return {
     lines: lines.sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0)),
     places,
-    offsets,
+    marks,
     isMore: pages.some(({ isMore }) => isMore),
     ...(omitted.length > 0 && { omitted }),
   };
 }
 
 function optionsFor(place: LogPlace | undefined, tail: number): LogQuery {
-  const stamp = place?.offset === undefined ? stampBehind : stampAt;
+  const stamp = place?.mark === undefined ? stampBehind : stampAt;
   return {
     stdout: true,
     stderr: true,
@@ -101,38 +108,33 @@ async function pageOf(
   room: number,
 ): Promise<TaskPage> {
   const scope = timeoutSignal(patienceMs);
-  const searched = Math.min(tail, linesBehindMax) + Math.min(place?.offset ?? 0, offsetMax);
+  // The reader's last line is read again.
+  const searched = Math.min(tail, linesBehindMax) + (place?.mark === undefined ? 0 : 1);
   const page = new LogPage(place, room);
   const failure = await fill(page, source, task, optionsFor(place, searched), scope);
-  const { lines, isFull } = page;
-  const next = page.next(searched);
+  const { lines, isMore, next, gap } = page;
   const omitted: Omission[] = failure === undefined ? [] : [{ ...failure, task: task.id }];
-  const note = (reason: Omission['reason'], text: string): void =>
-    void omitted.push({ reason, message: `task ${task.id}: ${text}`, task: task.id });
-  const missing = 'lines may be missing';
-  if (page.hasGap)
-    note(
-      'gap',
-      `${missing} after ${place?.time}, because the log was rotated or more than ${linesBehindMax} lines were unread`,
-    );
-  if ((next?.offset ?? 0) > offsetMax)
-    note(
-      'gap',
-      `${missing} after ${next?.time}, because a line is too long or the node's clock was set back`,
-    );
+  const note = (reason: Omission['reason'], why: string): void => {
+    omitted.push({
+      reason,
+      message: `lines of task ${task.id} may be missing ${why}`,
+      task: task.id,
+    });
+  };
+  if (gap !== undefined) note('gap', `after ${place?.time}, because ${gapCauses[gap]}`);
   // Without a known line to look for, only a longer search shows whether the engine has reached the first wanted line. A short page
   // needs none; the margin is for lines that are out of order.
-  const isLong = isFull || lines.length >= linesBehindMax / 2;
-  if (place?.offset === undefined && tail > searched && isLong) {
+  const isLong = isMore || lines.length >= linesBehindMax / 2;
+  if (place?.mark === undefined && tail > searched && isLong) {
     const longer = new LogPage(place, 0);
     await fill(longer, source, task, optionsFor(place, 2 * searched), scope);
     if (longer.lines[0]?.time !== lines[0]?.time)
-      note('too-many-lines', `${missing}, because only the last ${linesBehindMax} lines are read`);
+      note('too-many-lines', `because only the last ${linesBehindMax} lines are read`);
   }
-  return { lines, isMore: isFull, next, omitted };
+  return { lines, isMore, next, omitted };
 }
 
-/** Reads until the page is full or the log ends. The lines before a failure stay in the page. */
+/** Reads until the page is full or the log ends. */
 async function fill(
   page: LogPage,
   { swarm, readers, logTurns, older }: LogSource,
@@ -140,8 +142,11 @@ async function fill(
   options: LogQuery,
   scope: AbortSignal,
 ): Promise<LogFailure | undefined> {
-  const failed = (error: unknown): LogFailure | undefined =>
-    logFailureOf(task, error, older(task.nodeId));
+  const failed = (error: unknown): LogFailure | undefined => {
+    page.interrupt();
+    return logFailureOf(task, error, older(task.nodeId));
+  };
+  const lineIn = lineParser();
   if (readers.logTasks >= limits.logTasksReadMax)
     return failed(new Error('the manager is reading too many logs'));
   readers.logTasks += 1;
@@ -152,8 +157,7 @@ async function fill(
       if ('away' in item) continue;
       for (const chunk of item) {
         const line = lineIn(chunk);
-        if (line !== undefined) page.add(line, chunk.data.length);
-        if (page.isFull) return undefined;
+        if (line !== undefined && !page.add(line)) return undefined;
       }
     }
   } catch (error) {
@@ -164,10 +168,17 @@ async function fill(
   return scope.aborted ? failed(new Fault('Unavailable', 'timeout')) : undefined;
 }
 
-function lineIn({ stream, data }: LogChunk): TaskLine | undefined {
-  const raw = Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString();
-  const [, time, text = ''] = /^(\d{4}-\d\d-\d\dT\S+) ([^]*?)\r?\n?$/.exec(raw) ?? [];
-  return time === undefined ? undefined : { time, stream, text };
+/** Each stream has a decoder, because the engine may split a long line within a character. */
+function lineParser(): (chunk: LogChunk) => ReadLine | undefined {
+  const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
+  return ({ stream, data }) => {
+    const time = timeOf(data) ?? '';
+    // It becomes a place, and an invalid one would fail the next page of all tasks.
+    if (Number.isNaN(Date.parse(time))) return undefined;
+    const text = decoders[stream].write(data.subarray(time.length + 1)).replace(/\r?\n?$/, '');
+    const digest = (): string => createHash('sha256').update(data).digest('hex').slice(0, 16);
+    return { time, stream, text, bytes: data.length, digest };
+  };
 }
 
 const nanosPerS = 1_000_000_000n;

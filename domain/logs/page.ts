@@ -5,31 +5,37 @@ export interface TaskLine {
   readonly text: string;
 }
 
+export interface ReadLine extends TaskLine {
+  readonly bytes: number;
+  /** Of its time and text. Few lines need one, so it is computed on demand. */
+  readonly digest: () => string;
+}
+
 /**
  * Where a reader continues. The engine can only seek to a time, which does not identify a line: the pieces of a long line share one, and
- * the lines of stdout and stderr are slightly out of order.
+ * the lines of stdout and stderr are out of order. So the next page searches from that time for the reader's last line.
  */
 export interface LogPlace {
   /** The newest time that the reader has seen, or its `since`. */
   readonly time: string;
-  /**
-   * How many lines the reader has, counted from the first one with that time; 0 for all until a newer one.
-   * Undefined if no line is known to have that time.
-   */
-  readonly offset: number | undefined;
+  /** Identifies the reader's last line. Without it, the reader continues at the first newer line. */
+  readonly mark: string | undefined;
 }
 
-/** Each page reads the lines of its offset again. This many pieces are a line of 4 MiB. */
-export const offsetMax = 256;
+/** Each page reads the earlier pieces of a long line again. This many are 4 MiB. */
+const piecesMax = 256;
 
 /** Collects one page of a task's log, from the lines that the engine sends for a place. */
 export class LogPage {
   readonly #from: LogPlace | undefined;
   readonly #room: number;
-  #lines: TaskLine[] = [];
+  readonly #markOf = marker();
+  #read: ReadLine[] = [];
+  /** The page's range in `#read`. It has an end once it is full. */
+  #start = 0;
+  #end: number | undefined;
   #bytes = 0;
-  #skipped = 0;
-  #isFull = false;
+  #isTooLong = false;
 
   /** @param room in bytes; the first line always fits */
   constructor(from: LogPlace | undefined, room: number) {
@@ -38,60 +44,70 @@ export class LogPage {
   }
 
   get lines(): readonly TaskLine[] {
-    return this.#lines;
+    return this.#read.slice(this.#start, this.#end);
   }
 
-  get isFull(): boolean {
-    return this.#isFull;
+  get isMore(): boolean {
+    return this.#end !== undefined;
   }
 
-  /** The engine no longer has the reader's last line, so it may lack the next ones too. */
-  get hasGap(): boolean {
-    return this.#from?.offset !== undefined && this.#skipped === 0 && this.#lines.length > 0;
+  /** Why the reader's last line was not found. Logs lose their oldest lines, so if it is gone, all lines that remain are new. */
+  get gap(): 'gone' | 'too-long' | undefined {
+    if (this.#isTooLong) return 'too-long';
+    return this.#isSearching && this.#read.length > 0 ? 'gone' : undefined;
   }
 
-  add(line: TaskLine, bytes: number): void {
-    if (this.#isKnown(line)) {
-      // A newer line that precedes it in the log was before the reader's tail.
-      this.#lines = [];
+  get next(): LogPlace | undefined {
+    if (this.#from && this.#isTooLong) return { time: this.#from.time, mark: undefined };
+    const known = this.#read.slice(0, this.#end);
+    const again = known.slice(newestIn(known));
+    return again[0] ? { time: again[0].time, mark: again.map(marker()).at(-1) } : this.#from;
+  }
+
+  /** Returns whether the page needs more lines. */
+  add(line: ReadLine): boolean {
+    if (this.#isSearching && this.#markOf(line) === this.#from?.mark) {
+      this.#start = this.#read.push(line);
+      this.#end = undefined;
       this.#bytes = 0;
-      this.#skipped += 1;
-      return;
+      return true;
     }
-    this.#bytes += bytes;
-    this.#isFull = this.#bytes > this.#room && this.#lines.length > 0;
-    if (this.#isFull) this.#lines = wholeTimes(this.#lines);
-    else this.#lines.push(line);
+    this.#bytes += line.bytes;
+    // A reader that sends no mark continues behind a time. So a full page ends before its newest line, unless that is its first.
+    if (this.#bytes > this.#room && this.#read.length > this.#start)
+      this.#end ??= this.#start + (newestIn(this.lines) || this.lines.length);
+    this.#read.push(line);
+    if (!this.isMore) return true;
+    // Only the pieces of a long line can fill a page before the reader's last line.
+    if (!this.#isSearching || line.time > (this.#from?.time ?? '')) return false;
+    this.#isTooLong = this.#read.length > piecesMax;
+    if (this.#isTooLong) this.#read = [];
+    return !this.#isTooLong;
   }
 
-  /** The place behind this page, of which the engine was to send at most `tail` lines. */
-  next(tail: number): LogPlace | undefined {
-    const from = this.#from;
-    const { length } = this.#lines;
-    const newest = newestIn(this.#lines);
-    const time = this.#lines[newest]?.time;
-    if (from?.offset !== undefined && (time === undefined || time <= from.time))
-      return { time: from.time, offset: Math.max(from.offset, this.#skipped + length) };
-    if (time === undefined) return from;
-    // The tail may have begun within a long line, whose earlier pieces were not counted.
-    return { time, offset: newest === 0 && length >= tail ? 0 : length - newest };
+  /** The log has failed. An unfinished search does not show which lines are new. */
+  interrupt(): void {
+    if (!this.#isSearching) return;
+    this.#read = [];
+    this.#end = undefined;
   }
 
-  #isKnown({ time }: TaskLine): boolean {
-    const from = this.#from;
-    if (from?.offset === undefined) return false;
-    if (this.#skipped === 0) return time === from.time;
-    const isCounted = from.offset === 0 || this.#skipped < from.offset;
-    return isCounted && this.#lines.length === 0 && time <= from.time;
+  get #isSearching(): boolean {
+    return this.#from?.mark !== undefined && this.#start === 0;
   }
+}
+
+/** Gives each line of a sequence its mark. Pieces of a long line may be equal, so these are numbered. */
+function marker(): (line: ReadLine) => string {
+  const counts = new Map<string, number>();
+  return (line) => {
+    const digest = line.digest();
+    const count = (counts.get(digest) ?? 0) + 1;
+    counts.set(digest, count);
+    return `${digest}.${count}`;
+  };
 }
 
 /** Index of the first line with the newest time, which need not be the last line. */
 const newestIn = (lines: readonly TaskLine[]): number =>
   lines.reduce((newest, { time }, n) => (time > (lines[newest]?.time ?? '') ? n : newest), 0);
-
-/** A reader that sends no offset continues behind a time. So a full page ends before its newest line, unless that is its first. */
-function wholeTimes(lines: TaskLine[]): TaskLine[] {
-  const end = newestIn(lines);
-  return end === 0 ? lines : lines.slice(0, end);
-}

@@ -139,7 +139,7 @@ export const objectOperations = {
   'service.logs': {
     ...lenientFor('logs'),
     summary:
-      'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` and `offsets` say where to continue',
+      'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` and `marks` say where to continue',
     effect: 'read',
     request: {
       id,
@@ -149,15 +149,15 @@ export const objectOperations = {
         objectOf<Record<string, string>>(),
         'from the previous response, to get only newer lines',
       ),
-      offsets: takes(
-        v.record(v.string(), whole, 'object'),
+      marks: takes(
+        objectOf<Record<string, string>>(),
         'from the previous response, together with `places`',
       ),
     },
     response: v.object({
       lines: v.array(logLine),
       places: v.record(v.string(), v.string()),
-      offsets: v.exactOptional(v.record(v.string(), v.number())),
+      marks: v.exactOptional(v.record(v.string(), v.string())),
       isMore: v.boolean(),
       omitted: v.exactOptional(v.array(logOmission)),
     }),

@@ -232,7 +232,7 @@ test('after a tail of 0, only new lines follow', async () => {
 
 type Written = readonly (readonly [time: number, text: string])[];
 
-/** Follows one task with offsets, as the SDK does, while its log goes through these states. */
+/** Follows one task with marks, as the SDK does, while its log goes through these states. */
 async function follow(
   start: object,
   ...states: readonly Written[]
@@ -246,7 +246,7 @@ async function follow(
       const page = await readLogPage(source, tasks, asked);
       texts.push(...page.lines.map(({ text }) => text.trim()));
       reasons.push(...(page.omitted ?? []).map(({ reason }) => reason));
-      asked = { places: page.places, offsets: page.offsets };
+      asked = { places: page.places, marks: page.marks };
       ({ isMore } = page);
     }
   }
@@ -266,6 +266,10 @@ test.each([
   ['a line that is still being written', {}, ['1a', '1a 1b', '1a 1b 1c 2d'], 'abcd', []],
   ['a late line of the other stream', {}, ['2a', '2a 1b', '2a 1b 3c'], 'abc', []],
   ['a tail within a long line', { tail: 1 }, ['1a 1b', '1a 1b', '1a 1b 1c'], 'bc', []],
+  ['rotation within a long line', {}, ['1a', '1c 1d', '1c 1d'], 'acd', ['gap']],
+  ['equal pieces', {}, ['1a', '1a 1a', '1a 1a 2b 1a', '1a 1a 2b 1a 1a'], 'aaaba', []],
+  ['a tail within an interrupted line', { tail: 1 }, ['1a 2b 1c', '1a 2b 1c'], 'c', []],
+  ['a line that began before the tail', { tail: 0 }, ['1a 2b', '1a 2b 1c'], 'c', []],
   ['a tail behind a newer line', { tail: 1 }, ['2a 1b', '2a 1b 3c'], 'bc', []],
 ])('following through %s', async (_, start, states, texts, reasons) => {
   expect(await follow(start, ...states.map(logOf))).toEqual({ texts: texts.split(''), reasons });
@@ -291,8 +295,34 @@ test.each([
   });
 });
 
-test('an offset that a client made up neither lengthens the search nor hides newer lines', async () => {
-  const asked = { places: { a: time(1) }, offsets: { a: Number.MAX_SAFE_INTEGER } };
-  expect((await follow(asked, logOf('1a 2b'))).texts).toEqual(['b']);
-  expect((await follow(asked, many(20_000, 'x'))).texts.length).toBeLessThanOrEqual(10_256);
+test.each(['made-up', 7, null, {}])('the mark %j is a gap, and hides no line', async (a) => {
+  const asked = { places: { a: time(1) }, marks: { a } };
+  expect(await follow(asked, logOf('1a 2b'))).toEqual({ texts: ['a', 'b'], reasons: ['gap'] });
+});
+
+test('a log that fails before the last known line repeats nothing, and keeps its place', async () => {
+  const { source, tasks } = new Logs({ a: logOf('1a 1b') });
+  const { places, marks } = await readLogPage(source, tasks, {});
+  async function* taskLogs(): AsyncGenerator<readonly LogChunk[]> {
+    yield [{ stream: 'stdout', data: Buffer.from(`${time(1)} a\n`) }];
+    throw new Fault('Unavailable', 'away');
+  }
+  const failing = { ...source, swarm: { ...source.swarm, taskLogs } };
+  expect(await readLogPage(failing, tasks, { places, marks })).toMatchObject({
+    lines: [],
+    places,
+    marks,
+    omitted: [{ reason: 'no-answer' }],
+  });
+});
+
+test('a character stays whole when the engine splits a line within it', async () => {
+  const { source, tasks } = new Logs({ a: [] });
+  const line = Buffer.from('a€b\n');
+  async function* taskLogs(): AsyncGenerator<readonly LogChunk[]> {
+    for (const piece of [line.subarray(0, 2), line.subarray(2)])
+      yield [{ stream: 'stdout', data: Buffer.concat([Buffer.from(`${time(1)} `), piece]) }];
+  }
+  const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
+  expect(page.lines.map(({ text }) => text)).toEqual(['a', '€b']);
 });
