@@ -53,9 +53,8 @@ export async function readLogPage(source: LogSource, tasks: Iterable<Task>, aske
   const room = Math.max(bytesOfTaskMin, Math.floor(bytesMax / Math.max(1, read.length)));
   const pages = await Promise.all(
     read.map(async (task) => {
-      const time = asked.places?.[task.id];
-      const start = asked.since === undefined ? undefined : { time: asked.since, mark: undefined };
-      const place = time === undefined ? start : { time, mark: asked.marks?.[task.id] };
+      const time = asked.places?.[task.id] ?? asked.since;
+      const place = time === undefined ? undefined : { time, mark: asked.marks?.[task.id] };
       const isNew = place === undefined && asked.places === undefined;
       const tail = isNew ? (asked.tail ?? tailUsual) : Number.POSITIVE_INFINITY;
       // A tail of 0 reads the last line too, because the next page continues behind it.

@@ -126,6 +126,7 @@ test('lines keep what is in them; text without a time is left out', async () => 
     { stream: 'stdout', data: Buffer.from(`${time(1)} \n`) },
     { stream: 'stderr', data: Buffer.from(`${time(2)}  ü \r\n`) },
     { stream: 'stdout', data: Buffer.from('the rest of a long line\n') },
+    { stream: 'stdout', data: Buffer.from('2026-99-99T18:00:00.000000003Z no date\n') },
   ];
   const logs = new Logs({ a: [] });
   const swarm = { taskLogs: () => [chunks] };
