@@ -170,13 +170,18 @@ async function fill(
 /** Each stream has a decoder, because the engine may split a long line within a character. */
 function lineParser(): (chunk: LogChunk) => ReadLine | undefined {
   const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
+  // Data without a time counts for the next line, because a line keeps the node's whole response in memory.
+  let uncounted = 0;
   return ({ stream, data }) => {
+    uncounted += data.length;
     const time = timeOf(data) ?? '';
     // It becomes a place, and an invalid one would fail the next page of all tasks.
     if (Number.isNaN(Date.parse(time))) return undefined;
     const text = decoders[stream].write(data.subarray(time.length + 1)).replace(/\r?\n?$/, '');
     const digest = (): string => createHash('sha256').update(data).digest('hex').slice(0, 16);
-    return { time, stream, text, bytes: data.length, digest };
+    const bytes = uncounted;
+    uncounted = 0;
+    return { time, stream, text, bytes, digest };
   };
 }
 

@@ -327,3 +327,14 @@ test('a character stays whole when the engine splits a line within it', async ()
   const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
   expect(page.lines.map(({ text }) => text)).toEqual(['a', '€b']);
 });
+
+test('data without a time counts for the size of a page', async () => {
+  const { source, tasks } = new Logs({ a: [] });
+  async function* taskLogs(): AsyncGenerator<readonly LogChunk[]> {
+    for (let n = 1; n <= 100; n++)
+      for (const data of [Buffer.from(`${time(n)} x\n`), Buffer.alloc(200_000)])
+        yield [{ stream: 'stdout', data }];
+  }
+  const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
+  expect([page.lines.length, page.isMore]).toEqual([2, true]);
+});
