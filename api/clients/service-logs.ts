@@ -6,6 +6,7 @@ import type { LogChunk } from '../../domain/logs/frames.ts';
 import type { LogQuery } from '../../domain/logs/options.ts';
 import { LogPage, type LogPlace, type ReadLine, type TaskLine } from '../../domain/logs/page.ts';
 import { timeOf } from '../../domain/logs/place.ts';
+import { LogTail } from '../../domain/logs/tail.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
@@ -109,8 +110,13 @@ async function pageOf(
   const scope = timeoutSignal(patienceMs);
   // The reader's last line is read again.
   const searched = Math.min(tail, linesBehindMax) + (place?.mark === undefined ? 0 : 1);
-  const page = new LogPage(place, room);
-  const failure = await fill(page, source, task, optionsFor(place, searched), scope);
+  let page = new LogPage(place, room);
+  let failure = await fill(page, source, task, optionsFor(place, searched), scope);
+  if (failure === undefined && tail === searched && page.isWithinLine) {
+    const whole = new LogTail(tail, room);
+    failure = await fill(whole, source, task, optionsFor(page.next, whole.searched), scope);
+    if (failure === undefined) page = whole.firstPage();
+  }
   const { lines, isMore, next, gap } = page;
   const omitted: Omission[] = failure === undefined ? [] : [{ ...failure, task: task.id }];
   const note = (reason: Omission['reason'], why: string): void => {
@@ -135,14 +141,14 @@ async function pageOf(
 
 /** Reads until the page is full or the log ends. */
 async function fill(
-  page: LogPage,
+  page: { add(line: ReadLine): boolean; interrupt?(): void },
   { swarm, readers, logTurns, older }: LogSource,
   task: Task,
   options: LogQuery,
   scope: AbortSignal,
 ): Promise<LogFailure | undefined> {
   const failed = (error: unknown): LogFailure | undefined => {
-    page.interrupt();
+    page.interrupt?.();
     return logFailureOf(task, error, older(task.nodeId));
   };
   const lineIn = lineParser();

@@ -1,3 +1,5 @@
+import { pieceBytes } from './place.ts';
+
 export interface TaskLine {
   /** Time with nanoseconds. */
   readonly time: string;
@@ -23,22 +25,27 @@ export interface LogPlace {
 }
 
 /** Each page reads the earlier pieces of a long line again. This many are 4 MiB. */
-const piecesMax = 256;
+export const piecesMax = 256;
 
 /** Collects one page of a task's log, from the lines that the engine sends for a place. */
 export class LogPage {
   readonly #from: LogPlace | undefined;
   readonly #room: number;
   readonly #markOf = marker();
-  #read: ReadLine[] = [];
+  #read: ReadLine[];
   /** The page's range in `#read`. It has an end once it is full. */
-  #start = 0;
+  #start: number;
   #end: number | undefined;
   #bytes = 0;
   #isTooLong = false;
 
-  /** @param room in bytes; the first line always fits */
-  constructor(from: LogPlace | undefined, room: number) {
+  /**
+   * @param room in bytes; the first line always fits
+   * @param earlier the lines before the reader's tail
+   */
+  constructor(from: LogPlace | undefined, room: number, earlier: readonly ReadLine[] = []) {
+    this.#read = [...earlier];
+    this.#start = earlier.length;
     this.#from = from;
     this.#room = room;
   }
@@ -49,6 +56,14 @@ export class LogPage {
 
   get isMore(): boolean {
     return this.#end !== undefined;
+  }
+
+  /** Whether it has only full pieces of one long line. */
+  get isWithinLine(): boolean {
+    const own = this.#read.slice(this.#start, this.#end);
+    return (
+      own.length > 0 && own.every(({ time, bytes }) => time === own[0]?.time && bytes > pieceBytes)
+    );
   }
 
   /** Why the reader's last line was not found. Logs lose their oldest lines, so if it is gone, all lines that remain are new. */

@@ -338,3 +338,18 @@ test('data without a time counts for the size of a page', async () => {
   const page = await readLogPage({ ...source, swarm: { ...source.swarm, taskLogs } }, tasks, {});
   expect([page.lines.length, page.isMore]).toEqual([2, true]);
 });
+
+test.each([
+  [0, 'aaaaa'],
+  [1, 'abca'],
+  [2, 'abca'],
+  [100, 'ab'.repeat(20)],
+  [100, 'abc'.repeat(50)],
+])('a tail of %i within the equal pieces %s repeats none', async (tail, letters) => {
+  const texts = letters.split('');
+  const pieces = [...texts, 'a'].map((text) => [1, text.padEnd(16_384)] as const);
+  expect(await follow({ tail }, pieces.slice(0, -1), pieces)).toEqual({
+    texts: [...texts, 'a'].slice(-tail - 1),
+    reasons: [],
+  });
+});
