@@ -8,6 +8,7 @@ import {
   type FoundContainer,
 } from '../../actors/agent/ports/executor.ts';
 import { assert } from '../../domain/assert.ts';
+import { setNewest } from '../../domain/maps.ts';
 import type { ContainerStatus } from '../../domain/model/objects.ts';
 import { type BackupPlan, copiesFiles, volumesSavedBy } from '../../domain/spec/backup-labels.ts';
 import { termsFor } from '../../domain/backups/backup.ts';
@@ -15,6 +16,7 @@ import { runIdOf } from '../../domain/backups/snapshots.ts';
 import type { StorageTask } from '../../engine/docker-executor.ts';
 import { inspectContainer } from '../../engine/engine-containers.ts';
 import { Queue } from '../../lib/async.ts';
+import { StageError } from './captures.ts';
 import { launchDump } from './dump.ts';
 import { untilUnused } from './engine-volumes.ts';
 import type { Freezer } from './freezer.ts';
@@ -28,12 +30,15 @@ const stopTimeoutMs = 300_000;
 const unlockLimitMs = 5_000;
 /** Volumes of one task that restic reads at the same time. */
 const volumesAtOnce = 4;
+const stageFailuresMax = 256;
 
 /** What the backups of a node share. */
 export interface BackupHost {
   readonly freezer: Freezer;
   /** Bounds the first passes of `pause`, because recovery starts all its jobs at the same time. */
   readonly livePasses: Queue;
+  /** The jobs whose next attempt does without a stage, by service ID, with the reason. */
+  readonly stageFailures: Map<string, string>;
 }
 
 /**
@@ -56,13 +61,14 @@ export class BackupController implements Controller {
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
-    const { engine, task, files, livePasses } = this.#of;
+    const { engine, task, files, livePasses, stageFailures } = this.#of;
     const { volumes, method } = this.#plan;
     const [secret] = (await files(scope)).files ?? [];
     const common = {
       method,
       settings: await readFile(secret?.source ?? '', 'utf8'),
       run: runIdOf(volumesSavedBy(task.spec), randomUUID()),
+      stageFailure: stageFailures.get(task.serviceId),
     };
     const prepare = async (): Promise<void> => {
       await each(volumes, scope, async (volume, own) => {
@@ -88,9 +94,13 @@ export class BackupController implements Controller {
     try {
       // nothing expires before all volumes have their snapshot of this run
       const retentions = await each(this.#backups, scope, (backup, own) => backup.commit(own));
+      this.#of.stageFailures.delete(this.#of.task.serviceId);
       const warnings = await each(retentions, scope, (retain, own) => retain(own));
       const warning = [...new Set(warnings.flat())].join('; ');
       return { container: noContainer, ...(warning && { warning }) };
+    } catch (error) {
+      this.#noteFailure(error);
+      throw error;
     } finally {
       await this.#removeScratch();
     }
@@ -117,9 +127,18 @@ export class BackupController implements Controller {
   /** The failure is reported at once, because stopped services resume only then. */
   #tidying(work: Promise<void>): Promise<void> {
     return work.catch((error: unknown) => {
+      this.#noteFailure(error);
       this.#removeScratch().catch(() => undefined);
       throw error;
     });
+  }
+
+  #noteFailure(error: unknown): void {
+    const { stageFailures, task } = this.#of;
+    if (error instanceof StageError)
+      setNewest(stageFailures, task.serviceId, error.reason, stageFailuresMax);
+    // only a stage can keep this job within its downtime limit
+    if (error instanceof FinalError) stageFailures.delete(task.serviceId);
   }
 
   /** Takes the changes while the users still run. That leaves little for the downtime, and shows how long it would last. */

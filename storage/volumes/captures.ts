@@ -1,12 +1,15 @@
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { assert } from '../../domain/assert.ts';
 import { errorText } from '../../domain/errors.ts';
 import { snapshotTags } from '../../domain/backups/snapshots.ts';
+import { sameData } from '../../domain/same-data.ts';
 import { singleFile } from '../../engine/directories.ts';
 import { isEmptyDir } from '../../engine/volume-notes.ts';
 import { ownerOf } from './layout.ts';
 import { flushDisk, outputOf } from './programs.ts';
 import { placeholder, type Repository, type Saved } from './restic.ts';
+import type { FileCounts } from './restic-output.ts';
 import { restoringFiles, touchingVolume } from './sandbox.ts';
 import { removeTree } from './scratch.ts';
 import { Stage } from './stage.ts';
@@ -35,6 +38,8 @@ export interface CaptureSource {
   readonly parent: string | undefined;
   /** Absent if the disk has no room. */
   readonly scratch: string | undefined;
+  /** Why the stage of the last attempt has failed. This attempt then does without one. */
+  readonly stageFailure?: string | undefined;
 }
 
 /** How long restic may make no progress while the volume's users run, and while they are frozen or stopped, ms. */
@@ -89,58 +94,99 @@ export function liveCapture(source: CaptureSource): Capture {
   };
 }
 
+/** The stage has failed too late to be given up, so the backup must be repeated without one. */
+export class StageError extends Error {
+  readonly reason: string;
+
+  constructor(reason: string) {
+    super(
+      `${reason}. The snapshot was discarded. The next attempt will read the volume directly, so its services will wait longer`,
+    );
+    this.reason = reason;
+  }
+}
+
+const orStageError = <T>(work: Promise<T>, scope: AbortSignal): Promise<T> =>
+  work.catch((error: unknown) => {
+    scope.throwIfAborted();
+    throw new StageError(errorText(error));
+  });
+
 /** The methods `pause` and `stop`. Without a stage, restic reads the volume itself, and its users wait for the repository. */
 export class DirectoryCapture implements Capture {
   readonly #of: CaptureSource;
   #stage: Stage | undefined;
   #first: Saved | undefined;
-  /** The snapshot that has the placeholders with their real contents. */
-  #base: string | undefined;
-  #direct: Captured | undefined;
-  #whyDirect = 'its disk is nearly full';
+  /** The backup, if it is complete before the users resume. */
+  #taken: Captured | undefined;
+  #whyDirect: string;
 
   constructor(source: CaptureSource) {
+    const { dir, scratch, stageFailure } = source;
     this.#of = source;
-    if (source.scratch) this.#stage = new Stage(source.dir, join(source.scratch, 'stage'));
+    this.#whyDirect = stageFailure ?? 'its disk is nearly full';
+    if (scratch && stageFailure === undefined) this.#stage = new Stage(dir, join(scratch, 'stage'));
   }
 
   async prepare(scope: AbortSignal): Promise<void> {
     await this.#staging(scope, (stage) => stage.begin(scope));
     const first = (this.#first = await firstPass(this.#of, scope));
-    await this.#staging(scope, async (stage) => {
-      if (first === undefined || !(await stage.placehold(scope))) return;
-      if (await isEmptyDir(stage.tree)) return;
-      const { repository, tags } = this.#of;
-      const options = { tags, source: stage.tree, parent: first.id, stallMs: stallMs.running };
-      const base = await repository.save({ ...options, trustsTimes: true }, scope);
-      // restic reads a file that its parent lacks, and would store a placeholder's zeros
-      const read = await repository.addedBetween(first.id, base, scope);
-      if (read !== undefined) throw new Error(`the first pass lacks ${read}`);
-      this.#base = base;
-    });
+    if (first !== undefined)
+      await this.#staging(scope, (stage) => stage.placehold(this.#of.repository, first.id, scope));
   }
 
   async take(scope: AbortSignal, isStill: boolean): Promise<void> {
-    if (isStill) await this.#stage?.update(scope, true);
-    else await this.#staging(scope, (stage) => stage.update(scope, false));
-    if (this.#stage !== undefined) return;
+    if (!isStill) await this.#staging(scope, (stage) => stage.rehearse(scope));
+    if (this.#stage === undefined) await this.#takeDirectly(scope, isStill);
+    else if (isStill) await orStageError(this.#takeChanges(this.#stage, scope), scope);
+  }
+
+  /**
+   * Two passes prove where each content comes from. The base has only the placeholders, all with the contents of the first pass. The
+   * last pass must leave those as they are, and it reads every copy, because the base has nothing at their paths.
+   */
+  async finish(scope: AbortSignal): Promise<Captured> {
+    if (this.#taken !== undefined) return this.#taken;
+    const stage = this.#stage;
+    assert(stage !== undefined, 'nothing was taken');
+    const unmodified = await orStageError(stage.beginTree(scope), scope);
+    const save = (parent: string | undefined, added: number): Promise<string> =>
+      this.#saveProven(stage.tree, parent, { added, changed: 0, unmodified }, scope);
+    const base = unmodified > 0 ? await save(this.#first?.id, 0) : undefined;
+    const copies = await orStageError(stage.completeTree(scope), scope);
+    if (base !== undefined) return { id: await save(base, copies), tags: [] };
+    return saveTree(this.#of, stage.tree, { stallMs: stallMs.running }, scope);
+  }
+
+  async #takeChanges(stage: Stage, scope: AbortSignal): Promise<void> {
+    const first = this.#first;
+    const isChanged = await stage.list(scope);
+    if (isChanged || first === undefined || first.error !== undefined) await stage.copy(scope);
+    else this.#taken = { id: first.id, tags: [] };
+  }
+
+  async #takeDirectly(scope: AbortSignal, isStill: boolean): Promise<void> {
     const { repository, dir, tags } = this.#of;
     const options = { parent: this.#first?.id, stallMs: stallMs[isStill ? 'stopped' : 'running'] };
-    if (isStill) this.#direct = await saveTree(this.#of, dir, options, scope);
+    const warning = `its services had to wait for the repository, because the node could not copy the changes locally: ${this.#whyDirect}`;
+    if (isStill) this.#taken = { ...(await saveTree(this.#of, dir, options, scope)), warning };
     else if (!(await isEmptyDir(dir)))
       await repository.saveLive({ ...options, tags, source: dir }, scope);
   }
 
-  async finish(scope: AbortSignal): Promise<Captured> {
-    const [stage, first] = [this.#stage, this.#first];
-    if (stage === undefined) {
-      const warning = `its services had to wait for the repository, because the node could not copy the changes locally: ${this.#whyDirect}`;
-      return { ...(this.#direct as Captured), warning };
-    }
-    const isChanged = await stage.check(scope);
-    if (!isChanged && first !== undefined && first.error === undefined)
-      return { id: first.id, tags: [] };
-    return saveTree(this.#of, stage.tree, { parent: this.#base, stallMs: stallMs.running }, scope);
+  async #saveProven(
+    source: string,
+    parent: string | undefined,
+    expected: FileCounts,
+    scope: AbortSignal,
+  ): Promise<string> {
+    const { repository, tags } = this.#of;
+    const options = { tags, source, parent, stallMs: stallMs.running, trustsTimes: true };
+    const { id, files, error } = await repository.saveLive(options, scope);
+    if (error !== undefined) throw new StageError(error.message);
+    if (!sameData(files, expected))
+      throw new StageError('restic has read other files than those that were copied');
+    return id;
   }
 
   /** A node without room for a stage has made backups before there were stages, so a failure only gives the stage up. */

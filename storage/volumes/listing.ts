@@ -1,55 +1,74 @@
-import { createReadStream } from 'node:fs';
+import { createReadStream, createWriteStream } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
 
-/** A record of a listing (`stage-scripts.ts`). Texts are Latin-1, because a file name need not be valid UTF-8. */
+/* The lists of `stage-scripts.ts`. Texts are Latin-1, because a file name need not be valid UTF-8. */
+
 export interface Entry {
   readonly record: string;
+  readonly version: string;
+  readonly detail: string;
   readonly path: string;
-  readonly isDirectory: boolean;
-  /** A regular file whose times will show any further write. */
-  readonly isSettledFile: boolean;
+  /** A regular file. */
+  readonly isFile: boolean;
   readonly size: number;
-  /** On the disk. */
-  readonly bytes: number;
-  /** Present if the file has several names. */
-  readonly sharedInode: string | undefined;
+  readonly inode: number;
+  /** Seconds, with ten decimals. */
+  readonly changedAt: string;
 }
 
-export async function* entriesIn(listing: string): AsyncGenerator<Entry> {
+export const writeRecords = (list: string, records: AsyncIterable<string>): Promise<void> =>
+  pipeline(
+    async function* () {
+      for await (const record of records) yield `${record}\0`;
+    },
+    createWriteStream(list, 'latin1'),
+  );
+
+export async function* recordsIn(list: string): AsyncGenerator<string> {
   let rest = '';
-  for await (const chunk of createReadStream(listing, 'latin1') as AsyncIterable<string>) {
+  for await (const chunk of createReadStream(list, 'latin1') as AsyncIterable<string>) {
     const records = (rest + chunk).split('\0');
     rest = records.pop() ?? '';
-    yield* records.map(entryOf);
+    yield* records;
   }
 }
 
-function entryOf(record: string): Entry {
-  const [key = '', shape = '', ...path] = record.split('\t');
-  const [, inode, links, kiB = 0] = key.split(' ');
+export async function* entriesIn(list: string): AsyncGenerator<Entry> {
+  for await (const record of recordsIn(list)) yield entryOf(record);
+}
+
+export function entryOf(record: string): Entry {
+  const [version = '', detail = '', ...path] = record.split('\t');
+  const [size, , inode, changedAt = ''] = version.split(' ').slice(5);
   return {
     record,
+    version,
+    detail,
     path: path.join('\t'),
-    isDirectory: key === 'd',
-    isSettledFile: /^f\d/.test(key) && shape.startsWith('f'),
-    size: Number(shape.split(' ')[5] ?? 0),
-    bytes: Number(kiB) * 1_024,
-    sharedInode: links === '1' ? undefined : inode,
+    isFile: version.startsWith('f'),
+    size: Number(size),
+    inode: Number(inode),
+    changedAt,
   };
 }
 
+/** Each invalid sequence becomes U+FFFD. */
+export const decoded = (path: string): string => Buffer.from(path, 'latin1').toString();
+
 export interface Totals {
   readonly count: number;
+  /** On the disk. */
   readonly bytes: number;
-  readonly largest: Entry | undefined;
+  readonly largestFile: Entry | undefined;
 }
 
-export async function totalsOf(listing: string): Promise<Totals> {
+export async function totalsOf(list: string): Promise<Totals> {
   let [count, bytes] = [0, 0];
-  let largest: Entry | undefined;
-  for await (const entry of entriesIn(listing)) {
+  let largestFile: Entry | undefined;
+  for await (const entry of entriesIn(list)) {
     count += 1;
-    bytes += entry.bytes;
-    if (entry.size > (largest?.size ?? 0)) largest = entry;
+    bytes += Number(entry.detail) * 1_024;
+    if (entry.isFile && entry.size > (largestFile?.size ?? 0)) largestFile = entry;
   }
-  return { count, bytes, largest };
+  return { count, bytes, largestFile };
 }

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { linesOf } from '../../lib/lines.ts';
 import type { Launched } from './programs.ts';
 
 /** Leaves the message of restic's error output: without JSON, Go's stack trace and all retries but the last. */
@@ -16,17 +17,42 @@ export function readable(said: string): string {
     : message;
 }
 
-/** Reads the messages of `backup --json`. */
-export async function snapshotIdOf({ stdout }: Launched, onProgress: () => void): Promise<string> {
-  let id = '';
+/** The regular files of a snapshot, compared with those at the same paths in its parent. */
+export interface FileCounts {
+  readonly added: number;
+  readonly changed: number;
+  /** They have the parent's content. */
+  readonly unmodified: number;
+}
+
+export interface Summary {
+  readonly id: string;
+  readonly files: FileCounts;
+}
+
+/** Reads the messages of `backup --json`. Undefined if restic has stored no snapshot. */
+export async function summaryOf(
+  { stdout }: Launched,
+  onProgress: () => void,
+): Promise<Summary | undefined> {
+  let summary: Summary | undefined;
   let amount = '';
   for await (const line of createInterface({ input: stdout })) {
-    id = /"snapshot_id":"(\w+)"/.exec(line)?.[1] ?? id;
+    const id = /"snapshot_id":"(\w+)"/.exec(line)?.[1];
+    const count = (kind: string): number => Number(line.match(`"files_${kind}":(\\d+)`)?.[1]);
+    if (id !== undefined) {
+      const files = {
+        added: count('new'),
+        changed: count('changed'),
+        unmodified: count('unmodified'),
+      };
+      summary = { id, files };
+    }
     const next = line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? amount;
     if (next !== amount) onProgress();
     amount = next;
   }
-  return id;
+  return summary;
 }
 
 /** Reads the messages of `restore --json`. */
@@ -40,15 +66,23 @@ export async function followRestore(
   }
 }
 
-/** Reads the messages of `diff --json`. Rejects if they are incomplete. */
-export async function firstAddition({ stdout }: Launched): Promise<string | undefined> {
-  let first: string | undefined;
-  let isComplete = false;
-  for await (const line of createInterface({ input: stdout })) {
-    const { message_type: type, modifier, path } = JSON.parse(line) as Record<string, string>;
-    if (type === 'change' && modifier !== '-') first ??= path;
-    isComplete ||= type === 'statistics';
+/** A regular file of a snapshot, with the attributes that it had when restic opened it. */
+export interface StoredFile {
+  readonly path: string;
+  readonly ctime: string;
+  readonly size?: number;
+  readonly inode?: number;
+}
+
+/** Reads the messages of `ls --json`. */
+export async function* storedFilesOf(
+  { stdout, done }: Launched,
+  onProgress: () => void,
+): AsyncGenerator<StoredFile> {
+  for await (const line of linesOf(stdout)) {
+    const node = JSON.parse(line) as StoredFile & { readonly type?: string };
+    onProgress();
+    if (node.type === 'file') yield node;
   }
-  if (!isComplete) throw new Error('restic has not compared the snapshots');
-  return first;
+  await done;
 }

@@ -23,7 +23,14 @@ import {
 } from './programs.ts';
 import { resticPath, systemFiles, withRoots } from './restic-files.ts';
 import { isHeldHere } from './restic-locks.ts';
-import { firstAddition, followRestore, readable, snapshotIdOf } from './restic-output.ts';
+import {
+  followRestore,
+  readable,
+  type StoredFile,
+  storedFilesOf,
+  type Summary,
+  summaryOf,
+} from './restic-output.ts';
 import {
   type Access,
   attributeRefused,
@@ -71,8 +78,7 @@ export interface SaveOptions {
   readonly trustsTimes?: boolean;
 }
 
-export interface Saved {
-  readonly id: string;
+export interface Saved extends Summary {
   /** Why it lacks some files. */
   readonly error: Error | undefined;
 }
@@ -221,24 +227,26 @@ export class Repository {
           () => undefined,
           (error: Error) => (exitCodeIn(error) === unreadable ? error : Promise.reject(error)),
         );
-        const [id, error] = await Promise.all([snapshotIdOf(restic, extend), ended, written]);
-        if (id === '') throw error ?? new Error('restic has stored no snapshot');
-        return { id, error };
+        const [summary, error] = await Promise.all([summaryOf(restic, extend), ended, written]);
+        if (summary === undefined) throw error ?? new Error('restic has stored no snapshot');
+        return { ...summary, error };
       },
       { ms: stallMs, why },
     );
   }
 
-  /** The first path that is new in the later snapshot, or has another content. */
-  addedBetween(earlier: string, later: string, scope: AbortSignal): Promise<string | undefined> {
+  /** Lets `read` go through the files of a snapshot. */
+  listFiles(
+    id: string,
+    read: (files: AsyncIterable<StoredFile>) => Promise<void>,
+    scope: AbortSignal,
+  ): Promise<void> {
     return withPrograms(
       scope,
-      async (own) => {
-        const restic = this.#launch(['diff', '--json', '--no-lock', earlier, later], {
-          scope: own,
-        });
+      (own, extend) => {
+        const restic = this.#launch(['--quiet', 'ls', '--json', '--no-lock', id], { scope: own });
         restic.stdin.end();
-        return (await Promise.all([firstAddition(restic), restic.done]))[0];
+        return read(storedFilesOf(restic, extend));
       },
       commitLimit,
     );

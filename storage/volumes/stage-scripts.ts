@@ -1,42 +1,98 @@
 /*
- * The shell scripts of `Stage`. Each runs in the volume, with the stage's directory as `$1`.
+ * The bash scripts of `Stage`. Each runs in the volume, with the stage's directory as `$1`. They work on lists of records
+ * `VERSION \t DETAIL \t PATH \0`, which are sorted.
  *
- * A listing has sorted records `KEY \t SHAPE \t PATH \0`. SHAPE is what a copy has too. KEY changes with every write:
+ * A VERSION names one state of one inode. A write in the same clock tick need not change it, so while the volume's users run, only
+ * versions count that are not newer than the time `$2`.
  *
- * - `d`: the directory exists. It has no further key, because a change of a directory must not remove its files.
- * - `a…`: the attributes of a directory.
- * - `f…`: anything else. `fhot…` was written too recently for its times to show further writes, and equals no later record.
+ * - `first`, `now`: the volume before the first pass, and at the last update. DETAIL is the size on the disk in KiB.
+ * - `known`: the files of `first` that the first pass has, and that have a placeholder.
+ * - `wanted`: what is to be copied next, with one path for each version.
+ * - `plan`: the same for regular files. DETAIL is the file that is to receive the version.
+ * - `placeholders.list`, `copies.list`: the files that have received their versions, without PATH.
  */
 
-const prelude = 'export LC_ALL=C; work=$1; paths() { grep -z "$1" "$work/$2" | cut -z -f3-; }';
-const shape = String.raw`-printf '\t%y %m %U %G %T@' \( -type d -o -printf ' %s' \) -printf '\t%p\0'`;
+/** One `cp` copies so many files. Their descriptors lie above those of bash, and below the usual limit of 1,024. */
+export const batch = { size: 500, firstDescriptor: 300 } as const;
 
-/** Lists the volume as `now`, and removes from the copy what has changed. `$2` is the time from which files are hot. */
-export const compareScript = String.raw`${prelude}
-find . ! -type s \( -type d -printf 'd\t\t%p\0a' -o -printf f \) \( ! -newerct "@$2" -o -printf "hot$2." \) \
-  -printf '%C@ %D:%i %n %k' ${shape} >"$work/now"
-listed=$?
-cd "$work" && sort -z -T . -o now now && comm -z -13 known now >new && comm -z -23 known now >gone || exit 2
-cd tree && paths '^[df]' gone | xargs -0r rm -rf -- || exit 2
-exit $listed`;
+const version = '%y %m %U %G %T@ %s %D %i %C@';
+/** A single action, so that a file which vanishes has a whole record or none. */
+const printRecord = String.raw`-printf '${version}\t%k\t%p\0'`;
+const tar = `tar --absolute-names --numeric-owner --xattrs --xattrs-include='*' --file="$work/others.tar"`;
 
-/** Gives the placeholders the attributes of their files. */
-export const attributesScript = `${prelude}
-paths '^f' known | xargs -0r cp -a --attributes-only --preserve=xattr --parents -t "$work/tree" -- || exit 1`;
+const prelude = String.raw`set -eo pipefail; export LC_ALL=C TMPDIR=$1; work=$1 since=$2
+settled=$([ -z "$since" ] || echo "! -newerct @$since")
+is_live() { [ -n "$since" ]; }
+paths() { sed -zn "/^$1/p" "$work/$2" | cut -z -f3-; }
+by_version() { join -z -t $'\t' "$@"; }
+one_path_each() { sort -zu -t $'\t' -k1,1 "$@"; }
+remove_files() { cut -z -f2 | xargs -0r rm -f --; }`;
 
-/** Copies what is `new`. The attributes of directories come last, because the other steps change their times. */
-export const copyScript = String.raw`${prelude}
-(cd "$work/tree" && paths '^d' new | xargs -0r mkdir -p --) || code=1
-paths '^f' new | xargs -0r cp -a --preserve=xattr --reflink=auto --parents -t "$work/tree" -- || code=1
-{ paths '^a' new; paths '^[df]' new | xargs -0r dirname -z; } | sort -zu -T "$work" |
-  rsync -dpogtAX --numeric-ids --modify-window=-1 --existing -f '-! */' --from0 --files-from=- . "$work/tree/" || code=1
-[ -z "$code" ]`;
+export const beginScript = `${prelude}
+{ find . ! -type s $settled ${printRecord} || is_live; } | sort -zu >"$work/first"
+cd "$work"; touch known placeholders.list copies.list`;
+
+/** Lists the volume, and removes outdated copies. Prints something if the volume has changed since `first`. */
+export const compareScript = `${prelude}
+find . ! -type s ${printRecord} >"$work/unsorted" || is_live
+cd "$work"; sort -zu unsorted >now
+comm -z -23 now known | one_path_each >changed
+by_version -v1 changed copies.list >wanted
+by_version -v1 copies.list changed | remove_files
+by_version -o 1.1,1.2 copies.list changed >kept; mv kept copies.list
+cmp -s first now || echo changed`;
+
+/**
+ * Carries out the plan. A path may lead to another file at any moment, so `cp` reads from open descriptors. A copy is kept only if its
+ * descriptor has the planned version afterwards. Each file of the plan is named after its descriptor.
+ */
+const followPlan = (store: string, flag: string): string => `
+cut -z -f2- "$work/plan" >"$work/steps"
+while mapfile -d '' -n ${batch.size} steps && [ -n "$steps" ]; do (
+  for step in "\${steps[@]}"; do
+    file=\${step%%\t*} path=\${step#*\t}; dir=\${file%/*} descriptor=\${file##*/}
+    if [[ -f $path && ! -L $path ]] && eval exec $descriptor'<"$path"'; then open+=" /proc/self/fd/$descriptor"; fi
+  done
+  [ -n "$open" ] || exit 0
+  cp -Lp --preserve=xattr ${flag} -t "$work/$dir" $open
+  find -H $open $settled -printf "${version}\t$dir/%f\\0"
+) done <"$work/steps" | sort -z >"$work/received"
+cd "$work"; cut -z -f1,2 plan >planned
+comm -z -23 planned received | remove_files
+comm -z -12 planned received | sort -z -o ${store}.list - ${store}.list`;
+
+/** For `stored-versions.ts`. */
+export const sortSidesScript = `${prelude}
+cd "$work"; sort -z -o sides sides`;
+
+/** Sorts `known`, and wants its files. */
+export const wantKnownScript = `${prelude}
+cd "$work"; rm sides; sort -z -o known known; one_path_each known >wanted`;
+
+export const placeholdScript = `${prelude}${followPlan('placeholders', '--attributes-only')}
+cut -z -f1 placeholders.list | by_version - known >kept; mv kept known`;
+
+/** Whatever is not a regular file is archived anew each time, in the order of `find`, which tar needs to restore directories. */
+export const copyScript = `${prelude}
+paths '[^f]' unsorted | ${tar} --create --no-recursion --null --files-from=- || is_live
+${followPlan('copies', '--reflink=auto')}`;
 
 /** Succeeds if the file `$2` can be copied without taking space. */
 export const reflinkScript = 'cp --reflink=always -- "$2" "$1/probe" && rm "$1/probe"';
 
-/** Prints the first entry in which the copy differs from the last listing. */
+/** Creates the tree's directories, and lists its files like a plan. A copy serves all paths of its version, so hard links stay whole. */
+export const layOutScript = `${prelude}
+cd "$work"
+by_version copies.list now | cut -z -f1,2,4- >copies.links
+comm -z -12 now known | by_version -v1 - copies.list | by_version placeholders.list - | cut -z -f1,2,4- >placeholders.links
+mkdir tree; cd tree; paths d unsorted | xargs -0r mkdir -p --`;
+
+/** tar only warns of an attribute that it cannot set. */
+export const extractScript = `${prelude}
+said=$(${tar} --extract --warning=no-timestamp -C "$work/tree" 2>&1) && [ -z "$said" ] || { echo "$said" >&2; exit 1; }`;
+
+/** Prints the first path at which the tree differs from `now` in its type, mode, owner, time or, unless it is a directory, size. */
 export const differenceScript = String.raw`${prelude}
-cd "$work/tree" && find . ${shape} >../copied && cd .. || exit 2
-grep -zv '^d' now | cut -z -f2- | sort -z -T . >wanted && cut -z -f2- copied | sort -z -T . -o copied || exit 2
-comm -z -3 wanted copied | head -z -n 1 | sed -z 's/^\t*[^\t]*\t//'`;
+shapes() { sed -zE 's/^(d( \S+){4}|[^d]( \S+){5})[^\t]*\t\S*/\1/' | sort -z; }
+cd "$work/tree"; shapes <../now >../shapes
+find . ${printRecord} | shapes | comm -z -3 - ../shapes | sed -zn '1s/^\t*[^\t]*\t//p'`;

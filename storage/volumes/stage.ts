@@ -1,30 +1,30 @@
-import { createWriteStream } from 'node:fs';
-import { copyFile, link, mkdir, open, writeFile } from 'node:fs/promises';
+import { link, mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
-import { entriesIn, type Entry, totalsOf } from './listing.ts';
+import { decoded, entriesIn, type Entry, recordsIn, totalsOf, writeRecords } from './listing.ts';
 import { flushDisk, outputOf } from './programs.ts';
-import { restoringFiles } from './sandbox.ts';
-import { hasScratchRoom } from './scratch.ts';
-import {
-  attributesScript,
-  compareScript,
-  copyScript,
-  differenceScript,
-  reflinkScript,
-} from './stage-scripts.ts';
+import type { Repository } from './restic.ts';
+import { restoringFiles, withAttributeRetry } from './sandbox.ts';
+import { hasScratchRoom, removeTree } from './scratch.ts';
+import * as scripts from './stage-scripts.ts';
+import { bothSides, storedVersions } from './stored-versions.ts';
 
-/** A smaller volume is copied whole, which is faster than the further passes of restic that placeholders need. */
+/** A smaller volume is copied whole, which is faster than the further runs of restic that placeholders need. */
 const wholeBytesMax = 8e6;
+/** What an entry takes in the lists and directories of the stage. */
+const entryBytes = 1_024;
+
+type Store = 'placeholders' | 'copies';
 
 /**
- * A local stand-in for a volume, which restic reads after the volume's users have resumed (docs/internals/recovery.md). It has copies
- * of the files that have changed. The others are placeholders: sparse files with the right size and attributes.
+ * A local stand-in for a volume, which restic reads after the volume's users have resumed (docs/internals/recovery.md). It collects
+ * versions of files: a placeholder, which is a sparse file with the size and attributes, for each that the first pass has, and a copy
+ * of the others. The tree is built from those only once, by the listing of the freeze.
  */
 export class Stage {
   readonly tree: string;
   readonly #volume: string;
   readonly #dir: string;
+  #batches = 0;
 
   constructor(volume: string, dir: string) {
     this.#volume = volume;
@@ -34,78 +34,110 @@ export class Stage {
 
   /** Lists the volume before restic reads it for the first time. */
   async begin(scope: AbortSignal): Promise<void> {
-    await mkdir(this.tree, { recursive: true });
-    await writeFile(this.#file('known'), '');
-    await this.#compare(scope, false);
-    await copyFile(this.#file('now'), this.#file('first'));
+    await mkdir(this.#dir);
+    await this.#run(scripts.beginScript, scope, { argument: await this.#settle(scope) });
   }
 
-  /** Makes placeholders for the files that have not changed since `begin`. Resolves with whether it has tried to. */
-  async placehold(scope: AbortSignal): Promise<boolean> {
+  /** Makes placeholders for the files that the first pass has as `begin` listed them. */
+  async placehold(repository: Repository, firstPass: string, scope: AbortSignal): Promise<void> {
     const { count, bytes } = await totalsOf(this.#file('first'));
-    if (bytes <= wholeBytesMax) return false;
-    if (!(await hasScratchRoom(this.#dir, count * 1_024, count)))
+    if (bytes + count * entryBytes <= wholeBytesMax) return;
+    if (!(await hasScratchRoom(this.#dir, count * entryBytes, count)))
       throw new Error('its disk has no room for a list of the files');
-    await pipeline(this.#placeholders(scope), createWriteStream(this.#file('known'), 'latin1'));
-    await this.#run(attributesScript, scope, { tolerated: 1, copies: true });
-    await this.#compare(scope, false);
-    await this.#run('cd "$1" && LC_ALL=C comm -z -12 known now >kept && mv kept known', scope);
-    return true;
+    await repository.listFiles(
+      firstPass,
+      (stored) =>
+        writeRecords(this.#file('sides'), bothSides(entriesIn(this.#file('first')), stored)),
+      scope,
+    );
+    await this.#run(scripts.sortSidesScript, scope);
+    await writeRecords(this.#file('known'), storedVersions(recordsIn(this.#file('sides'))));
+    await this.#run(scripts.wantKnownScript, scope);
+    await writeRecords(this.#file('plan'), this.#plan('placeholders', scope));
+    await this.#run(scripts.placeholdScript, scope, { copies: true });
+  }
+
+  /** Copies what has changed while the volume's users run. That leaves less for the freeze. */
+  async rehearse(scope: AbortSignal): Promise<void> {
+    const since = await this.#settle(scope);
+    await this.list(scope, since);
+    await this.copy(scope, since);
   }
 
   /**
-   * Brings the copy up to date.
-   * @param isStill nothing writes to the volume, so every error counts
+   * Resolves with whether the volume has changed since `begin`.
+   * @param since absent if nothing writes to the volume. Every error counts then
    */
-  async update(scope: AbortSignal, isStill: boolean): Promise<void> {
-    await this.#compare(scope, isStill);
-    const { count, bytes, largest } = await totalsOf(this.#file('new'));
-    const fits = (size: number): Promise<boolean> => hasScratchRoom(this.#dir, size, count);
-    if (!(await fits(bytes)) && !((await this.#hasReflinks(largest, scope)) && (await fits(0))))
+  async list(scope: AbortSignal, since = ''): Promise<boolean> {
+    return (await this.#run(scripts.compareScript, scope, { argument: since })) !== '';
+  }
+
+  /** Copies what the stage lacks of the last listing. */
+  async copy(scope: AbortSignal, since = ''): Promise<void> {
+    const { count, bytes, largestFile } = await totalsOf(this.#file('wanted'));
+    const fits = (size: number): Promise<boolean> =>
+      hasScratchRoom(this.#dir, size + count * entryBytes, count);
+    const hasRoom =
+      (await fits(bytes)) || ((await this.#hasReflinks(largestFile, scope)) && (await fits(0)));
+    if (!hasRoom)
       throw new Error(`its disk has no room for ${Math.ceil(bytes / 1e6)} MB of changed files`);
-    if (count > 0) await this.#run(copyScript, scope, { tolerated: isStill ? 0 : 1, copies: true });
-    await copyFile(this.#file('now'), this.#file('known'));
+    await writeRecords(this.#file('plan'), this.#plan('copies', scope));
+    await this.#run(scripts.copyScript, scope, { argument: since, copies: true });
   }
 
-  /** Rejects unless the copy has exactly the files of the last update. Resolves with whether the volume has changed since `begin`. */
-  async check(scope: AbortSignal): Promise<boolean> {
-    const path = (await this.#run(differenceScript, scope)).replace('\0', '');
+  /** Begins the tree of the last listing with its directories and placeholders. Resolves with the number of placeholders. */
+  async beginTree(scope: AbortSignal): Promise<number> {
+    await this.#run(scripts.layOutScript, scope);
+    return this.#moveIntoTree('placeholders', scope);
+  }
+
+  /** Adds all else, and rejects unless the tree then matches the listing. Resolves with the number of copies. */
+  async completeTree(scope: AbortSignal): Promise<number> {
+    const count = await this.#moveIntoTree('copies', scope);
+    // symbolic links come last, because the step before runs outside the sandbox
+    await withAttributeRetry((isAdmin) => this.#run(scripts.extractScript, scope, { isAdmin }));
+    const path = (await this.#run(scripts.differenceScript, scope)).replace('\0', '');
     if (path !== '') throw new Error(`the local copy of ${path} differs from the original`);
-    const compared = 'cd "$1" && LC_ALL=C comm -z -3 first now | head -c 1';
-    return (await this.#run(compared, scope)) !== '';
+    return count;
   }
 
-  async #compare(scope: AbortSignal, isStill: boolean): Promise<void> {
-    const hotSince = (Date.now() - 1_000) / 1_000;
+  /** Resolves with a time. Each further write to a file that has not changed since then will change its version. */
+  async #settle(scope: AbortSignal): Promise<string> {
+    const since = (Date.now() - 1_000) / 1_000;
     // only the first write to a clean page of a mapped file changes the file's times
-    if (!isStill) await flushDisk(this.#volume, scope);
-    // files may vanish while their users run
-    await this.#run(compareScript, scope, { argument: `${hotSince}`, tolerated: isStill ? 0 : 1 });
+    await flushDisk(this.#volume, scope);
+    return `${since}`;
   }
 
-  /** Creates them, and yields their records. */
-  async *#placeholders(scope: AbortSignal): AsyncGenerator<Buffer> {
-    const firstNames = new Map<string, Buffer>();
-    const tree = Buffer.from(`${this.tree}/`);
-    for await (const entry of entriesIn(this.#file('first'))) {
-      const { record, isDirectory, isSettledFile, size, sharedInode = '' } = entry;
-      if (!isDirectory && !isSettledFile) continue;
+  /** Gives each wanted file a place in the store, and yields the records of the plan. */
+  async *#plan(store: Store, scope: AbortSignal): AsyncGenerator<string> {
+    let count = 0;
+    for await (const { isFile, version, size, path } of entriesIn(this.#file('wanted'))) {
+      if (!isFile) continue;
       scope.throwIfAborted();
-      const path = Buffer.concat([tree, Buffer.from(entry.path, 'latin1')]);
-      const other = firstNames.get(sharedInode);
-      if (isDirectory) await mkdir(path, { recursive: true });
-      else if (other) await link(other, path);
-      else {
-        await createSparse(path, size);
-        if (sharedInode) firstNames.set(sharedInode, path);
-      }
-      yield Buffer.from(`${record}\0`, 'latin1');
+      const index = count++ % scripts.batch.size;
+      if (index === 0) await mkdir(this.#file(`${store}/${++this.#batches}`), { recursive: true });
+      const file = `${store}/${this.#batches}/${scripts.batch.firstDescriptor + index}`;
+      if (store === 'placeholders') await createSparse(this.#file(file), size);
+      yield [version, file, path].join('\t');
     }
   }
 
+  async #moveIntoTree(store: Store, scope: AbortSignal): Promise<number> {
+    const tree = Buffer.from(`${this.tree}/`);
+    let count = 0;
+    for await (const { detail, path } of entriesIn(this.#file(`${store}.links`))) {
+      scope.throwIfAborted();
+      await link(this.#file(detail), Buffer.concat([tree, Buffer.from(path, 'latin1')]));
+      count += 1;
+    }
+    // restic stores the number of links
+    await removeTree(this.#file(store));
+    return count;
+  }
+
   #hasReflinks(sample: Entry | undefined, scope: AbortSignal): Promise<boolean> {
-    const argument = Buffer.from(sample?.path ?? '', 'latin1').toString();
-    return this.#run(reflinkScript, scope, { argument }).then(
+    return this.#run(scripts.reflinkScript, scope, { argument: decoded(sample?.path ?? '') }).then(
       () => true,
       () => false,
     );
@@ -114,27 +146,26 @@ export class Stage {
   #run(
     script: string,
     scope: AbortSignal,
-    { argument = '', tolerated = 0, copies = false } = {},
+    { argument = '', copies = false, isAdmin = false } = {},
   ): Promise<string> {
-    return outputOf(['sh', '-c', script, 'stage', this.#dir, argument], {
+    return outputOf(['bash', '--norc', '-c', script, 'stage', this.#dir, argument], {
       name: 'the local copy',
       cwd: this.#volume,
       scope,
-      tolerated,
       sandbox: {
-        capabilities: restoringFiles(false),
+        capabilities: restoringFiles(isAdmin),
         copiesAttributes: copies,
         root: { volume: 'ro', paths: [['rw', this.#dir]] },
       },
     });
   }
 
-  #file(name: 'first' | 'known' | 'now' | 'new'): string {
+  #file(name: string): string {
     return join(this.#dir, name);
   }
 }
 
-async function createSparse(path: Buffer, size: number): Promise<void> {
+async function createSparse(path: string, size: number): Promise<void> {
   const file = await open(path, 'wx', 0o600);
   try {
     await file.truncate(size);

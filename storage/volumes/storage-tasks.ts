@@ -21,7 +21,11 @@ export class StorageTasks {
 
   constructor(engine: EngineClient, frozen: StoredList<{ readonly id: string }>) {
     this.#engine = engine;
-    this.#host = { freezer: new Freezer(engine, frozen), livePasses: new Queue(livePassesMax) };
+    this.#host = {
+      freezer: new Freezer(engine, frozen),
+      livePasses: new Queue(livePassesMax),
+      stageFailures: new Map(),
+    };
   }
 
   readonly controller = (given: StorageTask): Controller | undefined => {

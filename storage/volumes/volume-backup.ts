@@ -35,7 +35,7 @@ import { requireSameFiles } from './same-files.ts';
 import { newScratch, removeTree, watchingSpace } from './scratch.ts';
 import { findStore } from './stores.ts';
 
-export interface BackupRequest {
+export interface BackupRequest extends Pick<CaptureSource, 'stageFailure'> {
   readonly name: string;
   readonly method: BackupPlan['method'];
   readonly keep: readonly string[];

@@ -1,0 +1,48 @@
+import { decoded, type Entry, entryOf } from './listing.ts';
+import type { StoredFile } from './restic-output.ts';
+
+/*
+ * Finds the listed files that a snapshot has in the listed version. An unchanged file need not be among them: while restic read its
+ * path, another directory may have been in place of its own. Both sides go into one list, which is sorted on the disk to save memory.
+ */
+
+/** restic's output has U+FFFD for each invalid byte, and Node.js one for each invalid sequence. */
+const keyOf = (path: string): string => encodeURI(path.replaceAll(/\uFFFD+/g, '\uFFFD'));
+
+/** Records `KEY \t SIDE \t FACTS`. */
+export async function* bothSides(
+  listed: AsyncIterable<Entry>,
+  stored: AsyncIterable<StoredFile>,
+): AsyncGenerator<string> {
+  for await (const { path, ctime, inode = '', size = 0 } of stored) {
+    const decimals = (/\.(\d+)/.exec(ctime)?.[1] ?? '').padEnd(10, '0');
+    const changedAt = `${Math.floor(Date.parse(ctime) / 1_000)}.${decimals}`;
+    yield `${keyOf(`.${path}`)}\tstored\t${changedAt} ${size} ${inode}`;
+  }
+  for await (const { isFile, path, record } of listed)
+    if (isFile) yield `${keyOf(decoded(path))}\tlisted\t${record}`;
+}
+
+/** Takes the sorted records of `bothSides`, and yields those of the listing. */
+export async function* storedVersions(sorted: AsyncIterable<string>): AsyncGenerator<string> {
+  let group = { key: '', listed: [] as string[], stored: [] as string[] };
+  for await (const record of sorted) {
+    const [key = '', side, ...facts] = record.split('\t');
+    if (key !== group.key) {
+      yield* agreed(group.listed, group.stored);
+      group = { key, listed: [], stored: [] };
+    }
+    (side === 'listed' ? group.listed : group.stored).push(facts.join('\t'));
+  }
+  yield* agreed(group.listed, group.stored);
+}
+
+function agreed(listed: readonly string[], stored: readonly string[]): readonly string[] {
+  // paths that differ only in invalid bytes cannot be told apart
+  if (listed.length !== 1 || stored.length !== 1) return [];
+  return listed.filter((record) => {
+    const { changedAt, size, inode } = entryOf(record);
+    // restic 0.14 prints no inode
+    return [inode, ''].some((one) => stored[0] === `${changedAt} ${size} ${one}`);
+  });
+}
