@@ -6,6 +6,7 @@ import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';
 import { run, until } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';
+import { latestRelease } from '../support/releases.ts';
 import { said } from '../support/swarm-hosts.ts';
 
 /** Relays 8001 to 8000 with a round trip of 30 ms, and 20 Mbit/s towards the server for all connections together. */
@@ -29,33 +30,42 @@ const smallFiles = (dirs: number, each: number): string =>
   `for d in $(seq ${dirs}); do mkdir $d; seq ${each} | split -l 1 -a 3 - $d/; done`;
 /** Its content repeats, so that the first pass does not spend an hour on the uplink. */
 const busyFile = 'yes natswarm | head -c 3000M >db';
+const rewrite = 'while sleep 0.1; do date | dd of=/data/db conv=notrunc 2>/dev/null; done';
+const churn =
+  'n=0; while sleep 0.05; do rm -f /data/tmp-$n; n=$((n + 1)); date >/data/tmp-$n; done';
 
 interface Row {
   readonly files: string;
   /** Runs once the first pass has begun. */
   readonly change?: string;
-  readonly isBusy?: boolean;
+  /** Runs in the service's container all the time. */
+  readonly writer?: string;
   readonly hasReflinks?: boolean;
 }
 
 const rows: Readonly<Record<string, Row>> = {
   directories: { files: smallFiles(1_500, 1) },
   files: { files: smallFiles(200, 1_000) },
+  churn: { files: smallFiles(200, 1_000), writer: churn },
+  churnDirectories: {
+    files: `seq 50000 | xargs mkdir; for d in *; do echo $d >$d/file; done`,
+    writer: churn,
+  },
   change: {
     files: 'head -c 10M /dev/urandom >old; head -c 300M /dev/urandom >../new',
     change: 'sleep 2; mv ../new .',
   },
-  busy: { files: busyFile, isBusy: true },
-  reflinked: { files: busyFile, isBusy: true, hasReflinks: true },
+  busy: { files: busyFile, writer: rewrite },
+  reflinked: { files: busyFile, writer: rewrite, hasReflinks: true },
 };
 
 /**
- * The freeze of one backup to a distant repository, in seconds, today and with 4b02f0cd. `…Saved` is 1 if it has yielded a backup.
+ * The freeze of one backup to a distant repository, in seconds, today and with the last release. `…Saved` is 1 if it has yielded a backup.
  * `FREEZE_ROWS` selects rows.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-freeze-'));
-  const entries = { '': builtEntry, Released: releasedProgram('4b02f0cd', dir) };
+  const entries = { '': builtEntry, Released: releasedProgram(latestRelease, dir) };
   const results: Record<string, number> = {};
   try {
     for (const name of process.env['FREEZE_ROWS']?.split(',') ?? Object.keys(rows))
@@ -95,8 +105,7 @@ async function measure(entry: string, row: Row): Promise<readonly [number, strin
     await node.serve('store');
     const container = await node.container('store');
     await onNode(`cd ${volume}/_data; ${row.files}; sync; sleep 2`);
-    const write = 'while sleep 0.1; do date | dd of=/data/db conv=notrunc 2>/dev/null; done';
-    if (row.isBusy) await engine.mustDocker('exec', '--detach', container, 'sh', '-c', write);
+    if (row.writer) await engine.mustDocker('exec', '--detach', container, 'sh', '-c', row.writer);
     const backup = node.daemon.natswarm(
       { timeoutMs: 1_800_000 },
       'volume',
