@@ -28,12 +28,7 @@ const backUp = (name: string, ...flags: string[]): Promise<string> =>
 const onNode = async (script: string): Promise<void> =>
   expect(await run([...node.engine.enter, 'sh', '-ec', script])).toMatchObject({ code: 0 });
 
-/** What the user's own restic restores. */
-const stored = (name: string): Promise<string> =>
-  node.restic(
-    name,
-    `dir=$(mktemp -d -p ${node.engine.dir}); cd $dir; restic --quiet --no-cache restore --tag complete latest --target . >/dev/null; ${listing}`,
-  );
+const stored = (name: string): Promise<string> => node.stored(name, listing);
 
 test('the snapshot has the files of the freeze, whatever changes before and after it', async () => {
   await node.serve(
@@ -89,7 +84,7 @@ test('the next backup reads no unchanged file', async () => {
   expect(await stored('quiet')).toBe(await node.shell('quiet', listing));
 });
 
-test('a placeholder that the first pass lacks is never stored', async () => {
+test('an unchanged file that the first pass lacks is copied', async () => {
   await node.serve('hidden', `mkdir dir; ${random('dir/file')}; ${settled}`);
   const listed = node.hold('case "$*" in *first-pass*) ;; *) false ;; esac');
   const result = backUp('hidden');
@@ -99,8 +94,87 @@ test('a placeholder that the first pass lacks is never stored', async () => {
   await read();
   await node.shell('hidden', 'mv ../away dir');
   node.release();
-  expect(await result).toContain('the first pass lacks /dir');
+  expect(await result).not.toContain('Warning');
   expect(await stored('hidden')).toBe(await node.shell('hidden', listing));
+});
+
+const lastPass = `${steps.readingStage} && [ -e changed ]`;
+
+/** Begins a backup that needs its stage, and holds it at a step after the freeze. */
+async function heldAfterFreeze(name: string, step: string): Promise<{ result: Promise<string> }> {
+  const read = node.hold(steps.afterFirstPass);
+  const result = backUp(name);
+  await read();
+  await node.shell(name, random('changed'));
+  await node.hold(step)();
+  return { result };
+}
+
+test('only changed files take scratch space, and no file inherits a default ACL', async () => {
+  const acl =
+    '0200000001000700ffffffff02000500e803000004000500ffffffff10000500ffffffff20000500ffffffff';
+  await node.serve(
+    'lean',
+    `mkdir -p dir/sub; mkfifo dir/pipe; for f in dir/ü "$(printf 'dir/\\351\\240')"; do ${random('"$f"', 3e6)}; done
+    python3 -c 'import os; os.setxattr("dir", "system.posix_acl_default", bytes.fromhex("${acl}"))'; ${settled}`,
+  );
+  const { result } = await heldAfterFreeze('lean', lastPass);
+  expect(
+    Number.parseInt(await node.shell('lean', 'du -sk ../natswarm-scratch/*/stage'), 10),
+  ).toBeLessThan(500);
+  node.release();
+  expect(await result).not.toContain('Warning');
+  expect(await stored('lean')).toBe(await node.shell('lean', listing));
+});
+
+test.each([
+  ['base', steps.readingStage],
+  ['last', lastPass],
+])('if the %s pass reads a placeholder, its snapshot is discarded', async (name, step) => {
+  await node.serve(name, settled);
+  const { result } = await heldAfterFreeze(name, step);
+  await node.shell(name, 'touch -c ../natswarm-scratch/*/stage/tree/large');
+  node.release();
+  await expect(result).rejects.toThrow(/other files than those that were copied.*discarded/);
+  expect(await node.snapshots(name)).toEqual([]);
+
+  // the job's own retry, or that of an impatient user
+  const outcomes = (): Promise<string> =>
+    node.daemon.mustDocker(
+      'service',
+      'ps',
+      '--no-trunc',
+      '--format={{.CurrentState}} {{.Error}}',
+      `${name}-backup`,
+    );
+  if (name === 'base')
+    await until(async () => (await outcomes()).includes('Complete '), 90_000, 'the retry');
+  expect(await (name === 'base' ? outcomes() : backUp(name))).toMatch(
+    /wait for the repository.*other files/,
+  );
+  expect(await stored(name)).toBe(await node.shell(name, listing));
+  const all = await node.restic(name, 'restic --no-cache snapshots --json');
+  expect(new Set(all.match(/"run=.*?"/g)).size).toBe(1);
+  expect(await backUp(name)).not.toContain('Warning');
+});
+
+test('a node needs neither rsync nor a recent cp', async () => {
+  await node.serve('old', `${random('file')}; ln file link; ${settled}`);
+  const layer = join(node.engine.dir, 'usr');
+  // conda-forge's cp 8.31 is built without extended attributes. The device hides rsync
+  await onNode(`mount -m -t tmpfs layer ${layer}; mkdir ${layer}/bin; cd ${layer}/bin; mknod rsync c 0 0
+    echo '#!/bin/sh
+    for a; do shift; [ "$a" = --preserve=xattr ] || set -- "$@" "$a"; done; exec cp-8 "$@"' >cp
+    chmod +x cp; cp "$(command -v cp-8)" .; mount -t overlay -o lowerdir=${layer}:/usr overlay /usr`);
+  try {
+    await onNode('cp --version | grep -q 8.31 && ! command -v rsync');
+    const { result } = await heldAfterFreeze('old', lastPass);
+    node.release();
+    expect(await result).not.toContain('Warning');
+    expect(await stored('old')).toBe(await node.shell('old', listing));
+  } finally {
+    await onNode(`umount --lazy /usr ${layer}`);
+  }
 });
 
 test('without room, the backup reads the volume itself, and says so', async () => {

@@ -18,6 +18,7 @@ export const steps = {
   frozen: 'grep -qs id /run/natswarm/frozen.json',
   afterFirstPass: 'case "$*" in *"touch -ac"*) ;; *) false ;; esac',
   copying: 'case "$*" in *reflink=auto*) ;; *) false ;; esac',
+  readingStage: 'case "$*" in *--ignore-inode*) ;; *) false ;; esac',
 } as const;
 
 export class BackupNode {
@@ -142,6 +143,14 @@ export class BackupNode {
     return shellIn(
       '/',
       `export RESTIC_PASSWORD='${password}' RESTIC_REPOSITORY=${this.repositories}/${volume}; ${line}`,
+    );
+  }
+
+  /** Runs a script in what the user's own restic restores of the latest backup. */
+  stored(name: string, script: string): Promise<string> {
+    return this.restic(
+      name,
+      `cd $(mktemp -d -p ${this.engine.dir}); restic --quiet --no-cache restore --tag complete latest --target . >/dev/null; ${script}`,
     );
   }
 
