@@ -10,7 +10,6 @@ import { builtEntry, type Daemon } from '../support/daemon.ts';
 import { until } from '../support/engine.ts';
 import { startHosts } from '../support/hosts.ts';
 import { daemonOf, releasedProgram } from '../support/released-program.ts';
-import { latestRelease } from '../support/releases.ts';
 import { swarmOfManagers, untilManagers, write } from '../support/swarm-hosts.ts';
 
 const cleanups: (() => unknown)[] = [];
@@ -56,7 +55,8 @@ const refusal = { code: 'Unknown', message: noLeaderText };
 
 test.each([
   ['this version', undefined],
-  [latestRelease, latestRelease],
+  // its refusals have no reason code
+  ['4b02f0cd', '4b02f0cd'],
 ])(
   'with managers of %s, event streams and actors wait; calls, watches and new streams reject',
   async (_, release) => {

@@ -13,7 +13,6 @@ import { Programs } from '../support/bus-clients.ts';
 import { loadImages, SLEEP, until } from '../support/engine.ts';
 import { type OneManager, startManager, withManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
-import { latestRelease } from '../support/releases.ts';
 
 let manager: OneManager;
 let programs: Programs;
@@ -305,5 +304,5 @@ test('outcomes are the same with a released manager, which lacks `service.status
         await client.close();
       }
     },
-    { netns: '', entry: releasedProgram(latestRelease, manager.dir) },
+    { netns: '', entry: releasedProgram('4b02f0cd', manager.dir) },
   ));

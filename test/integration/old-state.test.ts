@@ -12,11 +12,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { newestLevel } from '../../domain/format/levels.ts';
+import { controllersLevel, newestLevel } from '../../domain/format/levels.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from '../support/engine.ts';
 import { freePort } from '../support/free-port.ts';
-import { latestRelease } from '../support/releases.ts';
+import { latestRelease, recordedReleases } from '../support/releases.ts';
 import { stateShown } from '../support/state-shown.ts';
 import { logOf } from '../support/swarm-hosts.ts';
 import { isFull } from '../support/tier.ts';
@@ -100,9 +100,18 @@ async function isKept(daemon: Daemon, client: string): Promise<void> {
   expect(JSON.parse(await mustRun(...asked))).toMatchObject({ count: 3 });
 }
 
+/** Its consumer continues behind the event that it has acknowledged. */
+async function resumes(client: string): Promise<void> {
+  const send = (...words: string[]): Promise<string> =>
+    mustRun(process.execPath, cli, 'send', client, ...words, 'id=audit', 'holder=test');
+  await send('consumer.hold', 'leaseMs=60000', 'types=["natswarm.service.created"]');
+  expect(JSON.parse(await send('consumer.pull'))).toHaveProperty('events.0.data.name', 'unhandled');
+}
+
 describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
   const file = (name: string): string => join(fixtures, version, name);
   const shown = JSON.parse(readFileSync(file('shown.json'), 'utf8')) as Shown;
+  const { level = 0 } = recordedReleases.find(({ commit }) => commit === version) ?? {};
 
   test('its state directory opens', async () => {
     const own = mkdtempSync(join(dir, 'state-'));
@@ -117,6 +126,7 @@ describe.each(isFull ? versions : [latestRelease])('%s', (version) => {
       expect(await stateShown(daemon)).toEqual(shown);
       expect(daemon.log()).not.toContain('"state_left_out"');
       await isKept(daemon, join(own, 'client'));
+      if (level >= controllersLevel) await resumes(join(own, 'client'));
       await works(daemon);
     });
   });

@@ -21,6 +21,7 @@ const later = {
   configs: '/configs',
   clients: '/natswarm/clients',
   releases: '/natswarm/releases',
+  volumes: '/natswarm/volumes',
 } as const;
 
 /** Nothing where there is none: neither in a version that did not know the kind. */
@@ -29,13 +30,15 @@ async function laterShown(manager: Daemon): Promise<object> {
     const { status, body } = await manager.api('GET', path);
     const all = status === 200 ? (body as readonly Later[]) : [];
     const own = all.filter(({ Ingress }) => Ingress !== true);
-    const fields = own.map(({ ID, Id, Name, Labels, IPAM, Spec, Releases }) => ({
+    const fields = own.map(({ ID, Id, Name, Labels, IPAM, Spec, Releases, Path, Copies }) => ({
       ID: ID ?? Id,
       Name,
       Labels,
       IPAM,
       Spec,
       Releases,
+      Path,
+      Nodes: Copies?.map(({ NodeID }) => NodeID),
     }));
     return own.length === 0 ? {} : { [kind]: fields };
   });
@@ -52,6 +55,9 @@ interface Later {
   readonly Spec?: object;
   /** Of stacks. */
   readonly Releases?: readonly object[];
+  /** Of tracked directories. */
+  readonly Path?: string;
+  readonly Copies?: readonly { readonly NodeID: string }[];
 }
 
 /** @param leftOut node that only one of two states has: the manager of a restored one is another node */

@@ -27,6 +27,7 @@ const digests: Readonly<Record<string, string>> = {
   dd4c27b6: '01ddb5a846c137f7',
   '60a07b41': '0db1c48e5adbdaee',
   '4b02f0cd': '0707897daa3c7655',
+  '6a5cef79': '226e1ea040c3950d',
 };
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-replay-'));

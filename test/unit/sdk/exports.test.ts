@@ -16,7 +16,8 @@ import {
   type Shown,
   Swarm,
 } from '../../../sdk/mod.ts';
-import type { AnyActorLogic } from 'xstate';
+import type { TestSwarm } from '../../../sdk/testing.ts';
+import { type AnyActorLogic, createActor } from 'xstate';
 
 const values = ['Service', 'Swarm', 'SwarmError', 'isSettled', 'isStopped', 'serviceActor'];
 
@@ -123,5 +124,32 @@ export async function programWithReleases(swarm: Swarm): Promise<readonly unknow
     await swarm.call('service.create', { spec, idempotencyKey: 'key' }),
     await swarm.volume('data').verify(),
     await swarm.volume('data').snapshots(),
+  ];
+}
+
+/** The same for what 6a5cef79 added. */
+export async function controller(
+  testing: typeof TestSwarm,
+  signal: AbortSignal,
+): Promise<readonly unknown[]> {
+  const options: sdk.ConnectOptions = { onWarning: () => undefined };
+  const swarm = await Swarm.connect('dir', options);
+  const state: sdk.ConnectionState = swarm.connection.state;
+  const seen: unknown[] = [state.status];
+  await swarm.consume(
+    'tickets',
+    { types: ['natswarm.task.failed'], stacks: ['shop'], after: 0, leaseMs: 3_000, signal },
+    ({ id, data }, { attempt }: sdk.Delivery) => {
+      seen.push(id, data.service.name, data.exitCode, attempt);
+    },
+  );
+  const cluster = await testing.start({ nodes: 2 });
+  return [
+    await sdk.succeeded(createActor(sdk.nodeActor, { input: { swarm, name: 'n' } })),
+    createActor(sdk.taskActor, { input: { swarm, id: 't' } }),
+    createActor(sdk.releaseActor, { input: { swarm, id: 'r' } }),
+    await swarm.call('service.status', { id: 'web' }, { signal }),
+    await cluster.connect({ name: 'admin', allow: ['admin'] }),
+    await cluster.failTask('web', 3),
   ];
 }
