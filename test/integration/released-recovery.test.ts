@@ -1,56 +1,116 @@
-// What 4b02f0cd stores outside of the swarm's state: its recovery file, and the backups that the file leads to.
+// What each release stores outside of the swarm's state: its snapshots of volumes, its recovery file, and the backups that the file leads to.
 
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
+import { copiesLevel, homesLevel } from '../../domain/format/levels.ts';
 import { recoveryFileIn } from '../../domain/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';
-import { run } from '../support/engine.ts';
+import { run, until } from '../support/engine.ts';
 import { releasedProgram } from '../support/released-program.ts';
+import { recordedReleases } from '../support/releases.ts';
+import { said } from '../support/swarm-hosts.ts';
 
-const dir = mkdtempSync(join(tmpdir(), 'natswarm-released-'));
-const file = join(dir, 'recovery.json');
-let node: BackupNode;
+/** From 8 MB on, 0.2.0 copies only the changed files, and takes the others from its first pass. */
+const fill = `mkdir sub; for name in still sub/changed gone; do head -c 9000000 /dev/urandom >$name; done
+  ln still link; ln -s still symlink; chown 70:71 sub; chmod 750 sub`;
+const change = 'echo more >>sub/changed; mv sub renamed; rm gone; echo new >new';
+const contents = String.raw`find . ! -name log -printf '%p %y %m %U:%G %n %l\n' | sort; find . -type f ! -name log | sort | xargs sha256sum`;
+/** Changes the volume during its backup, too. */
+const writer = 'n=0; while n=$((n + 1)); do echo $n >>/data/log; sleep 0.1; done';
 
-beforeAll(async () => {
-  const entry = join(dir, 'natswarm.mjs');
-  symlinkSync(releasedProgram('4b02f0cd', dir), entry);
-  node = await BackupNode.start(entry);
-  await node.serve('db', 'echo rows >table');
-  const enable = `recovery enable --secret=restic --output=${file} --host=unix://${node.daemon.socket}`;
-  expect(
-    await run([process.execPath, entry, ...enable.split(' ')], { timeoutMs: 180_000 }),
-  ).toMatchObject({ code: 0 });
+describe.each(recordedReleases.filter(({ level }) => level >= homesLevel))(
+  '$commit',
+  ({ commit, level }) => {
+    const hasRecovery = level >= copiesLevel;
+    /** The contents of the volume `large` at each of its backups. */
+    const backedUp: string[] = [];
+    let dir: string;
+    let file: string;
+    let node: BackupNode;
 
-  await node.daemon.signal('SIGTERM');
-  rmSync(entry);
-  symlinkSync(builtEntry, entry);
-  await node.daemon.start();
-  await node.daemon.mustDocker('node', 'ls');
-});
-afterAll(async () => {
-  await node?.stop();
-  rmSync(dir, { recursive: true });
-});
+    beforeAll(async () => {
+      dir = mkdtempSync(join(tmpdir(), 'natswarm-released-'));
+      file = join(dir, 'recovery.json');
+      const entry = join(dir, 'natswarm.mjs');
+      symlinkSync(releasedProgram(commit, dir), entry);
+      node = await BackupNode.start(entry);
+      const released = async (line: string): Promise<string> => {
+        const words = [...line.split(' '), `--host=unix://${node.daemon.socket}`];
+        const result = await run([process.execPath, entry, ...words], { timeoutMs: 180_000 });
+        expect(result).toMatchObject({ code: 0 });
+        return said(result);
+      };
+      if (hasRecovery) {
+        await node.serve('db', 'echo rows >table');
+        await released(`recovery enable --secret=restic --output=${file}`);
+      }
+      await node.serve('large', 'touch log');
+      await node.engine.mustDocker(
+        'exec',
+        '--detach',
+        await node.container('large'),
+        'sh',
+        '-c',
+        writer,
+      );
+      for (const script of [fill, change]) {
+        backedUp.push(await node.shell('large', `${script}; ${contents}`));
+        const method = hasRecovery ? '--pause' : '--stop';
+        expect(await released(`volume backup large --secret=restic ${method}`)).not.toContain(
+          'Warning',
+        );
+      }
 
-test('its recovery file opens its backup of the state', async () => {
-  const saved = await readState(
-    recoveryFileIn(readFileSync(file, 'utf8')),
-    { path: 'restic', launch: (command, { scope, env = {} }) => launch(command, { scope, env }) },
-    Date.now(),
-  );
-  expect(saved.store.serviceByName('db')).toBeDefined();
-});
+      await node.daemon.signal('SIGTERM');
+      rmSync(entry);
+      symlinkSync(builtEntry, entry);
+      await node.daemon.start();
+      await until(() => node.snapshots('large').then(Boolean, () => false), 60_000, 'the upgrade');
+    });
+    afterAll(async () => {
+      await node?.stop();
+      rmSync(dir, { recursive: true });
+    });
 
-test('its snapshot of a volume is restored, and its backups continue', async () => {
-  expect(await node.restored('db', 'cat table')).toBe('rows');
-  await node.untilRunning('db');
-  expect(await node.daemon.natswarm({ timeoutMs: 180_000 }, 'recovery', 'backup')).toMatchObject({
-    code: 0,
-    stdout: expect.not.stringContaining('outdated'),
-  });
-});
+    test('each of its snapshots of a large volume that changes is restored whole', async () => {
+      const restored: string[] = [];
+      for (const { ID } of await node.snapshots('large')) {
+        await node.volume('restore', 'large', '--overwrite', `--snapshot=${ID}`);
+        restored.push(
+          await node.shell('large', `[ -s log ]; seq $(wc -l <log) | cmp - log; ${contents}`),
+        );
+      }
+      expect(restored).toEqual(backedUp);
+    });
+
+    if (!hasRecovery) return;
+
+    test('its recovery file opens its backup of the state', async () => {
+      const saved = await readState(
+        recoveryFileIn(readFileSync(file, 'utf8')),
+        {
+          path: 'restic',
+          launch: (command, { scope, env = {} }) => launch(command, { scope, env }),
+        },
+        Date.now(),
+      );
+      expect(saved.store.serviceByName('db')).toBeDefined();
+    });
+
+    test('its snapshot of a volume is restored, and its backups continue', async () => {
+      expect(await node.restored('db', 'cat table')).toBe('rows');
+      await node.untilRunning('db');
+      expect(
+        await node.daemon.natswarm({ timeoutMs: 180_000 }, 'recovery', 'backup'),
+      ).toMatchObject({
+        code: 0,
+        stdout: expect.not.stringContaining('outdated'),
+      });
+    });
+  },
+);
