@@ -138,6 +138,8 @@ export const volumeOperations = {
   'volume.restore': {
     ...change('restore'),
     summary: 'begin to restore a backup; `ID` names the transfer',
+    // its target may be any volume, or a path on a node such as /var/spool/cron
+    isRoot: true,
     request: {
       ...onNode,
       source: takes(text, 'the volume whose backup to restore; default: this one'),

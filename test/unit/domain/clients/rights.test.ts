@@ -126,9 +126,9 @@ test('a word that is no right is told with the one that was probably meant', () 
   expect(rightMeant('everything-that-there-is')).toBe('');
 });
 
-test('every right that can write a service spec counts as root, with or without a name', () => {
+test('every right that can write a service spec or a node’s files counts as root, with or without a name', () => {
   const root =
-    'admin services service:web stack:shop service.create service.update:web service.patch:web volume.backup proxy.enable node.update'.split(
+    'admin services service:web stack:shop service.create service.update:web service.patch:web volume.backup volume.restore proxy.enable node.update'.split(
       ' ',
     );
   const others =
