@@ -6,7 +6,7 @@ import { invalid } from './faults.ts';
 /** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
 
 export interface ResticSettings {
-  /** The environment. A repository may have been created with a further one: with an earlier password, or as 60a07b41 read the text. */
+  /** The environment. A repository may have been created with a further one: with an earlier password, under another name, or as 60a07b41 read the text. */
   readonly readings: readonly [Labels, ...Labels[]];
   /** PEM certificates of a private CA; '' for none. */
   readonly roots: string;
@@ -56,6 +56,16 @@ function environmentOf(variables: Labels, volume: string): Labels {
   };
 }
 
+/** restic's REST server takes these for the parts of a repository, at any depth. */
+const reservedByRest = ['config', 'data', 'index', 'keys', 'locks', 'snapshots'];
+
+/**
+ * A new repository gets the first name. No volume's name begins with `_`. Other servers of the REST protocol may have accepted a
+ * reserved name, and such a repository stays in use.
+ */
+const repositoryNames = (base: string, volume: string): readonly [string, ...string[]] =>
+  base.startsWith('rest:') && reservedByRest.includes(volume) ? [`_${volume}`, volume] : [volume];
+
 export const passwordLine = /^[ \t]*(?:export )?RESTIC_PASSWORD ?=(.*)$/gm;
 const passwordsMax = 16;
 
@@ -96,14 +106,19 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   const earlier = [password, misplaced].filter(
     (one, i) => !sameData(one, i === 0 ? variables : password),
   );
+  const others = [
+    ...earlier,
+    ...passwordsIn(text)
+      .slice(1)
+      .map((one) => ({ ...variables, RESTIC_PASSWORD: one })),
+  ];
+  const readingsOf = (name: string): ResticSettings['readings'] => [
+    environmentOf(variables, name),
+    ...others.map((one) => environmentOf(one, name)),
+  ];
+  const [name, ...formerNames] = repositoryNames(base, volume);
   return {
-    readings: [
-      environmentOf(variables, volume),
-      ...earlier.map((one) => environmentOf(one, volume)),
-      ...passwordsIn(text)
-        .slice(1)
-        .map((one) => environmentOf({ ...variables, RESTIC_PASSWORD: one }, volume)),
-    ],
+    readings: [...readingsOf(name), ...formerNames.flatMap(readingsOf)],
     roots: roots.join(''),
   };
 }

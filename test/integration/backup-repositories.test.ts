@@ -61,6 +61,17 @@ test('a backup to an append-only server counts, and the failed retention is a wa
   expect(await node.restored('append', 'cat table')).toBe('two');
 });
 
+test.each(['data', 'config'])(
+  'the volume %s, whose name a REST server reserves, is backed up and restored',
+  async (name) => {
+    await plainServer(name);
+    await node.serve(name, 'echo rows >table');
+    await node.volume('backup', name, `--secret=${name}`);
+    await node.volume('verify', name);
+    expect(await node.restored(name, 'cat table')).toBe('rows');
+  },
+);
+
 test('a backup counts beside another reader’s lock, and a later one tidies up', async () => {
   await node.serve('locked', 'echo one >table');
   await node.volume('backup', 'locked', '--secret=restic', '--stop', '--keep=last=1');

@@ -74,3 +74,17 @@ test('the recorded location has no password', () => {
     'rest:https://host/b',
   );
 });
+
+test.each([
+  ...['config', 'data', 'index', 'keys', 'locks', 'snapshots'].map((name): [string, string[]] => [
+    name,
+    [`_${name}`, name],
+  ]),
+  ['Data', ['Data']],
+  ['shop_data', ['shop_data']],
+])('on a REST server, the repository of %s is sought as %j', (volume, names) => {
+  const { readings } = resticSettings(`${base}RESTIC_REPOSITORY=rest:http://host/b`, volume);
+  expect(readings.map((env) => env['RESTIC_REPOSITORY'])).toEqual(
+    names.map((name) => `rest:http://host/b/${name}`),
+  );
+});
