@@ -1,6 +1,7 @@
 import { outdatedIn } from '../proxy/arguments.ts';
 import { recoveryGaps, recoveryWarnings } from './recovery-status.ts';
 import { isRecoveryOn } from '../model/recovery.ts';
+import type { Gap } from '../recovery/uncovered.ts';
 import type { NextRun } from '../spec/schedule-labels.ts';
 import { isDrill } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -43,23 +44,26 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
   return [...notices, ...warnings];
 }
 
+function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
+  const kind = 'not-backed-up';
+  const found: Found = { kind, name, what: `is not backed up: ${reason}`, why: remedy ?? '' };
+  if (remedy !== undefined) return { ...found, alertText: `To back it up, ${remedy}.` };
+  // natswarm could not back it up, so its owner probably does
+  if (formerNames.length === 0) return { ...found, severity: 'notice' };
+  // the alerts about its mounts stay open. They are never sent again, so its own subject brings the next step to the targets
+  return {
+    ...found,
+    subjects: [...new Set([name, ...formerNames])].map((one) => `${kind}/${one}`),
+    alertText: `It is tracked, but has no backup job: ${reason}.`,
+  };
+}
+
 /** A swarm without recovery may have other backups. */
 export function recoveryNotices(view: View, now: number, nextRun: NextRun): readonly Found[] {
   if (!isRecoveryOn(view) || isDrill(view)) return [];
   const gaps = recoveryGaps(view, now, nextRun)
     .filter(({ isExcluded }) => !isExcluded)
-    .map(
-      ({ name, reason, remedy }): Found => ({
-        kind: 'not-backed-up',
-        name,
-        what: `is not backed up: ${reason}`,
-        why: remedy ?? '',
-        // natswarm could not back it up, so its owner probably does
-        ...(remedy === undefined
-          ? { severity: 'notice' }
-          : { alertText: `To back it up, ${remedy}.` }),
-      }),
-    );
+    .map(gapProblem);
   const warnings = recoveryWarnings(view, now, nextRun).flatMap(({ of, text, kind }): Found[] =>
     // these have problems of their own
     kind === 'outdated-file' || kind === 'volume-backup'

@@ -12,12 +12,12 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { isStateOverdue } from './recovery.ts';
 import { backupProblems } from './volumes.ts';
 import { lastBackupOf } from '../volumes/backup-terms.ts';
-import { backupFailureOf, scheduledJobOf } from '../backups/backup.ts';
+import { awaitsConsent, backupFailureOf, scheduledJobOf } from '../backups/backup.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
-import { volumeWord } from '../volumes/directories.ts';
-import { exemptionOf, hasData, isExcluded } from '../recovery/jobs.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
+import { exemptionOf, hasData, isExcluded, isTooOld } from '../recovery/jobs.ts';
 import { accessOf, fileWarning, repositoryProblem } from '../recovery/repository.ts';
-import { type Gap, untrackedData } from '../recovery/uncovered.ts';
+import { type Gap, gapName, untrackedData } from '../recovery/uncovered.ts';
 import { VolumeLabels } from '../recovery/volume-settings.ts';
 
 export type BackupStatus = RecoveryStatus['Backups'][number];
@@ -159,7 +159,11 @@ export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonl
       ];
     const reason = whyUncovered(view, home, labels);
     const isAccepted = isExcluded(home, labels) || isOrphanedVolume(view, home);
-    return reason ? [{ name, reason, isExcluded: isAccepted || undefined }] : [];
+    const awaitsStep =
+      awaitsConsent(view, home.id) || (isDirectory(home.id) && isTooOld(view, home));
+    const uses = awaitsStep ? (labels.uses.get(home.id) ?? []) : [];
+    const formerNames = uses.map(({ service, mount }) => gapName(service, mount));
+    return reason ? [{ name, reason, isExcluded: isAccepted || undefined, formerNames }] : [];
   });
   return [...ofVolumes, ...untrackedData(view)];
 }

@@ -54,6 +54,15 @@ export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
 export const hasData = (home: VolumeHome): boolean =>
   !home.isShared && homesOf(home).some(({ confirmedAt }) => confirmedAt !== undefined);
 
+/** Whether its node or a manager knows neither directories nor the method `live`. */
+export function isTooOld(view: View, home: VolumeHome): boolean {
+  const node = view.node(homesOf(home)[0]?.nodeId ?? '');
+  return (
+    node !== undefined &&
+    Math.min(levelOf(node.description), levelOf(view.cluster())) < directoriesLevel
+  );
+}
+
 /** Why recovery gives a volume with data no job. */
 export function exemptionOf(
   view: View,
@@ -68,11 +77,7 @@ export function exemptionOf(
     return 'it was deleted from its node';
   if (awaitsConsent(view, home.id)) return consentAdvice;
   const needsUpgrade = isDirectory(home.id) || labels.of(home.id).settings.method === 'live';
-  const node = view.node(copy?.nodeId ?? '');
-  const isTooOld =
-    node !== undefined &&
-    Math.min(levelOf(node.description), levelOf(view.cluster())) < directoriesLevel;
-  if (needsUpgrade && isTooOld) return 'its node or a manager runs an older natswarm';
+  if (needsUpgrade && isTooOld(view, home)) return 'its node or a manager runs an older natswarm';
   const uses = labels.uses.get(home.id) ?? [];
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
   return uses.length > 0 && isUntracked ? 'it is not tracked (natswarm.volumes=any)' : undefined;

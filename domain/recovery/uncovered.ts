@@ -1,3 +1,4 @@
+import { awaitsConsent, consentAdvice } from '../backups/backup.ts';
 import { authorityOf } from '../ca/signing.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
@@ -11,6 +12,7 @@ import { firstSlotOf, stableName, volumePolicyOf } from '../volumes/claims.ts';
 import {
   cleanPath,
   directoriesIn,
+  directoryName,
   directoryOfMount,
   holdsNoData,
   isSystemPath,
@@ -27,7 +29,12 @@ export interface Gap {
   readonly remedy?: string | undefined;
   /** A user has accepted that, or it is not an application's data. */
   readonly isExcluded?: true | undefined;
+  /** For a tracked directory whose backup needs a further step: the names of the gaps that its mounts were before it was tracked. */
+  readonly formerNames?: readonly string[];
 }
+
+export const gapName = ({ spec }: Service, { Source, Target }: Mount): string =>
+  `${Source || Target} (${spec.Name})`;
 
 /** Its data is not on the node that mounts it. */
 export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mount): boolean => {
@@ -63,9 +70,9 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
 }
 
 function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
-  const { Type, Source = '', Target, ReadOnly } = mount;
-  const { Name, Labels } = service.spec;
-  const [name, reason] = [`${Source || Target} (${Name})`, reasonFor(view, service, mount)];
+  const { Type, Source = '', ReadOnly } = mount;
+  const { Labels } = service.spec;
+  const [name, reason] = [gapName(service, mount), reasonFor(view, service, mount)];
   if (reason === undefined) return undefined;
   const listed = directoryOfMount(directoriesIn(Labels), mount);
   if ((listed?.method ?? labelsOfMount(mount)[volumeBackupLabels.method]) === excluded)
@@ -78,7 +85,14 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
     return { name, reason, remedy: 'give it a shorter path, without a comma' };
   const isPinned = pinningPaths(service).length > 0 && Labels[directoriesLabel] === undefined;
   const redeploy = isPinned && stackOf(Labels) ? 'deploy its stack again, or ' : '';
-  return { name, reason, remedy: `${redeploy}list it in the service's label ${directoriesLabel}` };
+  const consent = awaitsConsent(view, directoryName(cleanPath(Source)))
+    ? `; then ${consentAdvice}`
+    : '';
+  return {
+    name,
+    reason,
+    remedy: `${redeploy}list it in the service's label ${directoriesLabel}${consent}`,
+  };
 }
 
 /** The data that services have outside of tracked volumes, and what else a restore cannot bring back. */

@@ -1,4 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
+import { nextRun } from '../../../../actors/manager/leader/next-run.ts';
+import { AlertTracker } from '../../../../domain/alerts/tracker.ts';
+import { scheduledJobOf } from '../../../../domain/backups/backup.ts';
+import type { Alert } from '../../../../domain/model/alerting.ts';
+import { problems as allProblems } from '../../../../domain/problems/problems.ts';
 import { recoveryId } from '../../../../domain/model/recovery.ts';
 import type { Mount } from '../../../../domain/model/spec.ts';
 import { isVolumeName } from '../../../../domain/spec/volume-labels.ts';
@@ -115,6 +120,22 @@ describe('recovery', () => {
     expect(apart?.jobs()).toEqual([`live ${data} 0 3 * * *`, 'pause wal 0 3 * * *']);
   });
 
+  test.each([
+    [data, 'wal'],
+    ['wal', data],
+  ])('a manual job gives %s a later schedule, as the guide shows for uploads', (id, other) => {
+    const world = pinnedWorld('/srv/data', [volume('wal')]);
+    world.enable();
+    world.run('home.backup', { id, method: 'live', schedule: '0 4 * * *' });
+    world.plan();
+    world.run('home.backup', { id });
+    expect(world.jobs()).toEqual([`pause ${other} 0 3 * * *`]);
+    expect(scheduledJobOf(world.store, id)?.spec.Labels).toEqual({
+      'natswarm.schedule': '0 4 * * *',
+    });
+    expect(world.status().NotCovered).toEqual([]);
+  });
+
   test('a swarm that had recovery before is told to enable it again', () => {
     const world = pinnedWorld();
     world.run('recovery.enable', { secret: 'restic' });
@@ -129,6 +150,39 @@ describe('recovery', () => {
       [],
       { Name: '/srv/data', Running: true },
     ]);
+  });
+
+  test('the alert about a bind mount stays open until its directory has a job, and names each step', () => {
+    const tracker = new AlertTracker();
+    let open: readonly Alert[] = [];
+    let at = now;
+    const alertsOf = ({ store: view }: RecoveryWorld): readonly Alert[] => {
+      for (const end = at + 120_000; at < end; at += 10_000) {
+        const found = allProblems({ view, nextRun }, at).filter(
+          ({ kind }) => kind === 'not-backed-up',
+        );
+        open = tracker.next(view, found, open, at, false);
+      }
+      return open;
+    };
+    const upgraded = (list: string): RecoveryWorld => {
+      const world = pinnedWorld(list);
+      world.run('recovery.enable', { secret: 'restic' });
+      world.apply([patchOf('recovery', recoveryId, { coversDirectories: undefined })]);
+      return world;
+    };
+    const [first] = alertsOf(upgraded(''));
+    expect(first?.text).toMatch(/natswarm.directories; then run "natswarm recovery enable"/);
+
+    const world = upgraded('/srv/data');
+    const both = [first, { text: expect.stringContaining('run "natswarm recovery enable"') }];
+    expect(alertsOf(world)).toMatchObject(both as object[]);
+    world.addNode(2, 'worker', {}, 23);
+    world.enable();
+    expect(alertsOf(world)).toContainEqual(first);
+    world.addNode(2, 'worker');
+    expect(alertsOf(world)).toEqual([]);
+    expect(alertsOf(upgraded('/srv/data=none'))).toEqual([]);
   });
 
   test('the directory of an older node is not covered, and its volumes still are', () => {
