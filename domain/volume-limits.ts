@@ -19,4 +19,6 @@ export const volumeLimits = {
   clientSnapshotsTimeoutMs: 11_000,
   /** How long the record of a volume without copies stays, ms. */
   emptyHomeKeptMs: 3_600_000,
+  /** How long after that the next task of a deleted volume still gets a warning, ms. */
+  deletedHomeKeptMs: 30 * 86_400_000,
 } as const;

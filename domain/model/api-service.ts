@@ -25,6 +25,8 @@ export const placementSchema = v.array(
     reason: v.string(),
     /** The volumes that no node has yet. */
     created: v.exactOptional(v.array(v.string())),
+    /** Those of them that have had data before. */
+    deleted: v.exactOptional(v.array(v.string())),
   }),
 );
 

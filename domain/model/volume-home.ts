@@ -12,6 +12,8 @@ export interface VolumeHome extends Stored {
   readonly isShared?: boolean | undefined;
   /** A user has accepted that the volume starts empty. */
   readonly isReleased?: true | undefined;
+  /** It was deleted while no service used it, and has had no data since. Its next task starts with a warning. */
+  readonly wasDeleted?: true | undefined;
   /** For an anonymous volume: `serviceId.slot`. */
   readonly anonymousOf?: string;
   readonly transfer?: VolumeTransfer | undefined;

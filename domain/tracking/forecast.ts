@@ -47,8 +47,9 @@ export function forecastPlacement(
   apply(new Scheduler(store).pass(store, { now }).changes);
   return tasks().flatMap((task) => {
     const names = localClaimsOf(store, task).flatMap(({ name }) => (isDirectory(name) ? [] : name));
+    const deleted = names.filter((name) => store.get('home', name)?.wasDeleted);
     const isKnown = (name: string): boolean =>
-      task.localVolumes?.some((one) => one.name === name) === true;
+      !deleted.includes(name) && task.localVolumes?.some((one) => one.name === name) === true;
     const volumes = names.map((name) => `${isKnown(name) ? 'existing' : 'new'} volume ${name}`);
     const created = names.filter((name) => !isKnown(name));
     const binds = (task.spec.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source = '' }) =>
@@ -63,6 +64,7 @@ export function forecastPlacement(
       ...(task.nodeId !== '' && {
         node: hostOfNode(store, task.nodeId),
         ...(created.length > 0 && { created }),
+        ...(deleted.length > 0 && { deleted }),
       }),
     };
   });

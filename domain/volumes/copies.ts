@@ -57,9 +57,11 @@ export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCop
 /** As it is stored. */
 export function recordOf(home: Home): Home {
   const settled = homesOf(home).length > 0 && { survey: undefined, isReleased: undefined };
+  const hasData = homesOf(home).some(({ confirmedAt }) => confirmedAt !== undefined);
   return compact({
     ...home,
     ...settled,
+    ...((hasData || home.isReleased || home.isShared) && { wasDeleted: undefined }),
     ...(home.backup && { backup: compact(home.backup) }),
     meta: undefined,
     copies: home.copies.map(compact),

@@ -29,9 +29,11 @@ export function expectationsOf(
   const localVolumes = needs.flatMap((need) => {
     const copy = copyOn(need.home, nodeId);
     if (need.user !== slotNameOf(task) || !mayKnow(view, nodeId, need.name)) return [];
-    // the node creates a new directory only if it is told of it
+    // the node creates a new directory, or warns of a deleted volume, only if it is told of it
     if (copy?.confirmedAt === undefined)
-      return isDirectory(need.name) ? { name: need.name, isRequired: false } : [];
+      return isDirectory(need.name) || need.home.wasDeleted
+        ? { name: need.name, isRequired: false }
+        : [];
     return compact({
       name: need.name,
       isRequired: isRequired(view, task, need, copy),

@@ -144,6 +144,12 @@ export const shared = (home: Home): Home => ({
   copies: copiesIn(home, 'live').map((copy) => leftover(copy, 'found')),
 });
 
+/** A copy that no service needs is gone. No new service can use an anonymous volume, so that leaves no mark. */
+export function deleted(home: Home, copy: VolumeCopy): Home {
+  const hadData = isHome(copy) && copy.confirmedAt !== undefined;
+  return { ...forgotten(home, copy), ...(hadData && !home.anonymousOf && { wasDeleted: true }) };
+}
+
 export const vanished = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, state: 'missing', bytes: undefined });
 

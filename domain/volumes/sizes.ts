@@ -9,7 +9,7 @@ import { type Home, isHome, isSameCopy } from '../store/homes.ts';
 import type { View } from '../store/view.ts';
 import { presentUsers, tasksUsing } from './claims.ts';
 import { copiesIn, putHome, recordOf } from './copies.ts';
-import { forgotten, seen, shared, vanished } from './lifecycle.ts';
+import { deleted, seen, shared, vanished } from './lifecycle.ts';
 
 /** What the nodes have just reported; undefined for a copy whose node has not responded. */
 export type Reports = (copy: VolumeCopy) => Observation | undefined;
@@ -26,9 +26,16 @@ export function measured(
   if (live.length > 0 && live.every((copy) => reportOf(copy)?.size === 'shared'))
     return [putHome(shared(home))];
   const next = observed(view, home, reportOf, now);
-  if (next.copies.length === 0 && now - home.meta.updatedAt > limits.emptyHomeKeptMs)
-    return [{ op: 'delete', kind: 'home', id: home.id }];
-  return next === home ? [] : [putHome(next)];
+  const ageMs = now - home.meta.updatedAt;
+  if (next.copies.length > 0 || ageMs <= limits.emptyHomeKeptMs)
+    return next === home ? [] : [putHome(next)];
+  const removal: readonly Change[] = [{ op: 'delete', kind: 'home', id: home.id }];
+  // the marks of deleted volumes must not keep new volumes from being tracked
+  if (!next.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
+  // the results of its backups and tests would be reported for as long as they stay
+  const mark: Home = { id: home.id, copies: [], wasDeleted: true };
+  if (!sameData(recordOf(home), mark)) return [putHome(mark)];
+  return ageMs > limits.deletedHomeKeptMs ? removal : [];
 }
 
 /** Returns the same record if the reports change nothing. */
@@ -52,7 +59,7 @@ function withReport(
     return seen(home, copy, report, now);
   const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
   if (report === undefined && !isRemoved) return home;
-  if (!isNeeded(view, home, copy)) return forgotten(home, copy);
+  if (!isNeeded(view, home, copy)) return deleted(home, copy);
   // managers of earlier versions would take a missing home for none, and start its tasks elsewhere
   const isKnown = levelOf(view.cluster()) >= copiesLevel;
   return report && isKnown && copy.confirmedAt !== undefined ? vanished(home, copy) : home;

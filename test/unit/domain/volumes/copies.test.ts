@@ -7,6 +7,7 @@ import { limits } from '../../../../domain/limits.ts';
 import type { VolumeHome } from '../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../domain/problems/problems.ts';
 import { newCopy, putHome } from '../../../../domain/volumes/copies.ts';
+import { measured } from '../../../../domain/volumes/sizes.ts';
 import { Disks } from '../../../sim/combination/disks.ts';
 import { range } from '../../../support/tier.ts';
 import {
@@ -77,6 +78,45 @@ beforeEach(async () => {
   const Data = btoa('RESTIC_REPOSITORY=/b\nRESTIC_PASSWORD=x');
   world.send('secret.create', { spec: { Name: 'restic', Data } });
   await create('db', ['data']);
+});
+
+describe('after the removal of the service and of its volume', () => {
+  const expected = (name: string): unknown =>
+    [...world.store.tasksOfService(name)][0]?.localVolumes;
+  const measureAfter = (ms: number): unknown =>
+    world.apply(measured(world.store, home(), () => undefined, world.now + ms));
+
+  beforeEach(async () => {
+    world.send('service.remove', { id: 'db' });
+    await run(2);
+    disks.remove('n1', 'data');
+    await run();
+  });
+
+  test('a week later, the next task is told that there was a volume, unlike that of a new volume', async () => {
+    measureAfter(7 * 86_400_000);
+    expect(copies()).toEqual([]);
+    disks.oracle.expect('data', ['']);
+    await create('again', ['data', 'new']);
+    expect(expected('again')).toEqual([{ name: 'data', isRequired: false }]);
+    expect(home().wasDeleted).toBeUndefined();
+  });
+
+  test('only the mark stays, and that expires too', () => {
+    world.apply([putHome({ ...home(), backup: { warning: 'old' } })]);
+    measureAfter(limits.emptyHomeKeptMs + 1);
+    expect([home().wasDeleted, shown().Warnings]).toEqual([true, []]);
+    measureAfter(limits.deletedHomeKeptMs + 1);
+    expect(home()).toBeUndefined();
+  });
+
+  test('the mark gives way when the swarm has many volumes', () => {
+    world.apply(
+      range(0, limits.volumeHomesMax / 2).map((n) => putHome({ id: `v${n}`, copies: [] })),
+    );
+    measureAfter(limits.emptyHomeKeptMs + 1);
+    expect(home()).toBeUndefined();
+  });
 });
 
 describe('after a move from n1 to n2, at 0 replicas', () => {
