@@ -59,6 +59,15 @@ function volumeKey(inProject: string): string {
 const isDirectoryOrAbsent = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? true;
 
+/** Whether the directory's owner and mode let the service's `user` write, who is not root. */
+function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  const [uid = '', gid] = user.split(':');
+  if (stats === undefined || ['', '0', 'root'].includes(uid)) return false;
+  const writeBit = gid === `${stats.gid}` ? 0o020 : 0o002;
+  return uid === `${stats.uid}` || (stats.mode & writeBit) !== 0;
+}
+
 export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
   new Conversion(project, target).result();
 
@@ -204,13 +213,32 @@ class Conversion {
         : ', which starts empty';
     warn(`${name}: ./${dir} is kept in the volume ${stack}_${volumeKey(dir)}${state}`);
     const { target = '', read_only: isReadOnly } = mount;
+    const options = { ...(subpath && { subpath }), ...(this.#keepsOwner(dir) && { nocopy: true }) };
     return {
       type: 'volume',
       source: volumeKey(dir),
       target,
       ...(isReadOnly && { read_only: true }),
-      ...(subpath && { volume: { subpath } }),
+      ...(Object.keys(options).length > 0 && { volume: options }),
     };
+  }
+
+  /**
+   * The engine gives an empty volume the owner and mode of the image's directory, unless the mount has `nocopy`. That suits the image's
+   * own user, so it is prevented only for a directory that was made for a service's `user`.
+   */
+  #keepsOwner(dir: string): boolean {
+    const { projectDir, stack, services } = this.#target;
+    const deployed = services
+      .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+      .filter(({ Source }) => Source === `${stack}_${volumeKey(dir)}`);
+    // a change would replace the tasks
+    if (deployed.length > 0) return deployed.some(({ VolumeOptions }) => VolumeOptions?.NoCopy);
+    const path = join(projectDir, dir);
+    return Object.values(this.#project.services ?? {}).some(
+      (service) =>
+        this.#mountsOf(service).some((one) => one.path === dir) && isMadeFor(path, service),
+    );
   }
 
   #filesOf(mount: ComposeMount, isFile: boolean): readonly ProjectFile[] | string {

@@ -34,6 +34,7 @@ export interface ComposeService extends ServiceMounts {
   readonly entrypoint?: readonly string[] | null;
   readonly command?: readonly string[] | null;
   readonly hostname?: string;
+  readonly user?: string;
   readonly group_add?: readonly string[];
   readonly security_opt?: readonly string[];
   readonly runtime?: string;

@@ -32,6 +32,15 @@ export interface DataSteps {
 const hasFiles = (path: string): boolean =>
   existsSync(path) && (!statSync(path).isDirectory() || readdirSync(path).length > 0);
 
+/** Whether it differs from a new volume, which belongs to root and has the mode 755. */
+function hasOwnAccess(path: string): boolean {
+  const { uid = 0, gid = 0, mode = 0o755 } = statSync(path, { throwIfNoEntry: false }) ?? {};
+  return uid !== 0 || gid !== 0 || (mode & 0o7777) !== 0o755;
+}
+
+const hasContent = ({ dir, subpaths }: DirectoryVolume): boolean =>
+  subpaths.length > 0 || hasFiles(dir);
+
 const hasHome = (tracked: readonly LocalVolume[], name: string): boolean =>
   tracked.some(({ ID, Copies }) => ID === name && Copies.some((copy) => !isLeftover(copy)));
 
@@ -58,7 +67,7 @@ export async function prepareVolumes(
     .flatMap(([key, volume]) => (volume?.external ? (volume.name ?? key) : []))
     .filter((name) => !hasHome(tracked, name));
   const unfilled = directories.filter(
-    ({ name, dir, subpaths }) => !hasHome(tracked, name) && (subpaths.length > 0 || hasFiles(dir)),
+    (one) => !hasHome(tracked, one.name) && (hasContent(one) || hasOwnAccess(one.dir)),
   );
   if (external.length + unfilled.length === 0) return;
   const services = (await submission()).services.map(({ spec }) =>
@@ -78,20 +87,28 @@ export async function prepareVolumes(
     const { name, dir } = volume;
     const node = nodeFor(name);
     const waiting = tasks.find((task) => task.node === undefined);
+    // a service may well run without the owner of an empty directory, so that stops no deploy
+    const warnOfOwner = (why: string): void =>
+      showWarning(`the volume ${name} does not get the owner and mode of ${dir}: ${why}`);
     // it would start empty as soon as it can run, and never be filled
-    if (node === undefined && waiting)
+    if (node === undefined && waiting && hasContent(volume))
       throw new Error(
         `cannot choose a node for the files of ${dir}, because ${waiting.task} would wait: ${waiting.reason}`,
       );
+    if (node === undefined && waiting) warnOfOwner(`${waiting.task} has no node yet`);
     if (node === undefined) continue;
+    // its task cannot warn of that, because it will find a volume
+    if (tasks.some(({ deleted }) => deleted?.includes(name)))
+      showWarning(`volume ${name} was removed from its node, and starts with only what ${dir} has`);
     showStatus(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
     if (dryRun) continue;
     const archive = Readable.from(archiveOf(volume, tempDir));
     await importArchive(client, name, archive, { to: node }).catch((error: unknown) => {
       // a failure of tar also ends the request
-      throw new Error(
-        `cannot copy ${dir}, so nothing was deployed: ${errorText(archive.errored?.cause ?? error)}`,
-      );
+      const why = errorText(archive.errored?.cause ?? error);
+      if (hasContent(volume))
+        throw new Error(`cannot copy ${dir}, so nothing was deployed: ${why}`);
+      warnOfOwner(why);
     });
   }
 }

@@ -29,6 +29,7 @@ export interface ApiMount {
   readonly Target?: string;
   readonly ReadOnly?: boolean;
   readonly VolumeOptions?: {
+    readonly NoCopy?: boolean;
     readonly DriverConfig?: { readonly Name?: string; readonly Options?: Labels };
   };
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
@@ -116,4 +116,27 @@ test('on a server, only a directory that has its volume already is converted', (
   const services = { a: serviceWith('data:/data'), b: serviceWith('other:/data') };
   const { project } = converted(services, { isRemote: false, volumes: new Set(['shop_dir-data']) });
   expect(project.services).toMatchObject({ a: { volumes: [{ type: 'volume' }] }, b: services.b });
+});
+
+test.each([
+  ['its user can write', '4242', 0o777, undefined, true],
+  ['its user cannot write', '4242', 0o755, undefined, undefined],
+  ['it runs as the image’s user', '', 0o777, undefined, undefined],
+  ['it was deployed without', '4242', 0o777, {}, undefined],
+  ['it was deployed with it from another checkout', '4242', 0o755, { NoCopy: true }, true],
+])('nocopy for the directory of a service when %s', (_, user, mode, VolumeOptions, nocopy) => {
+  mkdirSync(join(projectDir, 'own'), { recursive: true });
+  chmodSync(join(projectDir, 'own'), mode);
+  const Mounts = VolumeOptions ? [{ Type: 'volume', Source: 'shop_dir-own', VolumeOptions }] : [];
+  const services = [
+    { Spec: { Name: 'shop_a', TaskTemplate: { ContainerSpec: { Mounts } } } },
+  ] as unknown as ApiService[];
+  const { project } = converted(
+    { a: { ...serviceWith('own:/data'), user }, b: serviceWith('own:/data') },
+    { services },
+  );
+  const volumes = [
+    { type: 'volume', source: 'dir-own', target: '/data', volume: nocopy && { nocopy } },
+  ];
+  expect(project.services).toEqual({ a: { user, volumes }, b: { volumes } });
 });

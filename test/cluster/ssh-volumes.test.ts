@@ -1,0 +1,69 @@
+// New volumes of a project that is deployed over SSH. Each test continues from the previous one.
+
+import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
+import { SLEEP, until } from '../support/engine.ts';
+import { mustRunLong } from '../support/recovery-site.ts';
+import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
+import { canRunSystemd } from '../support/systemd-machine.ts';
+
+const test = canRunSystemd ? always : always.skip;
+let hosts: SshHosts;
+
+const onLaptop = (script: string): Promise<string> => mustRunLong(hosts.laptop, script);
+const onServer = (script: string): Promise<string> => mustRunLong(hosts.host(1), script);
+const deploy = (): Promise<string> => onLaptop('natswarm deploy --resolve-image=never shop 2>&1');
+const inApp = (script: string): Promise<string> =>
+  onServer(`docker exec $(docker ps -q) sh -ec '${script}'`);
+
+async function removeStack(): Promise<void> {
+  await onLaptop('docker stack rm shop');
+  await until(async () => (await onServer('docker ps -aq')) === '', 60_000, 'the removal');
+}
+
+beforeAll(async () => {
+  hosts = await startSshHosts(1);
+  await hosts.loadImage();
+  // the image has /built, which belongs to root, and lacks /new
+  await hosts.laptop.write('Dockerfile', `FROM ${SLEEP}\nWORKDIR /built\n`);
+  const volumes = ['./data:/new', './more:/built', 'named:/named'];
+  const user = await onLaptop('id -u');
+  const app = { build: '.', user, stop_grace_period: '0s', volumes };
+  await hosts.laptop.write(
+    'compose.yaml',
+    JSON.stringify({ services: { app }, volumes: { named: {} } }),
+  );
+  await onLaptop('mkdir -m 750 data more && natswarm node add root@s1 --init');
+});
+afterAll(() => hosts?.down());
+
+test('the volume of an empty directory gets its owner and mode', async () => {
+  expect(await deploy()).not.toContain('Warning');
+  expect(await inApp('stat -c %u:%g:%a /new /built; touch /new/a /built/a')).toBe(
+    await onLaptop('stat -c %u:%g:%a data more'),
+  );
+  const container = await onServer('docker ps -q');
+  expect(await deploy()).not.toContain('Copying');
+  expect(await onServer('docker ps -q')).toBe(container);
+});
+
+test('a deploy warns of the volumes that were deleted after the stack’s removal, and only once', async () => {
+  await removeStack();
+  await onServer('docker volume rm shop_named shop_dir-data');
+  await until(
+    async () => !/shop_named|shop_dir-data/.test(await onServer('natswarm volume ls')),
+    90_000,
+    'the swarm to notice',
+  );
+  expect(new Set((await deploy()).match(/\S+(?= was removed from its node)/g))).toEqual(
+    new Set(['shop_dir-data', 'shop_named']),
+  );
+  expect(await inApp('touch /new/b; echo /new/* /built/*')).toBe('/new/b /built/a');
+  await removeStack();
+  expect(await deploy()).not.toContain('was removed');
+});
+
+test('it also warns right after the deletion', async () => {
+  await removeStack();
+  await onServer('docker volume rm shop_named');
+  expect(await deploy()).toContain('volume shop_named was removed from its node');
+});
