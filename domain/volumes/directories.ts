@@ -92,6 +92,9 @@ export const directoriesIn = (labels: Labels | undefined): readonly ListedDirect
     return { path: cleanPath(method ? item.slice(0, -method.length - 1) : item), method };
   });
 
+export const entryText = ({ path, method }: ListedDirectory): string =>
+  method ? `${path}=${method}` : path;
+
 /** The innermost entry that contains the mount's source. */
 export const directoryOfMount = (
   listed: readonly ListedDirectory[],

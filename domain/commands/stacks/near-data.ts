@@ -1,12 +1,22 @@
-/** Keeps a restored service with data that has moved since its release. */
+/** Keeps a restored service with data that has moved, or has become tracked, since its release. */
+import { limits } from '../../limits.ts';
 import type { Node } from '../../model/objects.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
 import { sameData } from '../../same-data.ts';
 import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
 import { compact } from '../../spec/compact.ts';
+import { directoriesLabel } from '../../spec/volume-labels.ts';
 import { homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { anonymousHomesOf, claimantsOf, stableName } from '../../volumes/claims.ts';
+import { servicesOfCopy } from '../../volumes/copies.ts';
+import {
+  directoriesIn,
+  directoryOfMount,
+  entryText,
+  type ListedDirectory,
+  pathOfDirectory,
+} from '../../volumes/directories.ts';
 import { mountsOf } from '../../volumes/mounts.ts';
 import type { Draft } from './draft.ts';
 
@@ -46,4 +56,29 @@ export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpe
   const Constraints = kept.length > 0 ? kept : undefined;
   const Placement = compact({ ...spec.TaskTemplate.Placement, Constraints });
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
+}
+
+/** The tracked directories that the service has ever used. */
+const recordedDirectories = (view: View, name: string): readonly ListedDirectory[] =>
+  [...view.list('home')].flatMap((home) => {
+    const path = pathOfDirectory(home.id);
+    const hasUsed = path !== undefined && homesOf(home).flatMap(servicesOfCopy).includes(name);
+    return hasUsed ? { path, method: home.isExcluded && 'none' } : [];
+  });
+
+/** A spec of 0.1 lists no directories. Without the label, a restore of one would not stop the service's tasks. */
+export function stillTracked(view: View, spec: ServiceSpec): ServiceSpec {
+  if (Object.hasOwn(spec.Labels, directoriesLabel)) return spec;
+  const present = view.serviceByName(spec.Name);
+  const entries = mountsOf({ spec })
+    .filter(({ Type }) => Type === 'bind')
+    .flatMap((mount) => {
+      const stays = present && mountsOf(present).some(({ Source }) => Source === mount.Source);
+      const listed = stays
+        ? directoriesIn(present.spec.Labels)
+        : recordedDirectories(view, spec.Name);
+      return directoryOfMount(listed, mount) ?? [];
+    });
+  const list = [...new Set(entries.map(entryText))].slice(0, limits.directoriesMax).join();
+  return list ? { ...spec, Labels: { ...spec.Labels, [directoriesLabel]: list } } : spec;
 }

@@ -14,7 +14,7 @@ import { stackOf } from '../../spec/stack-label.ts';
 import type { View } from '../../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from '../../stacks/content.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
-import { nearData } from './near-data.ts';
+import { nearData, stillTracked } from './near-data.ts';
 
 /** The version that stands for a recorded one. A secret that was rotated or created again keeps its present value. */
 function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
@@ -105,7 +105,7 @@ export class Restore {
         'NotFound',
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
-    const found = this.#withPresentIds(old);
+    const found = stillTracked(view, this.#withPresentIds(old));
     const placed = current ? nearData(this.#draft, present?.id ?? id, found) : found;
     const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
     const spec = present
