@@ -18,6 +18,7 @@ import type { AttachAsk } from '../domain/network/attachable.ts';
 import type { RealUse } from '../domain/schedule/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
+import type { NodePath, PathReports } from '../domain/tracking/directory-checks.ts';
 import type { Inventories } from '../domain/tracking/tracking.ts';
 
 export type { LocalState };
@@ -81,6 +82,8 @@ export interface LocalSwarm {
   ): Promise<readonly PushOfNode[]>;
   /** The volumes that each node has now. */
   inventories(wanted?: readonly string[]): Promise<Inventories>;
+  /** What is at these paths now, on the nodes that respond. */
+  locate(view: View, paths: readonly NodePath[]): Promise<PathReports>;
   /** Of the nodes that report theirs now. */
   disks(): Promise<ReadonlyMap<string, EngineDisks>>;
   /** The backups of a volume, as that node reads them from the repository. */

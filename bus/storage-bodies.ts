@@ -2,6 +2,8 @@ import * as v from 'valibot';
 import { limits } from '../domain/limits.ts';
 import { isImageReference } from '../domain/spec/image.ts';
 import { isDataId, isVolumeName } from '../domain/spec/volume-labels.ts';
+import { directoryFates } from '../domain/model/volume-home.ts';
+import { isTrackable } from '../domain/volumes/directories.ts';
 import { leaderTerm } from './protocol.ts';
 import {
   count,
@@ -25,6 +27,8 @@ const perVolume = <Schema extends v.GenericSchema>(schema: Schema) =>
 
 const dataId = v.exactOptional(v.pipe(v.string(), v.check(isDataId)));
 const settings = shortText(65_536);
+const path = v.pipe(shortText(255), v.check(isTrackable));
+const realPath = v.exactOptional(path);
 const contents = v.object({ dataId, isEmpty: v.exactOptional(v.boolean()) });
 /** With it, the request's volume is the spare in which this transfer stages the data for that volume. */
 const target = v.exactOptional(
@@ -96,6 +100,7 @@ const storageAsk = v.variant('ask', [
   v.object({ ask: v.literal('space') }),
   v.object({ ask: v.literal('usage') }),
   v.object({ ask: v.literal('measure'), volumes: perVolume(volume) }),
+  v.object({ ask: v.literal('locate'), paths: perVolume(path) }),
   snapshots,
   offer,
   // begins the job once for each key, and reports on it when repeated
@@ -112,7 +117,10 @@ export const storageReplies = {
   usage: v.object({ images: count, buildCache: count, logs: count, volumes: count }),
   measure: v.object({
     sizes: perVolume(v.union([count, v.picklist(['missing', 'shared', 'unknown'])])),
-    contents: v.exactOptional(perVolume(contents)),
+    contents: v.exactOptional(perVolume(v.object({ ...contents.entries, realPath }))),
+  }),
+  locate: v.object({
+    facts: perVolume(v.object({ realPath, fate: v.exactOptional(v.picklist(directoryFates)) })),
   }),
   snapshots: v.object({
     snapshots: listWithin(

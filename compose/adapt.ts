@@ -1,3 +1,4 @@
+import { isAbsolute } from 'node:path';
 import type { ApiInfo } from '../api/view/info.ts';
 import { controllersLevel, copiesLevel, directoriesLevel } from '../domain/format/levels.ts';
 import { limits } from '../domain/limits.ts';
@@ -16,6 +17,7 @@ import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
 import { mapped } from './kept-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { leftBehindWarnings } from './left-behind.ts';
+import { knownDirectories, resolvedPath, withKnownSources } from './linked-sources.ts';
 import { withEntrypointCleared, withStartPeriod, withTmpfsOptions } from './new-defaults.ts';
 import { exitedServices } from '../domain/stacks/progress.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
@@ -87,21 +89,18 @@ export async function adaptProject(
   const placed = tracked
     ? withFieldsLabelled(withDataPlaced(portable.project, target), labelling)
     : plain;
+  const known = knownDirectories(tracked ?? [], stack, here?.ID);
   const completed = mapped(placed.services ?? {}, (service, name) => {
     const deployed = deployedAs(target, name);
     const started = withEntrypointCleared(withStartPeriod(service, deployed), deployed);
     const mounted = withTmpfsOptions(started, deployed, level >= controllersLevel);
-    return withExecutableConfigs(mounted, deployed, given);
+    return withExecutableConfigs(withKnownSources(mounted, deployed, known), deployed, given);
   });
   const project = {
     ...placed,
     services: mayList ? withDirectoriesListed(completed, projectDir) : completed,
   };
-  const missing = allowUnsafe ? [] : clientMounts(project, options.clientDirs, portable.obstacles);
-  if (missing.length > 0)
-    throw new Error(
-      `remote nodes cannot bind-mount paths from this machine:\n  ${missing.join('\n  ')}\nIf the same paths exist on the nodes, deploy with --allow-unsafe.`,
-    );
+  if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
   const refused = names
     .filter((name) => !allowUnsafe && !deployedAs(target, name))
     .flatMap((name) => risksIn(project, name));
@@ -112,9 +111,18 @@ export async function adaptProject(
   for (const line of names.flatMap((name) => risksIn(project, name))) warn(`Warning: ${line}`);
   for (const [name, service] of Object.entries(mayList ? project.services : {}))
     for (const line of isEverywhere(service) ? [] : untrackedWarnings(name, service)) warn(line);
-  for (const line of leftBehindWarnings(project, { stack, services, tracked: tracked ?? [] }))
-    warn(line);
+  const resolve = (path: string): string =>
+    here && isAbsolute(path) ? resolvedPath(path, known) : path;
+  const before = { stack, services, tracked: tracked ?? [], resolve };
+  for (const line of leftBehindWarnings(project, before)) warn(line);
   return { project, volumes: portable.volumes };
+}
+
+function refuseMounts(missing: readonly string[]): void {
+  if (missing.length > 0)
+    throw new Error(
+      `remote nodes cannot bind-mount paths from this machine:\n  ${missing.join('\n  ')}\nIf the same paths exist on the nodes, deploy with --allow-unsafe.`,
+    );
 }
 
 function requireShortName(stack: string, service: string): void {

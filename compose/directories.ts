@@ -4,11 +4,13 @@ import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import {
   cleanPath,
   directoriesIn,
+  entryText,
   isSystemPath,
   isTrackable,
   isWithin,
   type ListedDirectory,
 } from '../domain/volumes/directories.ts';
+import { HttpError } from '../lib/http-error.ts';
 import { mapped } from './kept-fields.ts';
 import { type ComposeMount, pathOfMount, realPath } from './project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
@@ -56,10 +58,7 @@ export function withDirectoriesListed(
       .map(sourceOf)
       .filter((source) => !given.some(({ path }) => isWithin(source, path)))
       .flatMap((source) => (excluded.includes(source) ? `${source}=none` : outermost(source)));
-    const entries = [
-      ...given.map(({ path, method }) => (method ? `${path}=${method}` : path)),
-      ...new Set(added),
-    ];
+    const entries = [...given.map(entryText), ...new Set(added)];
     if (entries.length === 0) return service;
     const labels = {
       ...service.deploy?.labels,
@@ -68,6 +67,18 @@ export function withDirectoriesListed(
     return { ...service, deploy: { ...service.deploy, labels } };
   });
 }
+
+/** The swarm's refusal advises a label with the path on the node, but a Compose file should not name its checkout. */
+export const withProjectPaths = <T>(request: Promise<T>, services: ComposeServices): Promise<T> =>
+  request.catch((error: unknown) => {
+    if (!(error instanceof HttpError)) throw error;
+    for (const mount of Object.values(services).flatMap(pinnedMountsOf))
+      error.message = error.message.replaceAll(
+        `"${pathOfMount(mount)}=none"`,
+        () => `"./${mount['x-project-path']}=none"`,
+      );
+    throw error;
+  });
 
 /** About data that a service keeps on its node without the swarm's knowledge. */
 export function untrackedWarnings(

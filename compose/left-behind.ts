@@ -1,7 +1,12 @@
 import type { LocalVolume } from '../domain/operations/local-volume.ts';
 import type { ApiService } from '../domain/model/docker-api.ts';
-import { isSystemPath, isWithin } from '../domain/volumes/directories.ts';
-import { pathOfMount } from './project-path.ts';
+import {
+  changedMounts,
+  changedMountText,
+  type MountChange,
+} from '../domain/tracking/directory-checks.ts';
+import { directoriesIn, isSystemPath, isWithin } from '../domain/volumes/directories.ts';
+import { type ComposeMount, pathOfMount } from './project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
@@ -9,6 +14,8 @@ interface Before {
   readonly stack: string;
   readonly services: readonly ApiService[];
   readonly tracked: readonly LocalVolume[];
+  /** Follows symbolic links, if this machine is a node. */
+  readonly resolve: (source: string) => string;
 }
 
 /** Whether any of these mounts' sources reaches the data. */
@@ -24,18 +31,35 @@ const writtenBy = ({ Spec }: ApiService): readonly string[] =>
     ReadOnly ? [] : Source,
   );
 
+const sourceOf = (stack: string, mount: ComposeMount): string =>
+  mount.type === 'bind' ? pathOfMount(mount) : `${stack}_${mount.source}`;
+
+/** The bind mounts that lead elsewhere than so far, whether they are tracked or not. */
+function changedPaths(
+  { volumes = [], deploy }: ComposeService,
+  deployed: ApiService | undefined,
+  { stack, resolve }: Before,
+): readonly MountChange[] {
+  const excluded = directoriesIn(deploy?.labels).filter(({ method }) => method === 'none');
+  const wanted = volumes.flatMap((mount) =>
+    mount.source && mount.target ? { Source: sourceOf(stack, mount), Target: mount.target } : [],
+  );
+  return changedMounts(deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [], wanted)
+    .filter(({ from, to }) => from.startsWith('/') && resolve(from) !== resolve(to))
+    .filter(({ to }) => !excluded.some(({ path }) => isWithin(to, path)));
+}
+
 /**
  * Names the project directories, and the volumes in their place, which a service has written to and no longer mounts. That is easy to
  * miss: the same file means another place in another checkout, or over SSH.
  */
 export function leftBehindWarnings(
   { services: wanted = {} }: ComposeProject,
-  { stack, services, tracked }: Before,
+  before: Before,
 ): readonly string[] {
+  const { stack, services, tracked, resolve } = before;
   const sourcesOf = ({ volumes = [] }: ComposeService): readonly string[] =>
-    volumes.map((mount) =>
-      mount.type === 'bind' ? pathOfMount(mount) : `${stack}_${mount.source}`,
-    );
+    volumes.map((mount) => sourceOf(stack, mount));
   const places = tracked.filter(
     ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
   );
@@ -46,7 +70,19 @@ export function leftBehindWarnings(
     const deployed = services.find(({ Spec }) => Spec.Name === own);
     // a new service with data may be a renamed one
     const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
-    return places
+    const changed = changedPaths(service, deployed, before);
+    const ofChanged = changed.map((change) => {
+      const home = places
+        .find(({ Path }) => Path === change.from)
+        ?.Copies.find(({ State }) => State === 'live');
+      return `Warning: ${changedMountText(name, change, home && ` on node ${home.Hostname}`)}.`;
+    });
+    const resolved = sourcesOf(service).map(resolve);
+    const ofDropped = places
+      .filter(
+        ({ ID, Path = ID }) =>
+          !changed.some(({ from }) => from === Path) && !resolved.includes(resolve(Path)),
+      )
       .filter(
         (place) =>
           !isReached(place, sourcesOf(service)) &&
@@ -64,5 +100,6 @@ export function leftBehindWarnings(
             : [];
         });
       });
+    return [...ofChanged, ...ofDropped];
   });
 }

@@ -12,7 +12,7 @@ export interface ServiceMounts {
     readonly target?: string;
     readonly read_only?: boolean;
     readonly bind?: { readonly create_host_path?: boolean; readonly selinux?: string };
-    /** The source is a path on the node to which the service is pinned, not on this machine. */
+    /** The source is a path on the node to which the service is pinned, and need not exist on this machine. */
     readonly 'x-on-pinned-node'?: boolean;
     /** For a pinned service: the source, relative to the project. */
     readonly 'x-project-path'?: string;

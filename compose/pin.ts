@@ -92,7 +92,7 @@ function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location
 function keptOn(
   node: ApiNode,
   dir: string,
-  { name, service }: PinRequest,
+  { name, service, deployed, hostPaths }: PinRequest,
   { here, projectDir, warn }: PinTarget,
 ): ComposeService {
   const isHere = node.ID === here?.ID;
@@ -105,7 +105,15 @@ function keptOn(
   const volumes = (service.volumes ?? []).map((mount) => {
     const path = pathWithin(projectDir, mount);
     if (path === undefined) return mount;
-    const source = join(dir, path).replaceAll('$', () => '$$');
+    // a link to shared data may be in an earlier checkout than the other mounts
+    const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts?.find(
+      ({ Source = '', Target }) =>
+        !isHere &&
+        Target === mount.target &&
+        Source.endsWith(`/${path}`) &&
+        !hostPaths.includes(Source),
+    );
+    const source = (present?.Source ?? join(dir, path)).replaceAll('$', () => '$$');
     return { ...mount, source, 'x-project-path': path, 'x-on-pinned-node': !isHere };
   });
   return pinnedTo(node, { ...service, volumes }, projectDir);

@@ -1,14 +1,27 @@
 import { existsSync, type Stats } from 'node:fs';
-import { mkdir, readdir, readFile, readlink, realpath, stat, symlink } from 'node:fs/promises';
+import {
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  readlink,
+  realpath,
+  stat,
+  symlink,
+} from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import type Docker from 'dockerode';
 import { daemonFault } from '../domain/errors.ts';
 import { entryIn } from '../domain/maps.ts';
 import type { Labels } from '../domain/model/spec.ts';
+import type { PathFacts } from '../domain/model/volume-home.ts';
+import { compact } from '../domain/spec/compact.ts';
 import { directoriesLabel } from '../domain/spec/volume-labels.ts';
 import {
+  directoryName,
   directoryOfSpare,
   isSystemPath,
+  isTrackable,
   isWithin,
   pathOfDirectory,
 } from '../domain/volumes/directories.ts';
@@ -55,12 +68,26 @@ async function resolved(path: string): Promise<string> {
   return target === undefined ? join(parent, basename(path)) : resolved(resolve(parent, target));
 }
 
+export const isAbsent = async (path: string): Promise<boolean> =>
+  (await lstat(path).catch(ifMissing(undefined))) === undefined;
+
+/** Undefined for a volume, and for a path without symbolic links. */
+export const linkTargetOf = ({ Name, Mountpoint }: EngineVolume): string | undefined =>
+  (pathOfDirectory(Name) ?? Mountpoint) !== Mountpoint && isTrackable(Mountpoint)
+    ? Mountpoint
+    : undefined;
+
 /** Where the directory is, or would be. Rejects for one that must never be read or replaced. */
 export async function directoryAt(engine: Engine, name: string): Promise<EngineVolume> {
   const path = pathOfDirectory(name) ?? '/';
   const refusal = (why: string): Error => daemonFault('FailedPrecondition', `${path} ${why}`);
   if (!(await seesDirectories(engine))) throw refusal('is hidden from the natswarm daemon');
-  const [real, engineRoot] = [await resolved(path), await engineRootOf(engine)];
+  const Notes = join(await notesRootOf(engine), name);
+  // the link was deleted with an old checkout, and the data is still where it led
+  const former = (await isAbsent(path))
+    ? await readNote({ Mountpoint: path, Notes }, 'link')
+    : undefined;
+  const [real, engineRoot] = [await resolved(former ?? path), await engineRootOf(engine)];
   if (
     isSystemPath(path) ||
     isSystemPath(real) ||
@@ -72,12 +99,22 @@ export async function directoryAt(engine: Engine, name: string): Promise<EngineV
     );
   const found = await stat(real).catch(ifMissing(undefined));
   if (found && !found.isDirectory() && !found.isFile()) throw refusal('is a socket or a device');
-  const Notes = join(await notesRootOf(engine), name);
   return { Name: name, Driver: 'local', Mountpoint: real, Labels: null, Options: null, Notes };
 }
 
 /** Inode numbers are used again at once. */
 const identityOf = ({ ino, birthtimeMs }: Stats): string => `${ino}-${birthtimeMs}`;
+
+/** Editors replace a file whenever they save it, so a file counts as replaced only together with its directory. */
+async function originOf({ Mountpoint }: EngineVolume): Promise<string | undefined> {
+  const found = await stat(Mountpoint).catch(ifMissing(undefined));
+  return found && identityOf(found.isFile() ? await stat(dirname(Mountpoint)) : found);
+}
+
+async function hasOtherOrigin(directory: EngineVolume): Promise<boolean> {
+  const known = await readNote(directory, 'origin');
+  return known !== undefined && known !== (await originOf(directory));
+}
 
 /** Whether natswarm has seen data in it. */
 export const hadData = async (directory: EngineVolume): Promise<boolean> =>
@@ -95,12 +132,39 @@ export async function findDirectory(
   const found = await stat(directory.Mountpoint).catch(ifMissing(undefined));
   if (found === undefined) return undefined;
   const [inode, known] = [identityOf(found), await readNote(directory, 'inode')];
-  if (inode === known) return directory;
-  const isEmpty = await holdsNothing(directory.Mountpoint);
+  const isEmpty = inode !== known && (await holdsNothing(directory.Mountpoint));
   if (isEmpty && known !== undefined) return undefined;
   await mkdir(directory.Notes ?? '', { recursive: true, mode: 0o700 });
-  if (!isEmpty) await writeNote(directory, 'inode', inode);
+  if (!isEmpty && inode !== known) await writeNote(directory, 'inode', inode);
+  if ((await readNote(directory, 'origin')) === undefined)
+    await writeNote(directory, 'origin', await originOf(directory));
+  const target = linkTargetOf(directory);
+  if (target !== (await readNote(directory, 'link'))) await writeNote(directory, 'link', target);
   return directory;
+}
+
+export async function locate(engine: Engine, path: string): Promise<PathFacts> {
+  const directory = await directoryAt(engine, directoryName(path));
+  const facts = compact({ realPath: linkTargetOf(directory) });
+  if ((await hadData(directory)) && !(await findDirectory(engine, directory.Name)))
+    return { ...facts, fate: 'missing' };
+  return (await hasOtherOrigin(directory)) ? { ...facts, fate: 'replaced' } : facts;
+}
+
+/**
+ * Call it for each task that is about to write to the directory. A mere restart leaves the replacement for the next deploy to report.
+ * @param version identifies the task's service and spec
+ */
+export async function isReplacedSinceDeploy(
+  directory: EngineVolume,
+  version: string,
+): Promise<boolean> {
+  const isReplaced = await hasOtherOrigin(directory);
+  if (version !== (await readNote(directory, 'writer'))) {
+    await writeNote(directory, 'origin', await originOf(directory));
+    await writeNote(directory, 'writer', version);
+  }
+  return isReplaced;
 }
 
 /** Call it for each task that is about to start. Data is noticed only within a minute, so an empty replacement may still have lost some. */
@@ -114,7 +178,8 @@ export async function isReplacedSinceStart(directory: EngineVolume): Promise<boo
 
 /** Whatever is at the path from now on is other data. */
 export async function forgetData(directory: EngineVolume): Promise<void> {
-  for (const note of ['id', 'inode', 'started']) await writeNote(directory, note, undefined);
+  for (const note of ['id', 'inode', 'started', 'origin'])
+    await writeNote(directory, note, undefined);
 }
 
 export async function findSpare(engine: Engine, name: string): Promise<EngineVolume | undefined> {
@@ -140,7 +205,10 @@ export async function findSpare(engine: Engine, name: string): Promise<EngineVol
 export async function placeOfSpare(engine: Engine, name: string): Promise<string> {
   const notesRoot = await notesRootOf(engine);
   const entry = join(notesRoot, name);
-  const target = await resolved(directoryOfSpare(name) ?? '/');
+  const { Mountpoint: target } = await directoryAt(
+    engine,
+    directoryName(directoryOfSpare(name) ?? '/'),
+  );
   for (const dir of [notesRoot, dirname(target)]) await mkdir(dir, { recursive: true });
   const [ofNotes, ofParent, ofTarget = ofParent] = await Promise.all(
     [notesRoot, dirname(target), target].map(

@@ -44,7 +44,7 @@ import {
 import type { Images } from './docker-images.ts';
 import { withKeptVolumes, withVolumesFrom } from './docker-volumes.ts';
 import type { LogLimits } from './log-limit.ts';
-import { checkTaskVolumes, creatingDirectories } from './task-volumes.ts';
+import { checkTaskVolumes, withDirectories } from './task-volumes.ts';
 
 export interface Shared {
   readonly docker: Docker;
@@ -236,7 +236,10 @@ export class DockerController implements Controller {
   async #createChecked(body: ContainerBody, scope: AbortSignal): Promise<string> {
     let { HostConfig } = body;
     if (this.#task.localVolumes !== undefined)
-      HostConfig = { ...HostConfig, Mounts: creatingDirectories(this.#task, HostConfig.Mounts) };
+      HostConfig = {
+        ...HostConfig,
+        Mounts: await withDirectories(this.#shared.docker, this.#task, HostConfig.Mounts),
+      };
     if (this.#task.volumesFrom !== undefined)
       HostConfig = { ...HostConfig, Mounts: withVolumesFrom(this.#task, HostConfig.Mounts) };
     if (keepsAnonymous(this.#task.serviceLabels))

@@ -6,6 +6,8 @@ import type { Mount } from '../domain/model/spec.ts';
 import { sameData } from '../domain/same-data.ts';
 import {
   cleanPath,
+  directoryName,
+  directoryOfMount,
   isDirectory,
   isWithin,
   pathOfDirectory,
@@ -16,7 +18,10 @@ import {
   findDirectory,
   forgetData,
   hadData,
+  isAbsent,
+  isReplacedSinceDeploy,
   isReplacedSinceStart,
+  linkTargetOf,
 } from './directories.ts';
 import { type EngineVolume, findVolume } from './docker-volumes.ts';
 import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
@@ -57,21 +62,42 @@ const isReplaced = (docker: Docker, name: string): Promise<boolean> =>
     .then(isReplacedSinceStart)
     .catch(() => false);
 
+async function writesToReplacement(
+  docker: Docker,
+  name: string,
+  { serviceId, specVersion }: Task,
+  mounts: readonly Mount[],
+): Promise<boolean> {
+  const path = pathOfDirectory(name);
+  if (
+    !mounts.some(
+      ({ Source = '', ReadOnly }) => path && !ReadOnly && isWithin(cleanPath(Source), path),
+    )
+  )
+    return false;
+  return directoryAt({ docker }, name)
+    .then((directory) => isReplacedSinceDeploy(directory, `${serviceId}-${specVersion}`))
+    .catch(() => false);
+}
+
 /** Rejects if data that the task requires is missing. */
 export async function checkTaskVolumes(
   docker: Docker,
-  { localVolumes = [] }: Task,
+  task: Task,
   mounts: readonly Mount[] = [],
 ): Promise<CheckedVolumes> {
   const warnings: string[] = [];
   const identities = new Map<string, string>();
-  for (const { name, isRequired, dataId } of localVolumes) {
+  for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
     const lost = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
     const volume = isDirectory(name) ? undefined : await findVolume({ docker }, name);
     const isThere = isDirectory(name) ? !lost : volume && !(await isEmptyStandIn(volume, dataId));
     if (!isThere && isRequired) throw missing(name);
+    const isOther = await writesToReplacement(docker, name, task, mounts);
     if (!isThere || (isDirectory(name) && (await isReplaced(docker, name))))
       warnings.push(`volume ${volumeWord(name)} was removed from its node, and has started empty`);
+    else if (isOther)
+      warnings.push(`${volumeWord(name)} was replaced on its node, and may lack earlier data`);
     if (lost) await forgetData(lost);
     const isLocal = isRequired && volume?.Driver === 'local';
     const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
@@ -101,20 +127,29 @@ export async function checkTaskVolumes(
   return { warnings, confirm };
 }
 
-/** As in Compose, a tracked directory that is new is created. */
-export function creatingDirectories(
+/** As in Compose, a tracked directory that is new is created. In place of a deleted link, the engine gets the directory that it led to. */
+export function withDirectories(
+  docker: Docker,
   { localVolumes = [] }: Task,
   mounts: readonly Mount[] = [],
-): readonly Mount[] {
-  const paths = localVolumes.flatMap(({ name }) => pathOfDirectory(name) ?? []);
-  return mounts.map((mount) =>
-    mount.Type === 'bind' && paths.some((path) => isWithin(cleanPath(mount.Source ?? ''), path))
-      ? {
-          ...mount,
-          BindOptions: { ...mount.BindOptions, CreateMountpoint: true } as NonNullable<
-            Mount['BindOptions']
-          >,
-        }
-      : mount,
-  );
+): Promise<readonly Mount[]> {
+  const listed = localVolumes
+    .flatMap(({ name }) => pathOfDirectory(name) ?? [])
+    .map((path) => ({ path, method: undefined }));
+  const adapted = async (mount: Mount): Promise<Mount> => {
+    const { path } = directoryOfMount(listed, mount) ?? {};
+    if (path === undefined) return mount;
+    const { Source: given = '' } = mount;
+    const target = await directoryAt({ docker }, directoryName(path)).then(
+      linkTargetOf,
+      () => undefined,
+    );
+    // once the link is deleted, `docker cp` would create an empty directory in its place
+    if (target && existsSync(given)) return mount;
+    const Source =
+      target && (await isAbsent(path)) ? target + cleanPath(given).slice(path.length) : given;
+    const BindOptions = { ...mount.BindOptions, CreateMountpoint: true };
+    return { ...mount, Source, BindOptions };
+  };
+  return Promise.all(mounts.map(adapted));
 }

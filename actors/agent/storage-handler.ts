@@ -69,6 +69,8 @@ export class StorageHandler {
       if (ask.ask === 'space') return storage.space();
       if (ask.ask === 'usage') return storage.usage();
       if (ask.ask === 'measure') return this.#measure(storage, ask.volumes);
+      if (ask.ask === 'locate')
+        return { facts: await Promise.all(ask.paths.map((path) => storage.locate(path))) };
       if (ask.ask === 'snapshots') return this.#snapshots(storage, ask);
       if (isNewer(this.#term, ask.term) || isNewer(terms.load(), ask.term))
         throw new Fault('Aborted', 'the request comes from a former leader');
@@ -93,7 +95,9 @@ export class StorageHandler {
     );
     return {
       sizes: found.map(({ size }) => size),
-      contents: found.map(({ dataId, isEmpty }) => compact({ dataId, isEmpty })),
+      contents: found.map(({ dataId, isEmpty, realPath }) =>
+        compact({ dataId, isEmpty, realPath }),
+      ),
     };
   }
 

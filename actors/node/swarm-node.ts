@@ -10,6 +10,7 @@ import type { InitRequest, JoinRequest } from '../../domain/members/requests.ts'
 import type { AttachAsk } from '../../domain/network/attachable.ts';
 import { type RealUse, unknownUse } from '../../domain/schedule/real-use.ts';
 import type { Applied } from '../../domain/store/changes.ts';
+import type { NodePath } from '../../domain/tracking/directory-checks.ts';
 import type { View } from '../../domain/store/view.ts';
 import { ActorChild } from '../../supervisors/child.ts';
 import { timeoutOn } from '../../lib/clock.ts';
@@ -31,7 +32,7 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
-import { disksOf, inventoriesOf, snapshotsOn } from '../manager/remote/storage.ts';
+import { disksOf, inventoriesOf, locatePaths, snapshotsOn } from '../manager/remote/storage.ts';
 import { type LogReading, type LogItem, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
@@ -310,11 +311,8 @@ export class SwarmNode {
   };
   readonly trees = async (ids: readonly string[], clients: readonly string[] = []) => {
     await this.#awaitManager();
-    const found = [
-      treesOf(this.#reach, ids, this.#ports.wallNow),
-      treesOfClients(this.#reach, clients),
-    ] as const;
-    return (await Promise.all(found)).flat();
+    const ofNodes = treesOf(this.#reach, ids, this.#ports.wallNow);
+    return (await Promise.all([ofNodes, treesOfClients(this.#reach, clients)])).flat();
   };
   async images(nodeIds: readonly string[]): Promise<readonly ImagesOfNode[]> {
     await this.#awaitManager();
@@ -339,6 +337,8 @@ export class SwarmNode {
   }
   readonly inventories = async (wanted?: readonly string[]) =>
     inventoriesOf(this.#reach.bus, await this.read(), wanted);
+  readonly locate = (view: View, paths: readonly NodePath[]) =>
+    locatePaths(this.#reach.bus, view, paths);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
 

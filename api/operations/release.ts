@@ -4,11 +4,18 @@ import { compareText } from '../../domain/ids.ts';
 import type { RequestOf, ResponseOf } from '../../domain/operations/mod.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { checkServiceBody } from '../../domain/spec/service.ts';
-import { contentOf } from '../../domain/stacks/content.ts';
-import { nameIn } from '../../domain/commands/stacks/deploy.ts';
+import { contentOf, servicesOf } from '../../domain/stacks/content.ts';
+import { labelsIn, nameIn } from '../../domain/commands/stacks/deploy.ts';
 import { currentOf, historyOf, unfinishedOf } from '../../domain/stacks/history.ts';
 import { serviceStandings, siteStandings } from '../../domain/stacks/standing.ts';
 import type { View } from '../../domain/store/view.ts';
+import {
+  checkDirectoriesOf,
+  homePaths,
+  rollbackMountWarnings,
+  rollbackPaths,
+} from '../../domain/tracking/directory-checks.ts';
+import { directoriesIn, directoryName } from '../../domain/volumes/directories.ts';
 import type { Deps } from '../call.ts';
 import { withNetworks } from '../networks/service-networks.ts';
 import { requireFreeName } from '../routes/network.ts';
@@ -55,7 +62,12 @@ async function decided<Name extends 'release.submit' | 'release.check'>(
   request: RequestOf<'release.check'>,
 ) {
   const services = await prepared(deps, request);
-  const result = await deps.swarm.command(name, { ...request, services });
+  const view = await deps.swarm.read();
+  const listed = request.services
+    .flatMap(({ spec }) => directoriesIn(labelsIn(spec)))
+    .map(({ path }) => directoryName(path));
+  const reports = await deps.swarm.locate(view, homePaths(view, listed));
+  const result = await deps.swarm.command(name, { ...request, services, reports });
   const response = responseOf<ResponseOf<Name> & { readonly Warnings?: readonly string[] }>(result);
   const Warnings = [...services.flatMap(({ warnings }) => warnings), ...(response.Warnings ?? [])];
   return { ...response, Warnings: [...new Set(Warnings)] };
@@ -110,10 +122,17 @@ export const releaseHandlers: Handlers = {
     const { target, draft, content } = rollbackOf(view, ctx, request.id, request.to);
     const present = presentOf(view, request.id);
     const unchecked = request.ignoreImages ? [] : await checkImages(deps, view, present, content);
+    const restored = servicesOf(draft.view, request.id);
+    const reports = await deps.swarm.locate(view, rollbackPaths(view, restored));
     const plan = {
       Restores: target.number,
       Changes: changesBetween(present, content),
-      Warnings: [...draft.warnings, ...unchecked],
+      Warnings: [
+        ...draft.warnings,
+        ...unchecked,
+        ...rollbackMountWarnings(view, restored, reports),
+        ...checkDirectoriesOf(draft.view, restored, reports),
+      ],
     };
     if (request.dryRun) return plan;
     const body = { ...request, to: target.number, ...caller };

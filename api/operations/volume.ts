@@ -7,6 +7,7 @@ import { checkServiceSpec, convertServiceSpec } from '../../domain/spec/service.
 import type { View } from '../../domain/store/view.ts';
 import { problems } from '../../domain/problems/problems.ts';
 import { directoryNamesOf, isDirectory, volumeMeant } from '../../domain/volumes/directories.ts';
+import { homePaths } from '../../domain/tracking/directory-checks.ts';
 import { forecastPlacement } from '../../domain/tracking/forecast.ts';
 import { mountsOf } from '../../domain/volumes/mounts.ts';
 import { type Caller, type Deps, okObjects } from '../call.ts';
@@ -41,7 +42,9 @@ const change =
         throw daemonFault('FailedPrecondition', `node ${word} does not report a volume ${volume}`);
     }
     const source = asked.source && volumeMeant(asked.source);
-    const body = { ...asked, id, source, node, to: undefined, from };
+    const reports =
+      verb === 'release' ? await deps.swarm.locate(view, homePaths(view, [id])) : undefined;
+    const body = { ...asked, id, source, node, to: undefined, from, reports };
     return { ID: id, ...(await forward(`home.${verb}`)<object>(deps, body, caller)) };
   };
 

@@ -33,6 +33,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
         State:
           copy.isPruned && !awaitsSource(view, home, copy) ? ('deleting' as const) : copy.state,
         Lost: isHome(copy) ? copy.isLost : undefined,
+        RealPath: copy.realPath,
         Size: copy.bytes,
         ...usersOf(view, id, copy),
         Error: copy.error,

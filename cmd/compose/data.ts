@@ -162,7 +162,8 @@ export async function followPins({
     const [node, homes] = [pins.get(Path), Copies.filter((copy) => !isLeftover(copy))];
     const [home] = homes;
     if (node === undefined || home === undefined) continue;
-    const isEmpty = await holdsNothing(Path).catch(() => !existsSync(Path));
+    const place = existsSync(Path) || home.NodeID !== hereId ? Path : (home.RealPath ?? Path);
+    const isEmpty = await holdsNothing(place).catch(() => !existsSync(place));
     if (homes.some(({ NodeID }) => NodeID === node.ID)) {
       // the tasks of a service that still exists wait instead
       const restore = LastBackupAt

@@ -12,6 +12,7 @@ import { adaptProject, stackWarnings, trackedVolumes } from '../../compose/adapt
 import type { ApplyOptions } from '../../compose/apply.ts';
 import { createBindSources } from '../../compose/bind-sources.ts';
 import { type ComposeOptions, findCompose, readProject } from '../../compose/compose.ts';
+import { withProjectPaths } from '../../compose/directories.ts';
 import { buildImages, builtServices, withBuiltImages } from '../../compose/images.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { StackApi } from '../../compose/stack-api.ts';
@@ -78,12 +79,11 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   const project = build ? await withBuiltImages(adapted, api, dryRun) : adapted;
   const projectDir = nodes.length > 1 ? read.projectDir : undefined;
   const made = stackFile(project, { projectDir, filesDir: dir, values: read.values });
-  for (const line of options.verbose
-    ? [...made.remarks, ...generalRemarks(project.services ?? {})]
-    : [])
+  const { services = {} } = project;
+  for (const line of options.verbose ? [...made.remarks, ...generalRemarks(services)] : [])
     warn(`Note: ${line}`);
   for (const line of made.notes) warn(`Warning: ${line}`);
-  for (const [name, { deploy: how, labels }] of Object.entries(project.services ?? {}))
+  for (const [name, { deploy: how, labels }] of Object.entries(services))
     for (const line of traefikLabelWarnings(name, how?.labels, labels)) warn(`Warning: ${line}`);
 
   for (const [path, content] of made.files) writeFileSync(path, content, { mode: 0o600 });
@@ -102,7 +102,8 @@ export async function deploy(given: string | undefined, options: DeployOptions):
   if (isLocal) await followPins(data);
   const removeFiles = (): void => rmSync(dir, { recursive: true, force: true });
   const ports = { write, removeFiles, interruption, projectDir: read.projectDir };
-  const sites = await sendStack(host, api, made.stack, { ...planned, ...ports });
+  const sent = sendStack(host, api, made.stack, { ...planned, ...ports });
+  const sites = await withProjectPaths(sent, services);
   if (detach === true) return `Run "docker stack ps ${stack}" to check progress.`;
   for (const line of await stackWarnings(api)) warn(`Warning: ${line}`);
   return [`Stack ${stack} is running.`, ...sites].join('\n');

@@ -9,9 +9,10 @@ import { listed } from '../words.ts';
 import { evictions, isOrphanedVolume, tasksUsing } from '../volumes/claims.ts';
 import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../volumes/copies.ts';
 import { homeAbsence } from '../transfers/erasure.ts';
-import { adopted, contendersOf, pruned, givenUp, staging } from '../volumes/lifecycle.ts';
+import { adopted, contendersOf, pruned, givenUp, staging, vanished } from '../volumes/lifecycle.ts';
 import { waysToReplace } from '../volumes/outage.ts';
 import { pinsFollowing } from '../transfers/pins.ts';
+import { fateOf, pathReports } from '../tracking/directory-checks.ts';
 import { field } from './command.ts';
 import {
   onVolume,
@@ -25,6 +26,7 @@ import { requireUnpruned } from './home-transfer.ts';
 /** Commands that choose among the copies of a local volume. `copy` is the engine's name for one of them. */
 
 const chosenCopy = { node: field.text, copy: field.text } as const;
+const chosenHome = { node: field.text, reports: pathReports } as const;
 
 const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): readonly Task[] =>
   copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
@@ -108,15 +110,18 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
 });
 
 /** Lets the volume's users start on an empty volume. Deletes nothing. */
-export const homeGiveUp = onVolume('home.release', { node: field.text }, (view, { id }, body) => {
+export const homeGiveUp = onVolume('home.release', chosenHome, (view, { id }, body) => {
   const home = requireHome(view, id);
   const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
   const users = usersOf(view, home, homes);
   const running = users.find(
     ({ nodeId, status }) => status.state === 'running' && !isDown(view.node(nodeId)),
   );
-  if (running) throw refuse(`${taskName(running)} is running on volume ${id}`);
-  return { changes: [putHome(givenUp(home, homes)), ...evictions(users)], result: {} };
+  // unlike a volume, a directory can be deleted while a task runs on it
+  const deleted = homes.find((copy) => fateOf(body.reports, home, copy) === 'missing');
+  if (running && !deleted) throw refuse(`${taskName(running)} is running on volume ${id}`);
+  const next = givenUp(deleted ? vanished(home, deleted) : home, homes);
+  return { changes: [putHome(next), ...evictions(users)], result: {} };
 });
 
 /** Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */

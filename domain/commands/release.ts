@@ -7,8 +7,8 @@ import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
 import { stackLabel, stackOf } from '../spec/stack-label.ts';
-import { contentOf, isSameContent, withUnusedFiles } from '../stacks/content.ts';
-import { Deploy } from './stacks/deploy.ts';
+import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../stacks/content.ts';
+import { Deploy, nameIn } from './stacks/deploy.ts';
 import { Draft } from './stacks/draft.ts';
 import {
   attendanceMs,
@@ -34,6 +34,7 @@ import { Restore } from './stacks/restore.ts';
 import { brokenServices } from '../stacks/standing.ts';
 import { patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
+import { checkDirectoriesOf, pathReports } from '../tracking/directory-checks.ts';
 import { type Command, command, type Decision, field } from './command.ts';
 
 interface Submitter {
@@ -115,6 +116,7 @@ export const releaseSubmit: Command = command(
   {
     ...releaseOperations['release.submit'].request,
     services: preparedServices,
+    reports: pathReports,
     via: field.text,
   },
   (view, ctx, body) => {
@@ -136,6 +138,9 @@ export const releaseSubmit: Command = command(
         ? brokenServices(view, stack, ctx.now).map(({ name }) => name)
         : [];
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
+    const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
+    const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
+    draft.warnings.push(...checkDirectoriesOf(draft.view, deployed, body.reports));
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
       current &&
@@ -158,7 +163,11 @@ export const releaseSubmit: Command = command(
 /** Decides a release as if it were its turn, and commits nothing. */
 export const releaseCheck: Command = command(
   'release.check',
-  { ...releaseOperations['release.check'].request, services: preparedServices },
+  {
+    ...releaseOperations['release.check'].request,
+    services: preparedServices,
+    reports: pathReports,
+  },
   (view, ctx, body) => {
     const { changes, result } = releaseSubmit.decide(view, ctx, { ...body, replace: true });
     const { steps, warnings } = result as Readonly<Record<string, unknown>>;

@@ -100,6 +100,8 @@ export interface VolumeCopy {
   readonly state: CopyState;
   /** The identity of its data, as last reported. */
   readonly dataId?: string | undefined;
+  /** Where a directory's path leads through symbolic links, as last reported. */
+  readonly realPath?: string | undefined;
   /** A user has restored or imported this data, so it may begin a backup history beside others. */
   readonly isChosen?: true | undefined;
   /** Its node was lost with the whole swarm. Its users wait under any policy, until it is restored or released. */
@@ -129,6 +131,16 @@ export interface Observation {
   /** Random for each new volume. It is stored beside the files, and follows them through moves, backups and restores. */
   readonly dataId?: string | undefined;
   readonly isEmpty?: boolean | undefined;
+  /** Where a directory's path leads, if it has a symbolic link. */
+  readonly realPath?: string | undefined;
+}
+
+/** `missing`: it had data, and is gone or empty. `replaced`: it is another one than its service was deployed with. */
+export const directoryFates = ['missing', 'replaced'] as const;
+
+/** A node's report on a path, which need not be tracked. */
+export interface PathFacts extends Pick<Observation, 'realPath'> {
+  readonly fate?: (typeof directoryFates)[number] | undefined;
 }
 
 export type TransferSource =

@@ -36,6 +36,8 @@ const volumeCopy = v.object({
   Lost: v.exactOptional(v.boolean()),
   /** Bytes on disk; absent until it is measured. */
   Size: v.exactOptional(v.number()),
+  /** Where a directory's path leads, if it has a symbolic link. */
+  RealPath: v.exactOptional(v.string()),
   /** Names of services. */
   Users: v.array(v.string()),
   /** Services that have used it, and were removed or no longer mount it. */

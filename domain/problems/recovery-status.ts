@@ -15,7 +15,7 @@ import { lastBackupOf } from '../volumes/backup-terms.ts';
 import { awaitsConsent, backupFailureOf, scheduledJobOf } from '../backups/backup.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
-import { exemptionOf, hasData, isExcluded, isTooOld } from '../recovery/jobs.ts';
+import { exemptionOf, hasData, isExcluded, isTooOld, successorOf } from '../recovery/jobs.ts';
 import { accessOf, fileWarning, repositoryProblem } from '../recovery/repository.ts';
 import { type Gap, gapName, untrackedData } from '../recovery/uncovered.ts';
 import { VolumeLabels } from '../recovery/volume-settings.ts';
@@ -158,7 +158,10 @@ export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonl
         { name, reason: 'its backup is a dump, which you have to load yourself', isExcluded: true },
       ];
     const reason = whyUncovered(view, home, labels);
-    const isAccepted = isExcluded(home, labels) || isOrphanedVolume(view, home);
+    const isAccepted =
+      isExcluded(home, labels) ||
+      isOrphanedVolume(view, home) ||
+      successorOf(view, home) !== undefined;
     const awaitsStep =
       awaitsConsent(view, home.id) || (isDirectory(home.id) && isTooOld(view, home));
     const uses = awaitsStep ? (labels.uses.get(home.id) ?? []) : [];

@@ -29,8 +29,8 @@ import {
   scheduledJobOf,
 } from '../backups/backup.ts';
 import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../volumes/claims.ts';
-import { putHome } from '../volumes/copies.ts';
-import { isDirectory } from '../volumes/directories.ts';
+import { copiesIn, putHome } from '../volumes/copies.ts';
+import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { writtenTogether } from '../volumes/mounts.ts';
 import { repositoryProblem } from './repository.ts';
 import { excluded } from './volume-labels.ts';
@@ -63,6 +63,28 @@ export function isTooOld(view: View, home: VolumeHome): boolean {
   );
 }
 
+/** The record that stands for an unused one whose path leads to the same directory: one in use, or else the newest. */
+export function successorOf(view: View, home: VolumeHome): VolumeHome | undefined {
+  const [own] = homesOf(home);
+  if (!own || !isDirectory(home.id) || presentUsers(view, home.id, own).length > 0)
+    return undefined;
+  const place = own.realPath ?? volumeWord(home.id);
+  return [...view.list('home')].find(
+    (other) =>
+      !other.isExcluded &&
+      copiesIn(other, 'live')
+        .filter(
+          ({ nodeId, realPath }) =>
+            nodeId === own.nodeId && (realPath ?? volumeWord(other.id)) === place,
+        )
+        .some(
+          (copy) =>
+            presentUsers(view, other.id, copy).length > 0 ||
+            (copy.confirmedAt ?? 0) > (own.confirmedAt ?? 0),
+        ),
+  );
+}
+
 /** Why recovery gives a volume with data no job. */
 export function exemptionOf(
   view: View,
@@ -75,6 +97,8 @@ export function exemptionOf(
   const [copy] = homesOf(home);
   if (copy?.state === 'missing' && presentUsers(view, home.id, copy).length === 0)
     return 'it was deleted from its node';
+  const successor = successorOf(view, home);
+  if (successor) return `it is the same directory as ${volumeWord(successor.id)}`;
   if (awaitsConsent(view, home.id)) return consentAdvice;
   const needsUpgrade = isDirectory(home.id) || labels.of(home.id).settings.method === 'live';
   if (needsUpgrade && isTooOld(view, home)) return 'its node or a manager runs an older natswarm';

@@ -6,7 +6,7 @@ import type { View } from '../store/view.ts';
 import { isOrphanedVolume } from '../volumes/claims.ts';
 import { isDirectory } from '../volumes/directories.ts';
 import { latestTogether, restorable } from '../backups/snapshots.ts';
-import { hasData } from './jobs.ts';
+import { hasData, successorOf } from './jobs.ts';
 import type { NewServer } from './node-map.ts';
 
 export interface FoundSnapshot {
@@ -25,6 +25,8 @@ export const lostVolumes = (view: View): readonly VolumeHome[] =>
     // its label says that it is kept elsewhere, and no task waits for it
     .filter((home) => !(home.isExcluded && isDirectory(home.id)))
     .filter((home) => hasData(home) || home.lastBackupAt !== undefined)
+    // its outdated snapshot must not overwrite a newer one of the same directory
+    .filter((home) => (successorOf(view, home)?.lastBackupAt ?? 0) <= (home.lastBackupAt ?? 0))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 
 function problemOf(home: VolumeHome, found: readonly FoundSnapshot[] | string): string {

@@ -15,7 +15,7 @@ export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'
 /** A volume that a user has removed together with its service may start empty, with a warning. */
 export const isRequired = (
   view: View,
-  { serviceId }: Task,
+  { serviceId }: Pick<Task, 'serviceId'>,
   { isPinned }: VolumeClaim,
   { confirmedAt = -1 }: VolumeCopy,
 ): boolean => isPinned && confirmedAt >= (view.service(serviceId)?.meta.createdAt ?? 0);

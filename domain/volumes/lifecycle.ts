@@ -160,7 +160,7 @@ const sizeChangeMin = 0.02;
 export function seen(
   home: Home,
   copy: VolumeCopy,
-  { size, dataId = copy.dataId, isEmpty }: Observation,
+  { size, dataId = copy.dataId, isEmpty, realPath }: Observation,
   now: number,
 ): Home {
   const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
@@ -170,6 +170,8 @@ export function seen(
   const next: VolumeCopy = {
     ...copy,
     dataId,
+    // a node that could not look at the files reports neither
+    ...(isEmpty !== undefined && { realPath }),
     state: wasMissing ? 'live' : copy.state,
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };

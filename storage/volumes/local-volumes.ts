@@ -9,13 +9,13 @@ import type {
 import type { VolumeArchive, VolumeJob, VolumeOffer } from '../../bus/storage-bodies.ts';
 import type { DiskUsage, EngineDisks } from '../../domain/model/disks.ts';
 import { errorText } from '../../domain/errors.ts';
-import type { Observation } from '../../domain/model/volume-home.ts';
+import type { Observation, PathFacts } from '../../domain/model/volume-home.ts';
 import { compact } from '../../domain/spec/compact.ts';
 import { isNodeLocal, isVolumeName } from '../../domain/spec/volume-labels.ts';
 import { spareName } from '../../domain/volumes/copies.ts';
 import { isDirectory, volumeWord } from '../../domain/volumes/directories.ts';
 import { listedSnapshots, type Snapshot } from '../../domain/backups/snapshots.ts';
-import { directoryAt, hadData } from '../../engine/directories.ts';
+import { directoryAt, hadData, linkTargetOf, locate } from '../../engine/directories.ts';
 import { type EngineDirs, engineDirs } from '../../engine/engine-dirs.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type EngineVolume, listVolumes } from '../../engine/docker-volumes.ts';
@@ -131,7 +131,12 @@ export class LocalVolumes implements VolumeStorage {
     const isEmpty = await dir()
       .then(isEmptyDir)
       .catch(() => undefined);
-    return { size, dataId, isEmpty };
+    return { size, dataId, isEmpty, realPath: linkTargetOf(volume) };
+  }
+
+  /** One that natswarm must not touch is left to the engine. */
+  locate(path: string): Promise<PathFacts> {
+    return locate(this.#engine, path).catch(() => ({}));
   }
 
   /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */

@@ -157,7 +157,7 @@ export class Spares {
       : plainVolume(this.#engine, of));
     const incoming = besideData(spare, `incoming-${transferId}`);
     const isFile = isDirectory(of) && (await holdsFile(spare));
-    for (const note of ['inode', 'started']) await writeNote(target, note, undefined);
+    for (const note of ['inode', 'started', 'origin']) await writeNote(target, note, undefined);
     if ((await readNote(target, 'transfer')) !== transferId) {
       if (!existsSync(incoming)) await rename(spare.Mountpoint, incoming);
       await (isFile

@@ -12,6 +12,7 @@ import {
   directoryAt,
   findDirectory,
   findSpare,
+  linkTargetOf,
   notedDirectories,
   placeOfSpare,
 } from '../../engine/directories.ts';
@@ -70,16 +71,24 @@ export async function listStores(engine: EngineClient): Promise<readonly EngineV
   return [...(await listVolumes(engine)), ...found.filter((one) => one !== undefined)];
 }
 
-type Container = Awaited<ReturnType<typeof listContainers>>[number];
+type Container = Awaited<ReturnType<typeof listContainers>>[number] & {
+  /** Where the linked ones of the requested directories lead. A container may mount that instead. */
+  readonly linkTargets: ReadonlyMap<string, string | undefined>;
+};
 
 /** A mount of a directory above it counts only if it can write. Agents that mount the whole node do not. */
-export function mountsOfStore({ Mounts }: Container, name: string): Container['Mounts'] {
+export function mountsOfStore(
+  { Mounts, linkTargets }: Container,
+  name: string,
+): Container['Mounts'] {
   const path = pathOfDirectory(name);
   return Mounts.filter(({ Type, Name, Source, RW }) =>
     path === undefined
       ? Name === name
       : Type === 'bind' &&
-        (isWithin(Source, path) || (RW && isWithin(path, Source) && !isSystemPath(Source))),
+        (isWithin(Source, path) ||
+          isWithin(Source, linkTargets.get(name) ?? path) ||
+          (RW && isWithin(path, Source) && !isSystemPath(Source))),
   );
 }
 
@@ -89,7 +98,10 @@ export async function containersUsing(
   ...names: readonly string[]
 ): Promise<readonly Container[]> {
   const filters = names.some(isDirectory) ? {} : { volume: names };
-  return (await listContainers(engine, { all: true, filters })).filter((container) =>
-    names.some((name) => mountsOfStore(container, name).length > 0),
-  );
+  const linkTargets = new Map<string, string | undefined>();
+  for (const name of names.filter(isDirectory))
+    linkTargets.set(name, await directoryAt(engine, name).then(linkTargetOf, () => undefined));
+  return (await listContainers(engine, { all: true, filters }))
+    .map((container) => ({ ...container, linkTargets }))
+    .filter((container) => names.some((name) => mountsOfStore(container, name).length > 0));
 }

@@ -148,6 +148,7 @@ const aRow: TreeRow = {
 
 /** A swarm in memory, without a manager behind it: it records commands and answers them with `answer`. */
 export class FakeSwarm implements LocalSwarm {
+  readonly locate = async () => [];
   readonly inventories = async () => new Map();
   readonly disks = async () => new Map<string, never>();
   readonly snapshots = async () => [];

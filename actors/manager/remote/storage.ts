@@ -22,8 +22,9 @@ import type { Home } from '../../../domain/store/homes.ts';
 import { isNodeUp } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { mayKnow, volumeOfCopy } from '../../../domain/volumes/copies.ts';
-import { isOfDirectory } from '../../../domain/volumes/directories.ts';
+import { isOfDirectory, isTrackable } from '../../../domain/volumes/directories.ts';
 import type { Reports } from '../../../domain/volumes/sizes.ts';
+import type { NodePath, PathReports } from '../../../domain/tracking/directory-checks.ts';
 import type { Inventories } from '../../../domain/tracking/tracking.ts';
 import { Queue } from '../../../lib/async.ts';
 
@@ -116,6 +117,23 @@ export async function observeCopies(
     }),
   );
   return (home) => (copy) => reports.get(`${copy.nodeId}/${volumeOfCopy(home, copy)}`);
+}
+
+/** Asks the nodes about these paths. Never rejects. */
+export async function locatePaths(
+  bus: StorageBus,
+  view: View,
+  wanted: readonly NodePath[],
+): Promise<PathReports> {
+  const reachable = wanted
+    .filter(({ nodeId, path }) => isNodeUp(view, nodeId) && isTrackable(path))
+    .slice(0, limits.volumeHomesMax);
+  const reports = [...groupBy(reachable, ({ nodeId }) => nodeId)].map(async ([nodeId, own]) => {
+    const ask = { ask: 'locate', paths: own.map(({ path }) => path) } as const;
+    const { facts } = await askStorage(bus, nodeId, ask).catch(() => ({ facts: [] }));
+    return own.flatMap((one, i) => (facts[i] ? { ...facts[i], ...one } : []));
+  });
+  return (await Promise.all(reports)).flat();
 }
 
 /** Has a node list the backups of a volume. */

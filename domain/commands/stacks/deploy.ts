@@ -44,6 +44,13 @@ export function nameIn(spec: unknown): string {
   throw invalid('each object of a release needs a Name');
 }
 
+export function labelsIn(spec: object): Record<string, string> {
+  const texts = Object.entries(fieldsOf(fieldsOf(spec)['Labels'])).filter(
+    ([, value]) => typeof value === 'string',
+  );
+  return Object.fromEntries(texts) as Record<string, string>;
+}
+
 /** A service may claim a route of its own stack, but not one that the same release gives to another. */
 function checkRoutes(view: View, names: ReadonlySet<string>): void {
   const owners = new Map<string, string>();
@@ -96,7 +103,7 @@ export class Deploy {
     for (const service of servicesOf(draft.view, id))
       if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
         this.#prune(service, given.rollbackOnFailure === true);
-    const jobs = services.map(({ spec }) => `${id}_${jobBefore(this.#labelsOf(spec))}`);
+    const jobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
     const steps = services
       .map((one) => ({
         name: nameIn(one.spec),
@@ -105,13 +112,6 @@ export class Deploy {
       .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
     run(steps);
     checkRoutes(draft.view, names);
-  }
-
-  #labelsOf(spec: object): Record<string, string> {
-    const texts = Object.entries(fieldsOf(fieldsOf(spec)['Labels'])).filter(
-      ([, value]) => typeof value === 'string',
-    );
-    return Object.fromEntries(texts) as Record<string, string>;
   }
 
   #body(given: object): { readonly spec: Fields; readonly apiVersion: string } {

@@ -71,6 +71,8 @@ export class SimVolumes implements VolumeStorage {
     return { size: text.length, isEmpty: text === '', dataId: this.dataIdOf(name) };
   };
 
+  readonly locate: VolumeStorage['locate'] = async () => ({});
+
   readonly snapshots: VolumeStorage['snapshots'] = async (volume) =>
     this.#ports.repositories?.snapshots(volume) ?? [];
 
@@ -132,12 +134,13 @@ export class SimVolumes implements VolumeStorage {
   }
 
   guarded(process: SimProcess): VolumeStorage {
-    const { list, space, usage, measure, offer, snapshots } = this;
+    const { list, space, usage, measure, locate, offer, snapshots } = this;
     return {
       list,
       space,
       usage,
       measure,
+      locate,
       offer,
       snapshots,
       run: (name, job, run) =>

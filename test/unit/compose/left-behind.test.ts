@@ -34,7 +34,12 @@ function warnings(
   } as unknown as ApiService;
   return leftBehindWarnings(
     { name: 'shop', services: { [name]: { volumes: wanted.map(mountOf) } } },
-    { stack: 'shop', services: deployed ? [service] : [], tracked: [volume] },
+    {
+      stack: 'shop',
+      services: deployed ? [service] : [],
+      tracked: [volume],
+      resolve: (path) => path,
+    },
   );
 }
 

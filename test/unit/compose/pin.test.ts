@@ -147,3 +147,17 @@ test.each([
     deploy: { placement: { constraints: ['node.id==a'] } },
   });
 });
+
+test('a deploy from elsewhere keeps mounts that are in different checkouts', () => {
+  const sources = [`${remote}/1/data`, `${remote}/2/conf`];
+  const Mounts = sources.map((Source, i) => ({ Type: 'bind', Source, Target: `/${i}` }));
+  const TaskTemplate = { Placement: { Constraints: ['node.id==a'] }, ContainerSpec: { Mounts } };
+  const services = [{ Spec: { Name: 'app_db', TaskTemplate } } as unknown as ApiService];
+  const volumes = ['data', 'conf'].map((name, i) => ({
+    type: 'bind',
+    source: `${app}/${name}`,
+    target: `/${i}`,
+  }));
+  const db = adapt({ services }, { volumes }).services?.['db'];
+  expect(db?.volumes?.map(({ source }) => source)).toEqual(sources);
+});

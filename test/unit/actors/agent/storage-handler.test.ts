@@ -3,6 +3,7 @@ import { StorageHandler } from '../../../../actors/agent/storage-handler.ts';
 import {
   askStorage,
   inventoriesOf,
+  locatePaths,
   observeCopies,
   snapshotsOn,
 } from '../../../../actors/manager/remote/storage.ts';
@@ -54,6 +55,7 @@ test.each([
   { job: { do: 'activate', target: { volume: 'x', transferId: '../t' } } },
   { ask: 'snapshots', volume: '../x', settings: '', timeoutMs: 1 },
   { ask: 'snapshots', settings: '', timeoutMs: 1e9 },
+  { ask: 'locate', paths: ['/srv/../etc'] },
   { term: { generation: 1, epoch: 1 } },
 ])('%j begins nothing', async (fields) => {
   const { ask, scopes } = build();
@@ -80,6 +82,7 @@ test.each([
 
 test.each([
   { sizes: [] },
+  { sizes: [1], contents: [{ realPath: '/etc' }] },
   { sizes: [1], contents: [{ dataId: 'a,complete' }] },
   { sizes: [1], contents: [{ isEmpty: 'no' }] },
 ])('the report %j confirms no copy', async (body) => {
@@ -112,3 +115,14 @@ test.each([[[{ ...snapshot, at: 9e15 }]], [Array(limits.snapshotsListedMax + 1).
     ).rejects.toThrow('malformed');
   },
 );
+
+test.each([
+  null,
+  { facts: [] },
+  { facts: [{ fate: 'gone' }] },
+  { facts: [{ realPath: '/srv/\u001b[2J' }] },
+  { facts: [{ realPath: '/a'.repeat(200) }] },
+])('malformed report %# on a path counts as unknown', async (body) => {
+  const paths = [{ nodeId: 'n1', path: '/srv/data' }];
+  expect(await locatePaths({ request: async () => body }, clusterOf(1).store, paths)).toEqual([]);
+});

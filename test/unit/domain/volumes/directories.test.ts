@@ -18,6 +18,11 @@ import {
 } from '../../../../domain/volumes/directories.ts';
 import { advanceTransfer } from '../../../../domain/transfers/transfer.ts';
 import { volumeWarnings } from '../../../../domain/tracking/warnings.ts';
+import { lostVolumes } from '../../../../domain/recovery/restore-plan.ts';
+import {
+  checkDirectoriesOf,
+  type PathReports,
+} from '../../../../domain/tracking/directory-checks.ts';
 import { now } from '../commands/helpers.ts';
 import { RecoveryWorld, restic, volume } from '../recovery/world.ts';
 
@@ -110,7 +115,42 @@ test.each([
   expect(() => pinnedWorld(list, [bind('/etc/app')])).toThrow(why);
 });
 
+test('a directory counts as missing by the report of its own node, or else by its record', () => {
+  const world = pinnedWorld();
+  const check = (...reports: PathReports): readonly string[] =>
+    checkDirectoriesOf(world.store, [...world.store.list('service')], reports);
+  const [path, missing] = ['/srv/data', [expect.stringContaining('volume release /srv/data')]];
+  expect(check()).toEqual([]);
+  expect(check({ nodeId: 'n1', path, fate: 'missing' })).toEqual([]);
+  expect(check({ nodeId: 'n2', path, fate: 'missing' })).toEqual(missing);
+  const copies = world.home(data).copies.map((copy) => ({ ...copy, state: 'missing' as const }));
+  world.apply([putHome({ id: data, copies })]);
+  expect(check()).toEqual(missing);
+  expect(check({ nodeId: 'n2', path })).toEqual([]);
+  expect(() => world.run('home.release', { id: data, reports: [null] })).toThrow('"reports"');
+});
+
 describe('recovery', () => {
+  test.each([
+    ['n2', 1],
+    ['n1', 2],
+  ])(
+    'with an unused link on %s to the path of a directory on n2, it saves and restores %d',
+    (nodeId, count) => {
+      const world = pinnedWorld();
+      const copies = world
+        .home(data)
+        .copies.map((copy) => ({ ...copy, nodeId, realPath: '/srv/data' }));
+      world.apply([
+        putHome({ id: directoryName('/srv/1/data'), copies, lastBackupAt: now - 1 }),
+        putHome({ ...world.home(data), lastBackupAt: now }),
+      ]);
+      world.enable();
+      expect(world.jobs()).toContain(`pause ${data} 0 3 * * *`);
+      expect([world.jobs().length, lostVolumes(world.store).length]).toEqual([count, count]);
+    },
+  );
+
   test('a directory shares the freeze of its service’s volumes, unless it has another method', () => {
     const [together, apart] = ['/srv/data', '/srv/data=live'].map((list) =>
       pinnedWorld(list, [volume('wal')]),

@@ -1,0 +1,191 @@
+import * as v from 'valibot';
+import { daemonFault } from '../errors.ts';
+import { limits } from '../limits.ts';
+import type { Service } from '../model/objects.ts';
+import type { Mount } from '../model/spec.ts';
+import { directoryFates, type VolumeCopy } from '../model/volume-home.ts';
+import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { directoriesLabel } from '../spec/volume-labels.ts';
+import { type Home, homesOf } from '../store/homes.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { firstSlotOf, ownClaimsOf } from '../volumes/claims.ts';
+import { hostOfCopy } from '../volumes/copies.ts';
+import {
+  cleanPath,
+  directoryNamesOf,
+  holdsNoData,
+  isDirectory,
+  pathOfDirectory,
+  volumeWord,
+} from '../volumes/directories.ts';
+import { isRequired } from '../volumes/expectations.ts';
+import { mountsOf } from '../volumes/mounts.ts';
+
+/* Compares a deploy or rollback with the directories on the nodes, before it stops any task. */
+
+export interface NodePath {
+  readonly nodeId: string;
+  readonly path: string;
+}
+
+/** What the nodes have just reported. A node that does not respond, or runs 0.2, has no entries. */
+export const pathReports = v.nullish(
+  v.pipe(
+    v.array(
+      v.object({
+        nodeId: v.string(),
+        path: v.string(),
+        realPath: v.optional(v.string()),
+        fate: v.optional(v.picklist(directoryFates)),
+      }),
+      'a list of reports',
+    ),
+    v.maxLength(limits.volumeHomesMax, 'a shorter list'),
+  ),
+  [],
+);
+export type PathReports = Readonly<v.InferOutput<typeof pathReports>>;
+
+const reportOn = (reports: PathReports, nodeId: string, path: string) =>
+  reports.find((one) => one.nodeId === nodeId && one.path === path);
+
+export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: VolumeCopy) {
+  const report = reportOn(reports, nodeId, volumeWord(id));
+  if (report) return report.fate;
+  return isDirectory(id) && state === 'missing' ? state : undefined;
+}
+
+/** Where these records have their homes, as far as they are directories. */
+export const homePaths = (view: View, names: readonly string[]): readonly NodePath[] =>
+  [...new Set(names)].flatMap((name) => {
+    const path = pathOfDirectory(name);
+    return path ? homesOf(view.get('home', name)).map(({ nodeId }) => ({ nodeId, path })) : [];
+  });
+
+/**
+ * Returns warnings. Throws if a running task would give way to one that cannot start.
+ * @param view has the new specs, and the old tasks
+ */
+export function checkDirectoriesOf(
+  view: View,
+  services: readonly Service[],
+  reports: PathReports,
+): readonly string[] {
+  const warnings = new Set<string>();
+  const refusals = new Set<string>();
+  for (const service of services) {
+    const slot = firstSlotOf(service);
+    const written = directoryNamesOf(
+      service.spec.Labels,
+      mountsOf(service).filter(({ ReadOnly }) => !ReadOnly),
+    );
+    for (const claim of ownClaimsOf(view, slot)) {
+      const home = view.get('home', claim.name) ?? { id: claim.name, copies: [] };
+      for (const copy of homesOf(home)) {
+        const fate = fateOf(reports, home, copy);
+        if (fate === 'replaced' && written.includes(home.id))
+          warnings.add(replacedText(view, home, copy));
+        if (fate === 'missing' && isRequired(view, slot, claim, copy))
+          (replacesTaskOn(view, service, copy.nodeId) ? refusals : warnings).add(
+            missingText(view, service, home, copy),
+          );
+      }
+    }
+  }
+  if (refusals.size > 0)
+    throw daemonFault(
+      'FailedPrecondition',
+      `nothing was changed, because ${[...refusals].join('. ')}`,
+    );
+  return [...warnings];
+}
+
+function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
+  if (service.spec.Mode.Replicated?.Replicas === 0) return false;
+  const check = new DirtyCheck(service);
+  return [...view.tasksOfService(service.id)]
+    .filter(
+      (task) => task.nodeId === nodeId && task.status.state === 'running' && isWanted(task.desired),
+    )
+    .some((task) => check.isDirty(task, view.node(nodeId)));
+}
+
+const wayBack = ({ id, lastBackupAt }: Home): string =>
+  `put the data back${lastBackupAt === undefined ? '' : `, or run "natswarm volume restore ${volumeWord(id)} --overwrite"`}`;
+
+const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
+  `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}`;
+
+function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
+  const path = volumeWord(home.id);
+  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home)}. To start empty, run "natswarm volume release ${path}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
+}
+
+type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;
+
+export interface MountChange {
+  readonly target: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The writable mounts that get another source. */
+export const changedMounts = (
+  before: readonly Mounted[],
+  after: readonly Mounted[],
+): readonly MountChange[] =>
+  before.flatMap(({ Source = '', Target = '', ReadOnly }) => {
+    const target = cleanPath(Target);
+    const next = after.find((one) => cleanPath(one.Target ?? '') === target);
+    const [from, to] = [cleanPath(Source), cleanPath(next?.Source ?? '')];
+    const mayHaveData = from !== '' && !ReadOnly && !holdsNoData(from);
+    return mayHaveData && to !== '' && to !== from ? { target, from, to } : [];
+  });
+
+/** @param where such as ` on node one` */
+export const changedMountText = (
+  service: string,
+  { target, from, to }: MountChange,
+  where = '',
+): string =>
+  `${service} starts without ${from}${where}, and mounts ${to} at ${target} instead. No data is copied or deleted, so the service may find outdated data, or none`;
+
+/** @param view has the services before their rollback */
+function changesOf(view: View, restored: readonly Service[]) {
+  return restored.flatMap((service) => {
+    const present = view.serviceByName(service.spec.Name) ?? service;
+    const nodeIds = new Set(
+      [...view.tasksOfService(present.id)].flatMap(({ nodeId }) => nodeId || []),
+    );
+    return changedMounts(mountsOf(present), mountsOf(service)).map((change) => ({
+      ...change,
+      service,
+      nodeIds: [...nodeIds],
+    }));
+  });
+}
+
+/** The paths on which a rollback needs reports. */
+export const rollbackPaths = (view: View, restored: readonly Service[]): readonly NodePath[] => [
+  ...homePaths(
+    view,
+    restored.flatMap((one) => directoryNamesOf(one.spec.Labels, mountsOf(one))),
+  ),
+  ...changesOf(view, restored).flatMap(({ from, to, nodeIds }) =>
+    nodeIds.flatMap((nodeId) => [from, to].map((path) => ({ nodeId, path }))),
+  ),
+];
+
+/** Two links to one directory are no change. */
+export function rollbackMountWarnings(
+  view: View,
+  restored: readonly Service[],
+  reports: PathReports,
+): readonly string[] {
+  const real = (nodeId: string, path: string): string =>
+    reportOn(reports, nodeId, path)?.realPath ?? path;
+  return changesOf(view, restored)
+    .filter(({ from, to, nodeIds }) => !nodeIds.some((id) => real(id, from) === real(id, to)))
+    .map((change) => changedMountText(change.service.spec.Name, change));
+}
