@@ -61,7 +61,7 @@ const rows: Readonly<Record<string, Row>> = {
 
 /**
  * The freeze of one backup to a distant repository, in seconds, today and with the last release. `…Saved` is 1 if it has yielded a backup.
- * `FREEZE_ROWS` selects rows.
+ * `…TotalS` is the duration of the whole backup. `FREEZE_ROWS` selects rows.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const dir = mkdtempSync(join(tmpdir(), 'natswarm-freeze-'));
@@ -70,10 +70,11 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
   try {
     for (const name of process.env['FREEZE_ROWS']?.split(',') ?? Object.keys(rows))
       for (const [version, entry] of Object.entries(entries)) {
-        const [seconds, output] = await measure(entry, rows[name] as Row);
+        const [seconds, output, totalS] = await measure(entry, rows[name] as Row);
         results[`${name}${version}S`] = seconds;
+        results[`${name}${version}TotalS`] = totalS;
         results[`${name}${version}Saved`] = Number(output.includes('Backed up'));
-        progress(`${name}${version}: ${seconds} s; ${output.split('\n').at(-1)}`);
+        progress(`${name}${version}: ${seconds} s of ${totalS} s; ${output.split('\n').at(-1)}`);
       }
     return results;
   } finally {
@@ -81,7 +82,7 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
   }
 }
 
-async function measure(entry: string, row: Row): Promise<readonly [number, string]> {
+async function measure(entry: string, row: Row): Promise<readonly [number, string, number]> {
   const node = await BackupNode.start(entry);
   const { engine, repositories } = node;
   const volume = join(engine.dataRoot, 'volumes/store');
@@ -106,6 +107,7 @@ async function measure(entry: string, row: Row): Promise<readonly [number, strin
     const container = await node.container('store');
     await onNode(`cd ${volume}/_data; ${row.files}; sync; sleep 2`);
     if (row.writer) await engine.mustDocker('exec', '--detach', container, 'sh', '-c', row.writer);
+    const since = Date.now();
     const backup = node.daemon.natswarm(
       { timeoutMs: 1_800_000 },
       'volume',
@@ -125,7 +127,8 @@ async function measure(entry: string, row: Row): Promise<readonly [number, strin
       await onNode(`cd ${volume}/_data; ${row.change}`);
     }
     const output = said(await backup);
-    return [Math.max(0, ...(await node.frozenSeconds(container))), output];
+    const totalS = (Date.now() - since) / 1_000;
+    return [Math.max(0, ...(await node.frozenSeconds(container))), output, totalS];
   } finally {
     for (const server of servers) server.kill('SIGKILL');
     await node.stop();
