@@ -29,7 +29,7 @@ export interface StepReport {
   readonly isDone: boolean;
   readonly copiedBytes?: number;
   readonly facts?: VolumeFacts;
-  /** After `prepare`: the target has no data. */
+  /** After `prepare` and after the exchange: the target has no data. */
   readonly isEmpty?: boolean;
   /** After the exchange: the identity of the target's data, and what is now in the spare. */
   readonly dataId?: string;
@@ -150,10 +150,10 @@ function afterStep(
 ): Home {
   const { transfer } = home;
   const { id, step, to } = transfer;
-  const { facts, isEmpty, dataId, displaced, warning } = report ?? {};
+  const { facts, isEmpty, dataId, warning } = report ?? {};
   if (step === lastStepOf(transfer)) {
     const target = { ...newCopy(view, to, 'live'), confirmedAt: now, dataId };
-    const done = arrived(home, transfer, target, formerCopies(home), displaced);
+    const done = arrived(home, transfer, target, formerCopies(home), report);
     const backup = keepsBackups(home) && { backup: { ...home.backup, dataId } };
     return {
       ...done,

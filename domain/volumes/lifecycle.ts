@@ -282,22 +282,27 @@ export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCop
   );
 }
 
-/**
- * The target has the data, and becomes the home in place of the `former` copies.
- * @param displaced what the target had before, which is now in the spare
- */
+interface Arrival extends Pick<Observation, 'isEmpty'> {
+  /** What the target had before, which is now in the spare. */
+  readonly displaced?: Pick<Observation, 'dataId' | 'isEmpty'>;
+}
+
+/** The target has the data, and becomes the home in place of the `former` copies. */
 export function arrived(
   home: Home,
   transfer: VolumeTransfer,
   target: VolumeCopy,
   former: readonly VolumeCopy[],
-  displaced: Pick<Observation, 'dataId' | 'isEmpty'> = {},
+  { isEmpty, displaced = {} }: Arrival = {},
 ): Home {
   const { kind } = transfer.source;
   // a restore also answers for the data that tasks have left behind
   const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base = kind === 'move' ? home : retired(superseded(home), answered, 'replaced');
-  const isChosen = kind === 'move' ? former[0]?.isChosen : kind !== 'adopt' || undefined;
+  // a deploy imports an empty directory only for its owner, which is no decision against the data in the backups
+  const isBlank = kind === 'import' && isEmpty && !transfer.mayOverwrite;
+  const isChosen =
+    kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
   const next = rehomed(
     base,
     { ...target, isChosen },

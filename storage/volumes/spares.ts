@@ -106,8 +106,10 @@ export class Spares {
     }
     const spare = await findStore(this.#engine, name);
     if (spare) await this.#complete(spare);
+    const target = await plainVolume(this.#engine, of);
     return compact({
-      dataId: await dataIdOf(await plainVolume(this.#engine, of)),
+      dataId: await dataIdOf(target),
+      isEmpty: await isEmptyDir(target.Mountpoint),
       displaced:
         spare &&
         compact({ dataId: await dataIdOf(spare), isEmpty: await isEmptyDir(spare.Mountpoint) }),

@@ -47,6 +47,11 @@ test('the volume of an empty directory gets its owner and mode', async () => {
 });
 
 test('a deploy warns of the volumes that were deleted after the stack’s removal, and only once', async () => {
+  const settings = `RESTIC_REPOSITORY=${await onServer('mktemp -d -p /run')}\nRESTIC_PASSWORD=x`;
+  await onLaptop(`echo '${settings}' | docker secret create restic -`);
+  await onLaptop(
+    'natswarm volume backup shop_dir-data --secret restic && docker service rm shop_dir-data-backup',
+  );
   await removeStack();
   await onServer('docker volume rm shop_named shop_dir-data');
   await until(
@@ -58,6 +63,9 @@ test('a deploy warns of the volumes that were deleted after the stack’s remova
     new Set(['shop_dir-data', 'shop_named']),
   );
   expect(await inApp('touch /new/b; echo /new/* /built/*')).toBe('/new/b /built/a');
+  await expect(onLaptop('natswarm volume backup shop_dir-data --secret restic')).rejects.toThrow(
+    '--new-history',
+  );
   await removeStack();
   expect(await deploy()).not.toContain('was removed');
 });

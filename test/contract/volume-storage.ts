@@ -74,6 +74,7 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     const { dataId } = await source.storage.measure('moved');
     expect(await move.run({ do: 'activate' })).toMatchObject({
       dataId,
+      isEmpty: false,
       displaced: { isEmpty: true },
     });
     expect(await target.read('moved')).toBe('new');

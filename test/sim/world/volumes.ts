@@ -112,6 +112,7 @@ export class SimVolumes implements VolumeStorage {
         await work();
         return {
           dataId: this.dataIdOf(volume),
+          isEmpty: !this.data.get(volume),
           displaced: { dataId: this.dataIdOf(name), isEmpty: !this.data.get(name) },
         };
       case 'remove':
