@@ -72,10 +72,14 @@ cd "$work"; rm sides; sort -z -o known known; one_path_each known >wanted`;
 export const placeholdScript = `${prelude}${followPlan('placeholders', '--attributes-only')}
 cut -z -f1 placeholders.list | by_version - known >kept; mv kept known`;
 
-/** Whatever is not a regular file is archived anew each time, in the order of `find`, which tar needs to restore directories. */
+/**
+ * Whatever is not a regular file is archived anew each time, in the order of `find`, which tar needs to restore directories. Prints
+ * the capabilities that the sandbox has granted.
+ */
 export const copyScript = `${prelude}
 paths '[^f]' unsorted | ${tar} --create --no-recursion --null --files-from=- || is_live
-${followPlan('copies', '--reflink=auto')}`;
+${followPlan('copies', '--reflink=auto')}
+sed -n 's/^CapEff:\t/0x/p' /proc/self/status`;
 
 /** Succeeds if the file `$2` can be copied without taking space. */
 export const reflinkScript = 'cp --reflink=always -- "$2" "$1/probe" && rm "$1/probe"';

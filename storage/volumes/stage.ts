@@ -12,6 +12,8 @@ import { bothSides, storedVersions } from './stored-versions.ts';
 const wholeBytesMax = 8e6;
 /** What an entry takes in the lists and directories of the stage. */
 const entryBytes = 1_024;
+/** The bit of `CAP_SYS_ADMIN`. */
+const sysAdmin = 1 << 21;
 
 type Store = 'placeholders' | 'copies';
 
@@ -25,6 +27,8 @@ export class Stage {
   readonly #volume: string;
   readonly #dir: string;
   #batches = 0;
+  /** The last copy has needed `sys_admin`. The next one then skips the search for protected attributes, which prolongs a freeze. */
+  #isAdmin = false;
 
   constructor(volume: string, dir: string) {
     this.#volume = volume;
@@ -82,7 +86,8 @@ export class Stage {
     if (!hasRoom)
       throw new Error(`its disk has no room for ${Math.ceil(bytes / 1e6)} MB of changed files`);
     await writeRecords(this.#file('plan'), this.#plan('copies', scope));
-    await this.#run(scripts.copyScript, scope, { argument: since, copies: true });
+    const options = { argument: since, copies: !this.#isAdmin, isAdmin: this.#isAdmin };
+    this.#isAdmin = (Number(await this.#run(scripts.copyScript, scope, options)) & sysAdmin) !== 0;
   }
 
   /** Begins the tree of the last listing with its directories and placeholders. Resolves with the number of placeholders. */
