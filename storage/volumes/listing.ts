@@ -59,16 +59,21 @@ export interface Totals {
   readonly count: number;
   /** On the disk. */
   readonly bytes: number;
+  /** Only those of regular files. */
+  readonly fileBytes: number;
   readonly largestFile: Entry | undefined;
 }
 
 export async function totalsOf(list: string): Promise<Totals> {
-  let [count, bytes] = [0, 0];
+  let [count, bytes, fileBytes] = [0, 0, 0];
   let largestFile: Entry | undefined;
   for await (const entry of entriesIn(list)) {
     count += 1;
-    bytes += Number(entry.detail) * 1_024;
-    if (entry.isFile && entry.size > (largestFile?.size ?? 0)) largestFile = entry;
+    const own = Number(entry.detail) * 1_024;
+    bytes += own;
+    if (!entry.isFile) continue;
+    fileBytes += own;
+    if (entry.size > (largestFile?.size ?? 0)) largestFile = entry;
   }
-  return { count, bytes, largestFile };
+  return { count, bytes, fileBytes, largestFile };
 }

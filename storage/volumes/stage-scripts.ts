@@ -7,8 +7,8 @@
  *
  * - `first`, `now`: the volume before the first pass, and at the last update. DETAIL is the size on the disk in KiB.
  * - `known`: the files of `first` that the first pass has, and that have a placeholder.
- * - `wanted`: what is to be copied next, with one path for each version.
- * - `plan`: the same for regular files. DETAIL is the file that is to receive the version.
+ * - `wanted`: the regular files that are to be copied next, with one path for each version.
+ * - `plan`: the same, but DETAIL is the file that is to receive the version.
  * - `placeholders.list`, `copies.list`: the files that have received their versions, without PATH.
  */
 
@@ -36,7 +36,7 @@ cd "$work"; touch known placeholders.list copies.list`;
 export const compareScript = `${prelude}
 find . ! -type s ${printRecord} >"$work/unsorted" || is_live
 cd "$work"; sort -zu unsorted >now
-comm -z -23 now known | one_path_each >changed
+comm -z -23 now known | sed -zn '/^f/p' | one_path_each >changed
 by_version -v1 changed copies.list >wanted
 by_version -v1 copies.list changed | remove_files
 by_version -o 1.1,1.2 copies.list changed >kept; mv kept copies.list

@@ -44,9 +44,10 @@ export class Stage {
 
   /** Makes placeholders for the files that the first pass has as `begin` listed them. */
   async placehold(repository: Repository, firstPass: string, scope: AbortSignal): Promise<void> {
-    const { count, bytes } = await totalsOf(this.#file('first'));
+    const { count, bytes, fileBytes } = await totalsOf(this.#file('first'));
     if (bytes + count * entryBytes <= wholeBytesMax) return;
-    if (!(await hasScratchRoom(this.#dir, count * entryBytes, count)))
+    // directories take their space both in the archive and in the tree
+    if (!(await hasScratchRoom(this.#dir, count * entryBytes + 2 * (bytes - fileBytes), count)))
       throw new Error('its disk has no room for a list of the files');
     await repository.listFiles(
       firstPass,
@@ -117,8 +118,7 @@ export class Stage {
   /** Gives each wanted file a place in the store, and yields the records of the plan. */
   async *#plan(store: Store, scope: AbortSignal): AsyncGenerator<string> {
     let count = 0;
-    for await (const { isFile, version, size, path } of entriesIn(this.#file('wanted'))) {
-      if (!isFile) continue;
+    for await (const { version, size, path } of entriesIn(this.#file('wanted'))) {
       scope.throwIfAborted();
       const index = count++ % scripts.batch.size;
       if (index === 0) await mkdir(this.#file(`${store}/${++this.#batches}`), { recursive: true });
