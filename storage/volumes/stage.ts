@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { decoded, entriesIn, type Entry, recordsIn, totalsOf, writeRecords } from './listing.ts';
 import { flushDisk, outputOf } from './programs.ts';
 import type { Repository } from './restic.ts';
-import { restoringFiles, withAttributeRetry } from './sandbox.ts';
+import { restoringFiles } from './sandbox.ts';
 import { hasScratchRoom, removeTree } from './scratch.ts';
 import * as scripts from './stage-scripts.ts';
 import { bothSides, storedVersions } from './stored-versions.ts';
@@ -27,7 +27,7 @@ export class Stage {
   readonly #volume: string;
   readonly #dir: string;
   #batches = 0;
-  /** The last copy has needed `sys_admin`. The next one then skips the search for protected attributes, which prolongs a freeze. */
+  /** The last copy has needed `sys_admin`. Later steps then skip the search for protected attributes, which prolongs a freeze. */
   #isAdmin = false;
 
   constructor(volume: string, dir: string) {
@@ -101,7 +101,7 @@ export class Stage {
   async completeTree(scope: AbortSignal): Promise<number> {
     const count = await this.#moveIntoTree('copies', scope);
     // symbolic links come last, because the step before runs outside the sandbox
-    await withAttributeRetry((isAdmin) => this.#run(scripts.extractScript, scope, { isAdmin }));
+    await this.#run(scripts.extractScript, scope, { isAdmin: this.#isAdmin });
     const path = (await this.#run(scripts.differenceScript, scope)).replace('\0', '');
     if (path !== '') throw new Error(`the local copy of ${path} differs from the original`);
     return count;

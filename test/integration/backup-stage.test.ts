@@ -116,7 +116,7 @@ test('only changed files take scratch space, and no file inherits a default ACL'
   await node.serve(
     'lean',
     `mkdir -p dir/sub; mkfifo dir/pipe; for f in dir/ü "$(printf 'dir/\\351\\240')"; do ${random('"$f"', 3e6)}; done
-    python3 -c 'import os; os.setxattr("dir", "system.posix_acl_default", bytes.fromhex("${acl}"))'; ${settled}`,
+    python3 -c 'import os; os.setxattr("dir", "system.posix_acl_default", bytes.fromhex("${acl}")); os.setxattr("dir", "trusted.k", b"v")'; ${settled}`,
   );
   const { result } = await heldAfterFreeze('lean', lastPass);
   expect(
