@@ -45,7 +45,7 @@ export async function create(
   const root = rootRightsIn(allow);
   if (root.length > 0)
     process.stderr.write(
-      `Warning: with ${root.join(', ')}, ${name} can run its own programs or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
+      `Warning: with ${root.join(', ')}, ${name} can run its own programs, write to the nodes' files or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
     );
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${dir}`;
 }

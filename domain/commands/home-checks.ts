@@ -58,6 +58,14 @@ export function requireHome(view: View, name: string): VolumeHome {
       'NotFound',
       `volume ${name} not found: no task of ${user.serviceName} has started on it, or it is not tracked, as under natswarm.volumes=any`,
     );
+  const linked = [...view.list('home')].find(({ copies }) =>
+    copies.some(({ realPath }) => realPath === volumeWord(name)),
+  );
+  if (linked !== undefined)
+    throw daemonFault(
+      'NotFound',
+      `volume ${volumeWord(name)} not found: that directory is tracked as ${volumeWord(linked.id)}`,
+    );
   const hint = didYouMean(
     volumeWord(name),
     [...view.list('home')].map(({ id }) => volumeWord(id)),

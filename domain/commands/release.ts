@@ -140,7 +140,9 @@ export const releaseSubmit: Command = command(
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
-    draft.warnings.push(...checkDirectoriesOf(draft.view, deployed, body.reports));
+    // clients print a deploy's warnings as they are, as the docker CLI does
+    for (const line of checkDirectoriesOf(draft.view, deployed, body.reports))
+      draft.warnings.push(`Warning: ${line}`);
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
       current &&
