@@ -120,7 +120,13 @@ export const storageReplies = {
     contents: v.exactOptional(perVolume(v.object({ ...contents.entries, realPath }))),
   }),
   locate: v.object({
-    facts: perVolume(v.object({ realPath, fate: v.exactOptional(v.picklist(directoryFates)) })),
+    facts: perVolume(
+      v.object({
+        realPath,
+        fate: v.exactOptional(v.picklist(directoryFates)),
+        isAbsent: v.exactOptional(v.literal(true)),
+      }),
+    ),
   }),
   snapshots: v.object({
     snapshots: listWithin(

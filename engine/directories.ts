@@ -136,8 +136,13 @@ export async function findDirectory(
   if (isEmpty && known !== undefined) return undefined;
   await mkdir(directory.Notes ?? '', { recursive: true, mode: 0o700 });
   if (!isEmpty && inode !== known) await writeNote(directory, 'inode', inode);
+  // 0.2 has noted only the inode
   if ((await readNote(directory, 'origin')) === undefined)
-    await writeNote(directory, 'origin', await originOf(directory));
+    await writeNote(
+      directory,
+      'origin',
+      (found.isDirectory() && known) || (await originOf(directory)),
+    );
   const target = linkTargetOf(directory);
   if (target !== (await readNote(directory, 'link'))) await writeNote(directory, 'link', target);
   return directory;
@@ -145,7 +150,10 @@ export async function findDirectory(
 
 export async function locate(engine: Engine, path: string): Promise<PathFacts> {
   const directory = await directoryAt(engine, directoryName(path));
-  const facts = compact({ realPath: linkTargetOf(directory) });
+  const facts = compact({
+    realPath: linkTargetOf(directory),
+    isAbsent: (await isAbsent(directory.Mountpoint)) || undefined,
+  });
   if ((await hadData(directory)) && !(await findDirectory(engine, directory.Name)))
     return { ...facts, fate: 'missing' };
   return (await hasOtherOrigin(directory)) ? { ...facts, fate: 'replaced' } : facts;

@@ -12,6 +12,7 @@ import type { View } from '../../domain/store/view.ts';
 import {
   checkDirectoriesOf,
   homePaths,
+  requireRollbackSources,
   rollbackMountWarnings,
   rollbackPaths,
 } from '../../domain/tracking/directory-checks.ts';
@@ -134,6 +135,7 @@ export const releaseHandlers: Handlers = {
         ...checkDirectoriesOf(draft.view, restored, reports),
       ],
     };
+    requireRollbackSources(draft.view, restored, reports);
     if (request.dryRun) return plan;
     const body = { ...request, to: target.number, ...caller };
     return { ...responseOf<object>(await deps.swarm.command('release.rollback', body)), ...plan };

@@ -141,6 +141,8 @@ export const directoryFates = ['missing', 'replaced'] as const;
 /** A node's report on a path, which need not be tracked. */
 export interface PathFacts extends Pick<Observation, 'realPath'> {
   readonly fate?: (typeof directoryFates)[number] | undefined;
+  /** Nothing is at the path, whether it had data or not. */
+  readonly isAbsent?: true | undefined;
 }
 
 export type TransferSource =

@@ -5,15 +5,20 @@ import type { Service } from '../model/objects.ts';
 import type { Mount } from '../model/spec.ts';
 import { directoryFates, type VolumeCopy } from '../model/volume-home.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { directoriesLabel } from '../spec/volume-labels.ts';
 import { type Home, homesOf } from '../store/homes.ts';
+import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
+import { pinningPaths } from '../transfers/pins.ts';
 import { firstSlotOf, ownClaimsOf } from '../volumes/claims.ts';
 import { hostOfCopy } from '../volumes/copies.ts';
 import {
   cleanPath,
+  directoriesIn,
   directoryNamesOf,
+  directoryOfMount,
   holdsNoData,
   isDirectory,
   pathOfDirectory,
@@ -38,6 +43,7 @@ export const pathReports = v.nullish(
         path: v.string(),
         realPath: v.optional(v.string()),
         fate: v.optional(v.picklist(directoryFates)),
+        isAbsent: v.optional(v.literal(true)),
       }),
       'a list of reports',
     ),
@@ -115,7 +121,7 @@ const wayBack = ({ id, lastBackupAt }: Home): string =>
   `put the data back${lastBackupAt === undefined ? '' : `, or run "natswarm volume restore ${volumeWord(id)} --overwrite"`}`;
 
 const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
-  `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}`;
+  `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
 
 function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
   const path = volumeWord(home.id);
@@ -166,12 +172,46 @@ function changesOf(view: View, restored: readonly Service[]) {
   });
 }
 
+/** The bind mounts' sources without which the next tasks of pinned services would fail. */
+function neededSources(view: View, restored: readonly Service[]) {
+  return restored.flatMap((service) => {
+    const { Labels, TaskTemplate } = service.spec;
+    const paths = mountsOf(service).flatMap((mount) => {
+      const { Source = '', ReadOnly } = mount;
+      if (!pinningPaths(service).includes(Source)) return [];
+      const listed = directoryOfMount(directoriesIn(Labels), mount);
+      if (listed === undefined || listed.method === 'none') return cleanPath(Source);
+      // the node creates a tracked directory, which is of use only to a task that can fill it
+      return ReadOnly ? listed.path : [];
+    });
+    const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
+    return [...view.list('node')]
+      .filter((node) => nodeMatches(constraints, node) && replacesTaskOn(view, service, node.id))
+      .flatMap(({ id }) => paths.map((path) => ({ nodeId: id, path, name: service.spec.Name })));
+  });
+}
+
+/** A deploy creates the directories of its checkout, but those of an earlier release may have been deleted. */
+export function requireRollbackSources(
+  view: View,
+  restored: readonly Service[],
+  reports: PathReports,
+): void {
+  for (const { nodeId, path, name } of neededSources(view, restored))
+    if (reportOn(reports, nodeId, path)?.isAbsent)
+      throw daemonFault(
+        'FailedPrecondition',
+        `nothing was changed, because ${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}. Create it again, or check out the earlier version and deploy that`,
+      );
+}
+
 /** The paths on which a rollback needs reports. */
 export const rollbackPaths = (view: View, restored: readonly Service[]): readonly NodePath[] => [
   ...homePaths(
     view,
     restored.flatMap((one) => directoryNamesOf(one.spec.Labels, mountsOf(one))),
   ),
+  ...neededSources(view, restored),
   ...changesOf(view, restored).flatMap(({ from, to, nodeIds }) =>
     nodeIds.flatMap((nodeId) => [from, to].map((path) => ({ nodeId, path }))),
   ),

@@ -45,6 +45,7 @@ import { Repository } from './restic.ts';
 import { restoreSnapshot } from './restore.ts';
 import { type PeerPorts, pullVolume, VolumeSender } from './rsync.ts';
 import { withAttributeRetry } from './sandbox.ts';
+import { requireSameMounts } from './same-files.ts';
 import { Spares } from './spares.ts';
 import { findStore } from './stores.ts';
 
@@ -134,9 +135,11 @@ export class LocalVolumes implements VolumeStorage {
     return { size, dataId, isEmpty, realPath: linkTargetOf(volume) };
   }
 
-  /** One that natswarm must not touch is left to the engine. */
+  /** One that natswarm must not touch, or cannot see, is left to the engine. */
   locate(path: string): Promise<PathFacts> {
-    return locate(this.#engine, path).catch(() => ({}));
+    return requireSameMounts(path)
+      .then(() => locate(this.#engine, path))
+      .catch(() => ({}));
   }
 
   /** A directory that never had data cannot be missing. One that natswarm must not touch fails its backup, with the reason. */

@@ -38,7 +38,7 @@ export async function requireSameFiles(
 }
 
 /** The daemon's unit has a mount namespace of its own, which later mounts reach only if the node's are shared. */
-async function requireSameMounts(dir: string): Promise<void> {
+export async function requireSameMounts(dir: string): Promise<void> {
   const own = new Set((await mountsOfProcess('self')).map(({ identity }) => identity));
   const hidden = (await mountsOfProcess(1)).find(
     ({ identity, point }) => !own.has(identity) && (isWithin(dir, point) || isWithin(point, dir)),

@@ -105,9 +105,11 @@ test('a deploy warns of what a new clone at the same path has replaced, if the s
   expect(await ci.deploy('1', { version: 2 })).not.toMatch(/Warning|replaced/);
 
   await ci.shell(clone);
+  // 0.2 has left no such note
+  await ci.shell(`rm ${node.engine.dataRoot}/natswarm-directories/*.ci.1.data/*origin`);
   const output = await ci.deploy('1', { version: 2 });
   for (const name of ['data', 'db.json'])
-    expect(output).toContain(`${ci.root}/1/${name} was replaced`);
+    expect(output).toContain(`Warning: ${ci.root}/1/${name} was replaced`);
   expect(output).not.toContain('/conf');
   await follow(output, 'restore');
   expect(await ci.inApp('cat /data/table')).toBe('rows');
@@ -121,7 +123,7 @@ test('a deploy warns of what a new clone at the same path has replaced, if the s
     `${ci.root}/1/data was replaced on node one`,
   );
   expect(await ci.deploy('1', { version: 5 })).not.toContain('was replaced on node one');
-}, 240_000);
+});
 
 test('a deploy after one by 0.1, and a rollback, name both paths of a writable mount', async () => {
   const shop = project('moved', ['./data:/data', './conf:/conf:ro']);
@@ -132,7 +134,7 @@ test('a deploy after one by 0.1, and a rollback, name both paths of a writable m
     expect.stringMatching(`without ${shop.root}/${from}/data.* ${shop.root}/${to}/data`);
   expect(warnings(await shop.deploy('2'))).toEqual([change(1, 2)]);
   expect(warnings(await shop.rollback(1))).toEqual([change(2, 1)]);
-}, 240_000);
+});
 
 test('a task is not stopped for one that lacks its directory, and each advice leads out', async () => {
   const shop = project('wiped', ['./cache:/cache']);
@@ -172,7 +174,25 @@ test('a task is not stopped for one that lacks its directory, and each advice le
   expect(await shop.deploy('1', { version: 6, directories: './cache=none' })).not.toContain(
     'cache',
   );
-}, 240_000);
+});
+
+test('a rollback stops no task for one whose mount is gone, even if that never had data', async () => {
+  const shop = project('pruned', ['./conf:/conf:ro', './cache:/cache']);
+  await shop.shell('mkdir 1 2');
+  for (const checkout of ['1', '2']) await shop.deploy(checkout, { directories: './cache=none' });
+  const container = await shop.container();
+  await shop.shell('rm -r 1');
+  for (const name of ['cache', 'conf']) {
+    await expect(shop.rollback(1)).rejects.toThrow(
+      `${shop.root}/1/${name}, which no longer exists`,
+    );
+    expect(await shop.container()).toBe(container);
+    await shop.shell(`mkdir -p 1/${name}`);
+  }
+  await shop.rollback(1);
+  await shop.inApp('touch /cache/page');
+  expect(await shop.shell('ls 1/cache')).toBe('page');
+});
 
 const linkedCheckouts =
   'mkdir shared; echo rows >shared/table; for n in 1 2 3 4; do mkdir $n; ln -s ../shared $n/data; done';
@@ -190,6 +210,7 @@ test('checkouts that link to the same directory share one record, which outlasts
   await shop.shell('rm -r 1 2');
   expect(await shop.deploy('4', { version: 2 })).not.toContain('Warning');
   expect(await shop.tracked()).toMatchObject([{ Path }]);
+  await expect(node.volume('backup', `${shop.root}/shared`)).rejects.toThrow(`tracked as ${Path}`);
   await shop.inApp('echo more >>/data/table');
   await node.volume('backup', Path);
   expect(await node.frozenSeconds(await shop.container())).toHaveLength(1);
@@ -199,7 +220,7 @@ test('checkouts that link to the same directory share one record, which outlasts
   expect(await shop.inApp('cat /data/table')).toBe('rows\nmore');
   expect(await shop.shell('cat shared/table')).toBe('rows\nmore');
   expect(existsSync(`${shop.root}/2`)).toBe(false);
-}, 240_000);
+});
 
 test('of several records for one directory, only that in use is backed up, and the others keep their snapshots', async () => {
   const shop = project('twice');
@@ -225,7 +246,7 @@ test('of several records for one directory, only that in use is backed up, and t
   await shop.inApp('echo damaged >/data/table');
   await node.volume('restore', second, `--source=${first}`, '--overwrite');
   expect(await shop.inApp('cat /data/table')).toBe('rows');
-}, 240_000);
+});
 
 test('a directory stays tracked after a rollback to a release of 0.1', async () => {
   const shop = project('old');
@@ -239,4 +260,4 @@ test('a directory stays tracked after a rollback to a release of 0.1', async () 
     await node.volume('restore', `${shop.root}/1/data`, '--overwrite');
     expect(await shop.inApp('echo $version; cat /data/table')).toBe('1\nrows');
   }
-}, 240_000);
+});
