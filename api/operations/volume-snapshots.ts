@@ -1,4 +1,4 @@
-import { requireStorageNode } from '../../domain/commands/home-checks.ts';
+import { refuseLinkTarget, requireStorageNode } from '../../domain/commands/home-checks.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { copiesLevel, levelOf } from '../../domain/format/levels.ts';
 import { limits } from '../../domain/limits.ts';
@@ -36,6 +36,7 @@ export const listSnapshots: Handler<'volume.snapshots'> = async (
 ) => {
   const [view, volume] = [await swarm.read(), volumeMeant(id)];
   const home = view.get('home', volume);
+  if (!secret && !backupJobOf(view, volume)) refuseLinkTarget(view, volume);
   if (!isVolumeName(volume) || !(home || secret || backupJobOf(view, volume)))
     throw daemonFault(
       'NotFound',

@@ -1,5 +1,10 @@
 import { requireFeature } from '../../domain/commands/feature.ts';
-import { oneNode, requireHome, requireStorageNode } from '../../domain/commands/home-checks.ts';
+import {
+  oneNode,
+  refuseLinkTarget,
+  requireHome,
+  requireStorageNode,
+} from '../../domain/commands/home-checks.ts';
 import { copyToAdopt } from '../../domain/commands/home.ts';
 import { daemonFault } from '../../domain/errors.ts';
 import { homesLevel } from '../../domain/format/levels.ts';
@@ -88,6 +93,7 @@ export const volumeHandlers: Handlers = {
 
 function requireKnownVolume(view: View, verb: string, id: string, node: unknown): void {
   if ((verb === 'restore' || verb === 'adopt') && node !== undefined) return;
+  refuseLinkTarget(view, id);
   if (verb === 'restore' && view.get('home', id) === undefined)
     throw daemonFault(
       'NotFound',

@@ -58,14 +58,7 @@ export function requireHome(view: View, name: string): VolumeHome {
       'NotFound',
       `volume ${name} not found: no task of ${user.serviceName} has started on it, or it is not tracked, as under natswarm.volumes=any`,
     );
-  const linked = [...view.list('home')].find(({ copies }) =>
-    copies.some(({ realPath }) => realPath === volumeWord(name)),
-  );
-  if (linked !== undefined)
-    throw daemonFault(
-      'NotFound',
-      `volume ${volumeWord(name)} not found: that directory is tracked as ${volumeWord(linked.id)}`,
-    );
+  refuseLinkTarget(view, name);
   const hint = didYouMean(
     volumeWord(name),
     [...view.list('home')].map(({ id }) => volumeWord(id)),
@@ -105,4 +98,18 @@ export function oneNode(node: string, to: string): string {
   if (node && to && node !== to)
     throw daemonFault('InvalidArgument', '"to" and "node" mean the same, but name different nodes');
   return node || to;
+}
+
+/** Throws if the name has no record, but the path of another record leads to its directory. */
+export function refuseLinkTarget(view: View, name: string): void {
+  if (view.get('home', name) !== undefined) return;
+  const path = volumeWord(name);
+  const linked = [...view.list('home')].find(({ copies }) =>
+    copies.some(({ realPath }) => realPath === path),
+  );
+  if (linked !== undefined)
+    throw daemonFault(
+      'NotFound',
+      `volume ${path} not found: that directory is tracked as ${volumeWord(linked.id)}`,
+    );
 }

@@ -164,7 +164,11 @@ function changesOf(view: View, restored: readonly Service[]) {
     const nodeIds = new Set(
       [...view.tasksOfService(present.id)].flatMap(({ nodeId }) => nodeId || []),
     );
-    return changedMounts(mountsOf(present), mountsOf(service)).map((change) => ({
+    const listed = directoriesIn(service.spec.Labels);
+    const withData = mountsOf(service).filter(
+      (mount) => directoryOfMount(listed, mount)?.method !== 'none',
+    );
+    return changedMounts(mountsOf(present), withData).map((change) => ({
       ...change,
       service,
       nodeIds: [...nodeIds],

@@ -100,7 +100,7 @@ export class StageError extends Error {
 
   constructor(reason: string) {
     super(
-      `${reason}. The snapshot was discarded. The next attempt will read the volume directly, so its services will wait longer. If a program outside the containers writes to these files, use the method live`,
+      `${reason}. The snapshot was discarded. The next attempt will read the volume directly, so its services will wait longer. If a program outside the containers writes to these files, use the method live (--live, or PATH=live in the label natswarm.directories)`,
     );
     this.reason = reason;
   }

@@ -189,7 +189,7 @@ test('a rollback stops no task for one whose mount is gone, even if that never h
     expect(await shop.container()).toBe(container);
     await shop.shell(`mkdir -p 1/${name}`);
   }
-  await shop.rollback(1);
+  expect(await shop.rollback(1)).not.toContain('Warning');
   await shop.inApp('touch /cache/page');
   expect(await shop.shell('ls 1/cache')).toBe('page');
 });
@@ -210,7 +210,8 @@ test('checkouts that link to the same directory share one record, which outlasts
   await shop.shell('rm -r 1 2');
   expect(await shop.deploy('4', { version: 2 })).not.toContain('Warning');
   expect(await shop.tracked()).toMatchObject([{ Path }]);
-  await expect(node.volume('backup', `${shop.root}/shared`)).rejects.toThrow(`tracked as ${Path}`);
+  for (const verb of ['backup', 'restore', 'snapshots'])
+    await expect(node.volume(verb, `${shop.root}/shared`)).rejects.toThrow(`tracked as ${Path}`);
   await shop.inApp('echo more >>/data/table');
   await node.volume('backup', Path);
   expect(await node.frozenSeconds(await shop.container())).toHaveLength(1);
