@@ -159,6 +159,10 @@ test('a repository whose creation was interrupted is named, and the advice leads
   await expect(node.volume('backup', 'half', '--secret=restic')).rejects.toThrow(
     '/half has a key, but no config file',
   );
+  // each retry of the job creates the repository's directories again
+  const rejections = async (): Promise<number | undefined> =>
+    (await node.daemon.mustDocker('service', 'ps', 'half-backup')).match(/Rejected/g)?.length;
+  await until(async () => (await rejections()) === 3, 60_000, 'the last retry');
   await shellIn(node.repositories, 'rm -r half');
   await node.volume('backup', 'half');
   expect(await node.snapshots('half')).toHaveLength(1);
