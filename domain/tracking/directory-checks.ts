@@ -201,12 +201,17 @@ export function requireRollbackSources(
   restored: readonly Service[],
   reports: PathReports,
 ): void {
-  for (const { nodeId, path, name } of neededSources(view, restored))
-    if (reportOn(reports, nodeId, path)?.isAbsent)
-      throw daemonFault(
-        'FailedPrecondition',
-        `nothing was changed, because ${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}. Create it again, or check out the earlier version and deploy that`,
-      );
+  const causes = neededSources(view, restored)
+    .filter(({ nodeId, path }) => reportOn(reports, nodeId, path)?.isAbsent)
+    .map(
+      ({ nodeId, path, name }) =>
+        `${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}`,
+    );
+  if (causes.length > 0)
+    throw daemonFault(
+      'FailedPrecondition',
+      `nothing was changed, because ${[...new Set(causes)].join('; ')}. Create what is missing, or check out the earlier version and deploy that`,
+    );
 }
 
 /** The paths on which a rollback needs reports. */
