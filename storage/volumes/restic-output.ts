@@ -2,6 +2,22 @@ import { createInterface } from 'node:readline';
 import { linesOf } from '../../lib/lines.ts';
 import type { Launched } from './programs.ts';
 
+/** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
+export const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
+/**
+ * Nor do retries help if the storage is full or forbids writes. SeaweedFS calls its quota an internal error, which restic's S3 client
+ * reports only after ten attempts. Other errors may pass.
+ */
+export const unwritable =
+  /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|\b(?:403|507)\b).*\n/i;
+
+export interface ListedSnapshot {
+  readonly id: string;
+  readonly time: string;
+  readonly tags?: readonly string[];
+  readonly summary?: { readonly total_bytes_processed: number };
+}
+
 /** Leaves the message of restic's error output: without JSON, Go's stack trace and all retries but the last. */
 export function readable(said: string): string {
   const message = said

@@ -25,11 +25,14 @@ import { resticPath, systemFiles, withRoots } from './restic-files.ts';
 import { isHeldHere } from './restic-locks.ts';
 import {
   followRestore,
+  hopeless,
+  type ListedSnapshot,
   readable,
   type StoredFile,
   storedFilesOf,
   type Summary,
   summaryOf,
+  unwritable,
 } from './restic-output.ts';
 import {
   type Access,
@@ -41,14 +44,6 @@ import {
 } from './sandbox.ts';
 
 const host = '--host=natswarm';
-/** restic retries for 15 minutes, even if the bucket does not exist or the login is wrong. Opening gives up when it pauses for 6 s. */
-const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
-/**
- * Nor do retries help if the storage is full or forbids writes. SeaweedFS calls its quota an internal error, which restic's S3 client
- * reports only after ten attempts. Other errors may pass.
- */
-const unwritable =
-  /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|\b(?:403|507)\b).*\n/i;
 const silent = 'the backup repository does not respond';
 /** For a server that does not respond at all. */
 const listLimit = { ms: 120_000, why: silent } as const;
@@ -58,13 +53,6 @@ const unreadable = 3;
 /** For commands that touch no volume. */
 const maintaining: Sandbox = { capabilities: touchingFiles };
 const locksReadMax = 16;
-
-interface ListedSnapshot {
-  readonly id: string;
-  readonly time: string;
-  readonly tags?: readonly string[];
-  readonly summary?: { readonly total_bytes_processed: number };
-}
 
 export interface SaveOptions {
   readonly tags: readonly string[];
