@@ -12,7 +12,7 @@ import type { View } from '../../domain/store/view.ts';
 import {
   checkDirectoriesOf,
   homePaths,
-  requireRollbackSources,
+  checkRollbackSources,
   rollbackMountWarnings,
   rollbackPaths,
 } from '../../domain/tracking/directory-checks.ts';
@@ -133,9 +133,9 @@ export const releaseHandlers: Handlers = {
         ...unchecked,
         ...rollbackMountWarnings(view, restored, reports),
         ...checkDirectoriesOf(draft.view, restored, reports),
+        ...checkRollbackSources(draft.view, restored, reports),
       ],
     };
-    requireRollbackSources(draft.view, restored, reports);
     if (request.dryRun) return plan;
     const body = { ...request, to: target.number, ...caller };
     return { ...responseOf<object>(await deps.swarm.command('release.rollback', body)), ...plan };

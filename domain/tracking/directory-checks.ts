@@ -176,7 +176,7 @@ function changesOf(view: View, restored: readonly Service[]) {
   });
 }
 
-/** The bind mounts' sources without which the next tasks of pinned services would fail. */
+/** The bind mounts' sources that the next tasks of pinned services need. */
 function neededSources(view: View, restored: readonly Service[]) {
   return restored.flatMap((service) => {
     const { Labels, TaskTemplate } = service.spec;
@@ -184,34 +184,47 @@ function neededSources(view: View, restored: readonly Service[]) {
       const { Source = '', ReadOnly } = mount;
       if (!pinningPaths(service).includes(Source)) return [];
       const listed = directoryOfMount(directoriesIn(Labels), mount);
-      if (listed === undefined || listed.method === 'none') return cleanPath(Source);
+      if (listed === undefined || listed.method === 'none')
+        return { path: cleanPath(Source), isCreated: false };
       // the node creates a tracked directory, which is of use only to a task that can fill it
-      return ReadOnly ? listed.path : [];
+      return ReadOnly ? { path: listed.path, isCreated: true } : [];
     });
     const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
     return [...view.list('node')]
       .filter((node) => nodeMatches(constraints, node) && replacesTaskOn(view, service, node.id))
-      .flatMap(({ id }) => paths.map((path) => ({ nodeId: id, path, name: service.spec.Name })));
+      .flatMap(({ id }) => paths.map((one) => ({ ...one, nodeId: id, name: service.spec.Name })));
   });
 }
 
-/** A deploy creates the directories of its checkout, but those of an earlier release may have been deleted. */
-export function requireRollbackSources(
+/**
+ * A deploy creates the directories of its checkout, but those of an earlier release may have been deleted. Throws if a task could
+ * not start, and returns warnings for those that start with an empty directory.
+ */
+export function checkRollbackSources(
   view: View,
   restored: readonly Service[],
   reports: PathReports,
-): void {
-  const causes = neededSources(view, restored)
-    .filter(({ nodeId, path }) => reportOn(reports, nodeId, path)?.isAbsent)
-    .map(
-      ({ nodeId, path, name }) =>
-        `${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}`,
+): readonly string[] {
+  const absent = neededSources(view, restored).filter(
+    ({ nodeId, path }) => reportOn(reports, nodeId, path)?.isAbsent,
+  );
+  const causes = [
+    ...new Set(
+      absent.map(
+        ({ nodeId, path, name }) =>
+          `${name} would mount ${path}, which no longer exists on node ${hostOfNode(view, nodeId)}`,
+      ),
+    ),
+  ];
+  const remedy = 'check out the earlier version and deploy that';
+  if (absent.every(({ isCreated }) => isCreated))
+    return causes.map(
+      (cause) => `${cause}, so it gets an empty directory. For its files, ${remedy}`,
     );
-  if (causes.length > 0)
-    throw daemonFault(
-      'FailedPrecondition',
-      `nothing was changed, because ${[...new Set(causes)].join('; ')}. Create what is missing, or check out the earlier version and deploy that`,
-    );
+  throw daemonFault(
+    'FailedPrecondition',
+    `nothing was changed, because ${causes.join('; ')}. Create what is missing, or ${remedy}`,
+  );
 }
 
 /** The paths on which a rollback needs reports. */

@@ -182,14 +182,15 @@ test('a rollback stops no task for one whose mount is gone, even if that never h
   for (const checkout of ['1', '2']) await shop.deploy(checkout, { directories: './cache=none' });
   const container = await shop.container();
   await shop.shell('rm -r 1');
-  for (const name of ['cache', 'conf']) {
-    await expect(shop.rollback(1)).rejects.toThrow(
-      `${shop.root}/1/${name}, which no longer exists`,
-    );
-    expect(await shop.container()).toBe(container);
-    await shop.shell(`mkdir -p 1/${name}`);
-  }
-  expect(await shop.rollback(1)).not.toContain('Warning');
+  const absent = (name: string): string => `${shop.root}/1/${name}, which no longer exists`;
+  for (const name of ['cache', 'conf'])
+    await expect(shop.rollback(1)).rejects.toThrow(absent(name));
+  expect(await shop.container()).toBe(container);
+  await shop.shell('mkdir -p 1/cache');
+  // the node creates a tracked directory, so this rollback succeeds, as it did in 0.2
+  expect((await shop.rollback(1)).match(/^Warning.*/gm)).toEqual([
+    expect.stringContaining(absent('conf')),
+  ]);
   await shop.inApp('touch /cache/page');
   expect(await shop.shell('ls 1/cache')).toBe('page');
 });
