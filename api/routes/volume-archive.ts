@@ -43,7 +43,8 @@ async function importArchive(
 ): Promise<RouteReply> {
   const view = await swarm.read();
   const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
-  const body = { id, node, to, overwrite: query.get('overwrite') === 'true', ...senderIn(caller) };
+  const [overwrite, implicit] = ['overwrite', 'implicit'].map((name) => query.get(name) === 'true');
+  const body = { id, node, to, overwrite, implicit, ...senderIn(caller) };
   const result = (await swarm.command('home.import', body)) as { readonly id: string };
   for (; !closing.aborted; await pause(systemClock, 100, closing)) {
     const { transfer } = requireHome(await swarm.read(), id);

@@ -103,13 +103,15 @@ export async function prepareVolumes(
     showStatus(`${dryRun ? 'Would copy' : 'Copying'} ${dir} to the volume ${name} on ${node}`);
     if (dryRun) continue;
     const archive = Readable.from(archiveOf(volume, tempDir));
-    await importArchive(client, name, archive, { to: node }).catch((error: unknown) => {
-      // a failure of tar also ends the request
-      const why = errorText(archive.errored?.cause ?? error);
-      if (hasContent(volume))
-        throw new Error(`cannot copy ${dir}, so nothing was deployed: ${why}`);
-      warnOfOwner(why);
-    });
+    await importArchive(client, name, archive, { to: node, implicit: true }).catch(
+      (error: unknown) => {
+        // a failure of tar also ends the request
+        const why = errorText(archive.errored?.cause ?? error);
+        if (hasContent(volume))
+          throw new Error(`cannot copy ${dir}, so nothing was deployed: ${why}`);
+        warnOfOwner(why);
+      },
+    );
   }
 }
 

@@ -41,9 +41,14 @@ export async function importArchive(
   client: Client,
   name: string,
   archive: AsyncIterable<Buffer>,
-  { to: node = '', overwrite = false }: VolumeOptions,
+  {
+    to: node = '',
+    overwrite = false,
+    implicit = false,
+  }: VolumeOptions & { readonly implicit?: boolean },
 ): Promise<LocalVolume> {
   const upload = Readable.from(counting(name, archive));
-  const response = await openArchive(client, name, { node, overwrite: `${overwrite}` }, upload);
+  const query = { node, overwrite: `${overwrite}`, implicit: `${implicit}` };
+  const response = await openArchive(client, name, query, upload);
   return followTransfer(client, name, accepted((await json(response)) as Accepted));
 }

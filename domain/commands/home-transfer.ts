@@ -143,8 +143,14 @@ function replaceData(
 }
 
 /** Returns `{id, warnings}` of the transfer, whose target then waits for the archive. */
-export const homeImport = onVolume('home.import', target, (view, home, body, ctx) =>
-  replaceData(view, home, body, ctx, { kind: 'import' }),
+export const homeImport = onVolume(
+  'home.import',
+  { ...target, implicit: field.flag },
+  (view, home, body, ctx) =>
+    replaceData(view, home, body, ctx, {
+      kind: 'import',
+      ...(body.implicit && { isImplicit: true }),
+    }),
 );
 
 /** Returns `{id, warnings}` of the transfer. */

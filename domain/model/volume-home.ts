@@ -147,7 +147,8 @@ export interface PathFacts extends Pick<Observation, 'realPath'> {
 
 export type TransferSource =
   | { readonly kind: 'move'; readonly from: string }
-  | { readonly kind: 'import' }
+  /** A deploy's import is implicit: an empty one only sets the owner, which is no decision against the data in the backups. */
+  | { readonly kind: 'import'; readonly isImplicit?: true }
   | { readonly kind: 'adopt' }
   | {
       readonly kind: 'restore';

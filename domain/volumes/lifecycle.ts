@@ -299,8 +299,7 @@ export function arrived(
   // a restore also answers for the data that tasks have left behind
   const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base = kind === 'move' ? home : retired(superseded(home), answered, 'replaced');
-  // a deploy imports an empty directory only for its owner, which is no decision against the data in the backups
-  const isBlank = kind === 'import' && isEmpty && !transfer.mayOverwrite;
+  const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
   const isChosen =
     kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
   const next = rehomed(

@@ -1,0 +1,23 @@
+import { expect, test } from '@jest/globals';
+import { advanceTransfer } from '../../../../domain/transfers/transfer.ts';
+import { homesOf } from '../../../../domain/store/homes.ts';
+import { clusterOf } from '../orchestrate/world.ts';
+
+test.each([
+  { implicit: false, isEmpty: true, isChosen: true },
+  { implicit: true, isEmpty: false, isChosen: true },
+  { implicit: true, isEmpty: true, isChosen: undefined },
+])(
+  'only a deploy’s import of an empty directory starts no backup history: %j',
+  ({ implicit, isEmpty, isChosen }) => {
+    const world = clusterOf(1);
+    const home = () => world.store.get('home', 'data');
+    world.send('home.import', { id: 'data', node: 'n1', implicit });
+    const reports = new Map([['data', { isDone: true, isEmpty, displaced: { isEmpty: true } }]]);
+    for (let step = 0; step < 10; step++) {
+      const transfer = home()?.transfer;
+      if (transfer) world.apply(advanceTransfer(world.store, transfer, reports, world.now));
+    }
+    expect(homesOf(home()).map((copy) => copy.isChosen)).toEqual([isChosen]);
+  },
+);
