@@ -50,11 +50,15 @@ export type SessionEvent =
 
 export interface SessionContext {
   readonly session: string;
+  /** That of the last hello, which is what the leader knows until the next one. */
+  readonly lastSession: string;
   /** Number of the last assignment; 0 before the full set. */
   readonly seq: number;
   /** Whether parts of the full set are missing. */
   readonly isSetOpen: boolean;
   readonly description: NodeDescription | undefined;
+  /** The hello did not wait for a new description. */
+  readonly isOutdated: boolean;
   readonly heartbeatMs: number;
   /** Failures since the session was last steady. */
   readonly failures: number;
@@ -119,35 +123,51 @@ const engineIn = ({ engine }: SessionPorts): { readonly engine?: EngineTrouble }
   return trouble === undefined ? {} : { engine: trouble };
 };
 
+function sendHeartbeat(ports: SessionPorts, session: string, seq: number): void {
+  const body: Heartbeat = { session, seq, ...engineIn(ports) };
+  ports.bus.publish(subjects.agent(ports.nodeId, 'beat'), body);
+}
+
+/** Calls `beat` at the interval of heartbeats, until the returned function is called. */
+function repeat(
+  { clock, random, scope, wallNow }: SessionPorts,
+  everyMs: number,
+  beat: () => void,
+): () => void {
+  let timer: number;
+  const next = (): void => {
+    const spread = 1 + heartbeatJitter * (2 * random() - 1);
+    timer = clock.setTimeout(
+      () => {
+        beat();
+        next();
+      },
+      untilHeartbeat(everyMs * spread, wallNow()),
+    );
+  };
+  next();
+  return endsWith(scope(), () => clock.clearTimeout(timer));
+}
+
 /** Sends heartbeats until it is stopped, and one after each assignment: the leader waits for it before it sends the next one. */
 const heartbeats = (ports: SessionPorts) =>
   fromCallback<HeartbeatEvent, SessionContext>(({ input, receive }) => {
-    const { bus, nodeId, clock, random, scope, wallNow } = ports;
-    const { heartbeatMs, session } = input;
     let { seq } = input;
-    let timer: number;
-    const heartbeat = (): void => {
-      const body: Heartbeat = { session, seq, ...engineIn(ports) };
-      bus.publish(subjects.agent(nodeId, 'beat'), body);
-    };
+    const heartbeat = (): void => sendHeartbeat(ports, input.session, seq);
     receive((event) => {
       if (event.type === 'taken') seq = event.seq;
       heartbeat();
     });
-    const next = (): void => {
-      const spread = 1 + heartbeatJitter * (2 * random() - 1);
-      timer = clock.setTimeout(
-        () => {
-          heartbeat();
-          next();
-        },
-        untilHeartbeat(heartbeatMs * spread, wallNow()),
-      );
-    };
     if (seq > 0) heartbeat();
-    next();
-    return endsWith(scope(), () => clock.clearTimeout(timer));
+    return repeat(ports, input.heartbeatMs, heartbeat);
   });
+
+/** Sends heartbeats between two sessions. They acknowledge no assignment. */
+const keepAlive = (ports: SessionPorts) =>
+  fromCallback<HeartbeatEvent, { readonly everyMs: number; readonly session: () => string }>(
+    ({ input: { everyMs, session } }) =>
+      everyMs > 0 ? repeat(ports, everyMs, () => sendHeartbeat(ports, session(), 0)) : undefined,
+  );
 
 /** Describes the node. An engine that is away is not asked again, because it may not respond for long. */
 const describe = ({ describe: look, engine, scope }: SessionPorts) =>
@@ -200,6 +220,7 @@ const hello = (ports: SessionPorts) =>
 export const sessionActors = (ports: SessionPorts) => ({
   busEvents: busEvents(ports),
   heartbeats: heartbeats(ports),
+  keepAlive: keepAlive(ports),
   describe: describe(ports),
   hello: hello(ports),
 });

@@ -19,6 +19,8 @@ const describeEveryMs = 20_000;
 /** Timeouts of a description and of the full set, ms. */
 const describeLimitMs = searchMs.description;
 const fullSetLimitMs = 5_000;
+/** After this time, a hello has the last description, and the new one follows, ms. */
+const describePatienceMs = 1_000;
 
 const connection = ({ event }: { event: Extract<SessionEvent, { type: 'bus' }> }) => event;
 const assigned = ({ event }: { event: Extract<SessionEvent, { type: 'assign' }> }) => event.assign;
@@ -43,6 +45,8 @@ export const sessionMachine = setup({
     openSession: assign({ session: '', seq: 0, isSetOpen: true }),
     closeSession: assign({ session: '', seq: 0, isSetOpen: true }),
     describeNode: assign((_, description: NodeDescription) => ({ description })),
+    postpone: assign({ isOutdated: true }),
+    catchUp: assign({ isOutdated: false }),
     accept: assign((_, reply: HelloResult) => (reply.ok ? { heartbeatMs: reply.heartbeatMs } : {})),
     applyNotice: assign((_, epoch: LeaderTerm) => ({ noticed: epoch })),
     count: assign((_, { seq, full, more }: Assign) => ({ seq, isSetOpen: full && more })),
@@ -73,11 +77,13 @@ export const sessionMachine = setup({
     // An assignment without a session is the leader's request for a hello.
     isPrompt: (_, { session }: Assign) => session === '',
     isDescribed: ({ context }) => context.description !== undefined,
+    isOutdated: ({ context }) => context.isOutdated,
     hasNoFullSet: ({ context }) => context.seq === 0,
   },
   delays: {
     backoff: 0,
     describeEvery: describeEveryMs,
+    describePatience: describePatienceMs,
     describeLimit: describeLimitMs,
     fullSetLimit: fullSetLimitMs,
   },
@@ -85,8 +91,10 @@ export const sessionMachine = setup({
   id: 'session',
   context: {
     session: '',
+    lastSession: '',
     seq: 0,
     isSetOpen: true,
+    isOutdated: false,
     description: undefined,
     heartbeatMs: 0,
     failures: 0,
@@ -114,6 +122,14 @@ export const sessionMachine = setup({
   states: {
     connecting: { on: { notice: {}, resync: {} } },
     greeting: {
+      // A hello can wait long for the engine or the leader's disk. The node is alive all the same.
+      invoke: {
+        src: 'keepAlive',
+        input: ({ context, self }) => ({
+          everyMs: context.heartbeatMs,
+          session: () => self.getSnapshot().context.lastSession,
+        }),
+      },
       initial: 'pausing',
       states: {
         pausing: { after: { backoff: 'describing' } },
@@ -141,10 +157,8 @@ export const sessionMachine = setup({
             ],
           },
           after: {
-            describeLimit: [
-              { guard: 'isDescribed', target: 'hailing' },
-              { target: 'pausing', actions: 'countFailure' },
-            ],
+            describePatience: { guard: 'isDescribed', target: 'hailing', actions: 'postpone' },
+            describeLimit: { target: 'pausing', actions: 'countFailure' },
           },
         },
         hailing: {
@@ -208,7 +222,11 @@ export const sessionMachine = setup({
       },
       initial: 'steady',
       states: {
-        steady: { on: { refresh: 'checking' }, after: { describeEvery: 'checking' } },
+        steady: {
+          always: { guard: 'isOutdated', target: 'checking', actions: 'catchUp' },
+          on: { refresh: 'checking' },
+          after: { describeEvery: 'checking' },
+        },
         checking: {
           on: { refresh: { target: 'checking', reenter: true } },
           invoke: {
@@ -236,7 +254,10 @@ export const sessionLogic = (ports: SessionPorts) => {
   return sessionMachine.provide({
     actors: sessionActors(ports),
     actions: {
-      openSession: assign(() => ({ session: newId(), seq: 0, isSetOpen: true })),
+      openSession: assign(() => {
+        const session = newId();
+        return { session, lastSession: session, seq: 0, isSetOpen: true };
+      }),
       obey: (_, reply) => {
         if (reply.ok) gate.obey(reply);
       },

@@ -1,10 +1,11 @@
 import { isNewer, type LeaderTerm } from '../../bus/protocol.ts';
 import type { Report } from '../../lib/report.ts';
 
-/** Stores the highest obeyed term across restarts of the daemon. Both calls are synchronous and durable. */
+/** Stores the highest obeyed term across restarts of the daemon. */
 export interface LeaderTermStore {
   load(): LeaderTerm;
-  save(epoch: LeaderTerm): void;
+  /** `load` returns the term at once. Heartbeats do not wait until it is on the disk. */
+  save(epoch: LeaderTerm): unknown;
 }
 
 /** Rejects messages of deposed leaders, whose terms are older than the highest obeyed one. */
@@ -37,11 +38,15 @@ export class TermGate {
   obey(epoch: LeaderTerm): void {
     if (!this.isNew(epoch)) return;
     this.#highest = { generation: epoch.generation, epoch: epoch.epoch };
-    try {
-      this.#store.save(this.#highest);
-    } catch (error) {
-      this.#log('epoch_not_saved', { ...this.#highest, error: String(error) }, 'warn');
-    }
+    void this.#save(this.#highest);
     this.#onLeaderTerm(this.#highest);
+  }
+
+  async #save(term: LeaderTerm): Promise<void> {
+    try {
+      await this.#store.save(term);
+    } catch (error) {
+      this.#log('epoch_not_saved', { ...term, error: String(error) }, 'warn');
+    }
   }
 }

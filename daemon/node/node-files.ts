@@ -197,7 +197,10 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   managers(): readonly ManagerAddress[] {
     return this.#read<{ managers: readonly ManagerAddress[] }>('managers.json')?.managers ?? [];
   }
+  /** Each session repeats them, and a write would stop the heartbeats while the disk is slow. */
   writeManagers(managers: readonly ManagerAddress[]): void {
+    const file = this.path('managers.json');
+    if (existsSync(file) && readFileSync(file, 'utf8') === jsonText({ managers })) return;
     this.#write('managers.json', { managers });
   }
   /** The managers whose servers may be in the log's cluster, including this one. */
@@ -301,9 +304,16 @@ export class NodeFiles implements NodeDisk, AgentFiles {
 
   /** The highest term that this node's agent has obeyed; it ignores older ones. */
   readonly terms = {
-    load: (): LeaderTerm => this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
-    save: (epoch: LeaderTerm): void => this.#write('epoch.json', epoch),
+    load: (): LeaderTerm =>
+      this.#term ?? this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
+    save: async (term: LeaderTerm): Promise<void> => {
+      this.#term = term;
+      await writeFileAtomic(this.path('epoch.json'), jsonText(term), { mode: 0o600 });
+      // the node has left meanwhile, and must obey the leaders of its next swarm
+      if (this.#term === undefined) rmSync(this.path('epoch.json'), { force: true });
+    },
   };
+  #term: LeaderTerm | undefined;
 
   /** Makes the state directory. */
   prepare(): void {
@@ -325,6 +335,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#unlockKey = undefined;
     this.#lockVersion = 0;
     this.#unwritten = undefined;
+    this.#term = undefined;
   }
 
   /** Removes the files of a manager; the node stays in the swarm. Workers do not lock. */
@@ -368,11 +379,11 @@ export class NodeFiles implements NodeDisk, AgentFiles {
 
   #write(name: string, value: object): void {
     this.prepare();
-    writeFileAtomic.sync(this.path(name), `${JSON.stringify(value, undefined, 2)}\n`, {
-      mode: 0o600,
-    });
+    writeFileAtomic.sync(this.path(name), jsonText(value), { mode: 0o600 });
   }
 }
+
+const jsonText = (value: object): string => `${JSON.stringify(value, undefined, 2)}\n`;
 
 const wrapKeys = (keys: ManagerKeys, key: Buffer): string =>
   wrap(Buffer.from(JSON.stringify(keys)), key, lockPurpose).toString('base64');
