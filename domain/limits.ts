@@ -148,6 +148,10 @@ export const limits = {
   engineOperationsMax: 16,
   /** How long a node may keep its tasks while its engine does not respond. */
   engineGraceMsMax: 24 * 3_600_000,
+  /** How long a silent node keeps its tasks by default, from its last heartbeat: about as long as Swarm waits. */
+  outageGraceMs: 15_000,
+  /** After this time the tasks of a node that is down are orphaned (swarm-compat §4.6). */
+  orphanedAfterMs: 24 * 3_600_000,
   /** Connections to the engine for short calls. Streams, stops and pulls have their own. */
   engineConnectionsMax: 32,
   /** Containers whose last event is remembered; for others the agent inspects the container again. */

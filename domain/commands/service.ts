@@ -32,6 +32,7 @@ import { envSecretsOf } from '../spec/env-secrets.ts';
 import { checkServiceLabelNames } from '../spec/known-labels.ts';
 import { newServiceName } from '../spec/name.ts';
 import { portBindingsIn } from '../spec/publish-labels.ts';
+import { checkOutageLabel } from '../spec/outage-label.ts';
 import { checkGateLabels } from '../spec/gate-labels.ts';
 import { checkScaleLabels, isCounted, scaleRuleOf, takesSentLoad } from '../spec/scale-labels.ts';
 import { checkSchedule } from '../spec/schedule-labels.ts';
@@ -62,6 +63,7 @@ import { claimRoutes } from './route-claims.ts';
 import { routeWarnings, withProxyNetwork } from './service-routes.ts';
 
 function checkFeatures(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
+  checkOutageLabel(spec.Labels);
   if (checkGateLabels(spec))
     requireFeature(view, gatesLevel, 'updates gated on a job or a URL check');
   const used = [

@@ -4,6 +4,7 @@ import type { LogLimit } from '../model/disks.ts';
 import type { Labels } from '../model/spec.ts';
 import { invalid } from './faults.ts';
 import { labelOf } from './labels.ts';
+import { checkOutageLabel } from './outage-label.ts';
 import { checkVolumeLabels } from './volume-labels.ts';
 
 const settings = {
@@ -32,6 +33,7 @@ export function checkClusterLabels(labels: Labels): void {
       `label ${swarmNameLabel} must have 1 to 40 letters, digits, spaces, dots, dashes or underscores, and begin with a letter or digit`,
     );
   checkVolumeLabels(labels);
+  checkOutageLabel(labels);
   for (const name of clusterLabels) {
     if (!Object.hasOwn(labels, name) || numberOf(labels, name) !== undefined) continue;
     const { least, most } = settings[name];

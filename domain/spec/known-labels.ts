@@ -12,6 +12,7 @@ import { drainLabel } from './drain-label.ts';
 import { engineLabels } from './engine-labels.ts';
 import { envSecretsLabel } from './env-secrets.ts';
 import { invalid } from './faults.ts';
+import { outageGraceLabel } from './outage-label.ts';
 import { httpLabels, labelsBeside, withoutRouteName } from './http-labels.ts';
 import { labelDescriptions } from './label-descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './labels.ts';
@@ -42,6 +43,7 @@ export const knownLabels = {
     ...Object.values(volumeLabels),
     ...Object.values(httpLabels),
     drainLabel,
+    outageGraceLabel,
   ],
   container: [
     ...accessLabels,
@@ -53,7 +55,7 @@ export const knownLabels = {
     ...Object.values(engineLabels),
     ...Object.values(backupLabels),
   ],
-  cluster: [...clusterLabels, swarmNameLabel, volumeLabels.policy],
+  cluster: [...clusterLabels, swarmNameLabel, volumeLabels.policy, outageGraceLabel],
   node: [zoneLabel, satisfiesLabel],
   volume: Object.values(volumeBackupLabels),
   network: [],

@@ -335,6 +335,11 @@ export const labelDescriptions = {
     value: 'up to 40 letters, digits, spaces, dots, dashes and underscores',
     description: 'Names the swarm in [alerts](alerts.md) and in the title of the dashboard.',
   },
+  'natswarm.outage.grace': {
+    value: 'a duration of up to 24h; default `15s`',
+    description:
+      'How long a silent node [keeps its tasks](operations.md#brief-outages). The label of a service overrides that of the swarm.',
+  },
   'natswarm.stops.grace': {
     value: '0 to 86,400; default 60',
     description:

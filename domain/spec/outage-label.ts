@@ -1,0 +1,19 @@
+import { durationWithin } from '../duration.ts';
+import { limits } from '../limits.ts';
+import type { Labels } from '../model/spec.ts';
+import { invalid } from './faults.ts';
+import { labelOf } from './labels.ts';
+
+/** Of a service or the swarm: how long a silent node keeps its tasks, from its last heartbeat. */
+export const outageGraceLabel = 'natswarm.outage.grace';
+
+/** Undefined without the label, and for an invalid value that an earlier version has stored. */
+export const outageGraceIn = (labels: Labels = {}): number | undefined =>
+  durationWithin(labelOf(labels, outageGraceLabel) ?? '', 0, limits.orphanedAfterMs);
+
+export function checkOutageLabel(labels: Labels): void {
+  if (labelOf(labels, outageGraceLabel) !== undefined && outageGraceIn(labels) === undefined)
+    throw invalid(
+      `label ${outageGraceLabel} must be a duration of up to 24h, such as 0s, 90s or 2h`,
+    );
+}
