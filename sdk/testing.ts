@@ -1,6 +1,7 @@
 /** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
 import type { Manager } from '../actors/manager/manager.ts';
 import { engineHeard } from '../domain/assign/engine-status.ts';
+import { nodeGivenUp } from '../domain/assign/node-status.ts';
 import { Fault } from '../domain/errors.ts';
 import type { Client } from '../domain/model/client.ts';
 import type { Task } from '../domain/model/objects.ts';
@@ -124,6 +125,11 @@ export class TestSwarm {
         result: undefined,
       }));
     await this.#until(`node ${node} is down`, () => this.#stateOf(found) !== 'ready');
+    // a test should not have to wait for grace periods
+    await this.#manager.propose((view) => {
+      const lost = view.node(found.id);
+      return { changes: lost ? [nodeGivenUp(lost)] : [], result: undefined };
+    });
   }
 
   /** Closes all connections and stops the swarm. Afterwards nothing of it keeps the process alive. */

@@ -1,4 +1,4 @@
-import { isGivenUp } from '../../domain/model/node-state.ts';
+import { isDown, isLostWith } from '../../domain/model/node-state.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
 import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
@@ -77,7 +77,7 @@ function taskEvent({ before, after }: AppliedTo<'task'>): BusEvent | undefined {
 }
 
 /**
- * An event for each unfinished task of the nodes that a record gives up. Such tasks keep their last reported state, so no change of
+ * An event for each unfinished task whose grace period a record ends. Such tasks keep their last reported state, so no change of
  * their own tells of the loss. Sorted by ID, because the order of the store's indexes differs between managers.
  * @param view the state after the record
  */
@@ -85,20 +85,22 @@ export function lostTaskEvents(
   changes: readonly Applied[],
   view: Pick<View, 'tasksOfNode'>,
 ): readonly BusEvent[] {
-  const lostNodes = new Set<string>();
-  for (const { kind, id, before, after } of changes) {
-    if (kind !== 'node' || before === undefined) continue;
-    // a node that is removed within its grace period is given up at once
-    if (after !== undefined && !isGivenUp(after)) lostNodes.delete(id);
-    else if (!isGivenUp(before)) lostNodes.add(id);
-  }
+  const nodes = new Map<string, Pick<AppliedTo<'node'>, 'before' | 'after'>>();
+  for (const { kind, id, before, after } of changes)
+    if (kind === 'node') nodes.set(id, { before, ...nodes.get(id), after });
+  // a node that is removed within its grace period is given up at once
+  const isNewlyLost = (task: Task): boolean => {
+    const { before, after } = nodes.get(task.nodeId) ?? {};
+    return isLostWith(after, task) && !isLostWith(before, task);
+  };
   const orphans = changes.flatMap(({ kind, before, after }) =>
-    kind === 'task' && after?.status.state === 'orphaned' && before && lostNodes.has(before.nodeId)
-      ? before
-      : [],
+    kind === 'task' && after?.status.state === 'orphaned' && before ? before : [],
   );
-  return [...[...lostNodes].flatMap((id) => [...view.tasksOfNode(id)]), ...orphans]
-    .filter(({ status }) => !isTerminal(status.state))
+  const kept = [...nodes].flatMap(([id, { after }]) =>
+    isDown(after) ? [...view.tasksOfNode(id)] : [],
+  );
+  return [...kept, ...orphans]
+    .filter((task) => !isTerminal(task.status.state) && isNewlyLost(task))
     .sort((a, b) => compareText(a.id, b.id))
     .map((task) => eventOfTask(task, 'lost', task));
 }

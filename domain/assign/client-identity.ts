@@ -2,7 +2,7 @@
  * A bus client is a stored object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own
  * certificate and the permissions that it was created with. Consumers and actors belong to the service, and outlive its tasks.
  */
-import { isGivenUp } from '../model/node-state.ts';
+import { isDown, isLostWith } from '../model/node-state.ts';
 import type { Client } from '../model/client.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';
@@ -19,12 +19,12 @@ function asClient({ id, meta, spec: { Name } }: Service, labels: Labels): Client
 const isLiveClient = (task: Task | undefined): task is Task =>
   task !== undefined && hasClientLabel(task.serviceLabels) && !isTerminal(task.status.state);
 
-/** A task loses access with its node, because the node may never report the task's end. */
+/** A task loses access when its grace period on a node that is down ends, because the node may never report the task's end. */
 function clientOfTask(view: View, task: Task | undefined): Client | undefined {
   if (!isLiveClient(task)) return undefined;
   const node = view.node(task.nodeId);
   const service = view.service(task.serviceId);
-  if (service === undefined || node === undefined || isGivenUp(node)) return undefined;
+  if (service === undefined || isLostWith(node, task)) return undefined;
   const client = asClient(service, task.serviceLabels);
   const { barredUntil } = task;
   return client && barredUntil !== undefined ? { ...client, barredUntil } : client;
@@ -87,6 +87,8 @@ export const revokedBy = (view: View, applied: readonly Applied[]): readonly str
 
 function tasksLostBy(view: View, { kind, id, before, after }: Applied): Iterable<Task> {
   if (kind === 'service' && after === undefined) return view.tasksOfService(id);
-  if (kind !== 'node' || before === undefined || isGivenUp(before)) return [];
-  return after === undefined || isGivenUp(after) ? view.tasksOfNode(id) : [];
+  if (kind !== 'node' || !isDown(after)) return [];
+  return [...view.tasksOfNode(id)].filter(
+    (task) => isLostWith(after, task) && !isLostWith(before, task),
+  );
 }

@@ -1,9 +1,10 @@
 import { Fault } from '../errors.ts';
+import { absenceOf, isGivenUp } from '../model/node-state.ts';
 import type { Node, NodeDescription } from '../model/objects.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isBarred } from './flood.ts';
-import { backFields, news, nodeReady } from './node-status.ts';
+import { absentFields, backFields, news, nodeReady } from './node-status.ts';
 import { withOutage } from './outages.ts';
 
 /** Reports that an agent's engine does not respond. */
@@ -54,14 +55,19 @@ export const isNews = (node: Node, trouble: EngineTrouble | undefined): boolean 
     ? node.engineAwaySince !== undefined
     : node.engineAwaySince === undefined && node.status.state === 'ready';
 
-/** A node that is already down keeps its tasks no longer than before. */
+/** The grace period counts from when the node went down, and revives no task that is lost. */
 function awayFields(node: Node, { error, graceMs }: EngineTrouble, now: number) {
   const wasDown = node.status.state === 'down';
-  const until = graceMs > 0 ? now + graceMs : undefined;
+  const before = absenceOf(node) ?? { since: now, until: now };
+  const until = Math.max(before.until, before.since + graceMs);
+  const isHeld = wasDown ? !isGivenUp(node) : graceMs > 0;
   return {
     status: { ...node.status, state: 'down', message: error },
     engineAwaySince: node.engineAwaySince ?? now,
-    heldUntil: wasDown ? node.heldUntil : until,
+    ...absentFields(
+      { ...before, reason: 'engine-away', until },
+      isHeld ? Math.max(until, node.heldUntil ?? until) : undefined,
+    ),
     restUntil: undefined,
     ...(!wasDown && { outages: withOutage(node.outages ?? [], { at: now }) }),
   } as const;

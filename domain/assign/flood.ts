@@ -19,6 +19,7 @@ export function nodeFloods(view: View, nodeId: string, now: number): readonly Ch
       barredUntil: now + limits.nodeBarredMs,
       outages: withOutage(node.outages ?? [], { at: now }),
       heldUntil: undefined,
+      absence: undefined,
       restUntil: undefined,
       engineAwaySince: undefined,
     }),

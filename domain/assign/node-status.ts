@@ -1,13 +1,16 @@
 import { Fault } from '../errors.ts';
-import type { Node, NodeDescription, Outage } from '../model/objects.ts';
+import { limits } from '../limits.ts';
+import type { Node, NodeDescription } from '../model/objects.ts';
+import type { Absence, Outage } from '../model/outage.ts';
 import { sameJson } from '../same-data.ts';
 import { parseAddress } from '../address.ts';
 import { stopGraceMs } from '../spec/cluster-labels.ts';
+import { compact } from '../spec/compact.ts';
 import { type Change, patchNode } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal } from '../task-state.ts';
 import { keptKeys } from './issued-keys.ts';
-import { isGivenUp } from '../model/node-state.ts';
+import { absenceOf, isGivenUp } from '../model/node-state.ts';
 import { heldUntil, restMs, withOutage } from './outages.ts';
 
 /** Handles a node's hello: it is ready, with this description. Returns no change if nothing is new. */
@@ -60,58 +63,87 @@ function moved(node: Node, { addr }: NodeDescription): Node {
 /** The fields of a node that was down and is ready again. */
 export function backFields(node: Node, now: number) {
   const rest = restMs(node.outages ?? [], now);
-  const message = rest > 0 ? `node is flapping: no new tasks for ${rest / 1_000} s` : '';
+  const message =
+    rest > 0 ? `node is flapping: new tasks prefer other nodes for ${rest / 1_000} s` : '';
   const status: Node['status'] = { ...node.status, state: 'ready', message };
   const restUntil = rest > 0 ? now + rest : undefined;
   const over = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
-  return { status, restUntil, ...over, stoppedAt: undefined, unansweredAt: undefined };
+  const { reason } = absenceOf(node) ?? {};
+  const mayHaveRebooted = isGivenUp(node) || reason === 'silent' || reason === 'mass-failure';
+  const backAt = mayHaveRebooted ? now : undefined;
+  return {
+    status,
+    restUntil,
+    backAt,
+    ...over,
+    absence: undefined,
+    stoppedAt: undefined,
+    unansweredAt: undefined,
+  };
 }
 
+/** The fields of a node that is down. Without `heldUntil` it is given up. */
+export const absentFields = (absence: Absence, heldUntil: number | undefined) => ({
+  heldUntil,
+  absence: compact({
+    ...absence,
+    heldUntil,
+    lost: heldUntil === undefined ? undefined : absence.lost,
+  }),
+});
+
 /**
- * Declares silent nodes down. Their tasks are lost: at once, one node after the other if many nodes are lost together, or after a
- * grace period if the daemon was stopped on purpose.
+ * Declares silent nodes down, and records how long each keeps its tasks at least. A planned stop does not count as an outage.
  * @param isSilent whether another node, which is not down yet, has missed heartbeats, too
+ * @param silentMs how long the leader has listened in vain for a node
  */
 export function nodesSilent(
   view: View,
   nodeIds: readonly string[],
   now: number,
   isSilent: (nodeId: string) => boolean,
+  silentMs: (nodeId: string) => number = () => 0,
 ): readonly Change[] {
   const nodes = nodeIds
     .map((id) => view.node(id))
     .filter((node): node is Node => node !== undefined && !isLost(node));
+  const held = (node: Node, reason: Absence['reason'], until: number | undefined) => {
+    const before = absenceOf(node);
+    // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
+    const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
+    const graceFrom = heardAt + (reason === 'mass-failure' && until ? until - now : 0);
+    const absence = { since: now, ...before, reason, until: until ?? now, graceFrom };
+    // the node's plan corrects this time if labels say otherwise
+    return absentFields(absence, until && Math.max(until, graceFrom + limits.outageGraceMs));
+  };
   const stopped: Change[] = [];
   const lost: Node[] = [];
   for (const node of nodes) {
     const until = stoppedUntil(view, node, now);
     if (until === undefined) lost.push(node);
-    else stopped.push(patchNode(node.id, stoppedFields(node, until)));
+    else
+      stopped.push(
+        patchNode(node.id, {
+          ...down(node, stoppedMessage),
+          ...held(node, 'daemon-stopped', until),
+        }),
+      );
   }
-  return [...stopped, ...nodesLost(view, lost, now, isSilent)];
-}
-
-function nodesLost(
-  view: View,
-  nodes: readonly Node[],
-  now: number,
-  isSilent: (nodeId: string) => boolean,
-): readonly Change[] {
-  if (nodes.length === 0) return [];
   // tasks that were given up with the engine are not held again
   const silent = new Map(
-    nodes.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
+    lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
   );
-  const held = heldUntil(view.list('node'), silent, now, isSilent);
-  return nodes.map((node, i) => {
-    const until = held[i];
-    const outage: Outage = { at: now, ...(until !== undefined && { givenUpAt: until }) };
+  const turns = heldUntil(view.list('node'), silent, now, isSilent);
+  const failed = lost.map((node, i) => {
+    const turn = turns[i];
+    const outage: Outage = { at: now, ...(turn !== undefined && { givenUpAt: turn }) };
     return patchNode(node.id, {
       ...down(node),
+      ...held(node, (turn ?? now) > now ? 'mass-failure' : 'silent', turn),
       outages: withOutage(node.outages ?? [], outage),
-      heldUntil: until !== undefined && until > now ? until : undefined,
     });
   });
+  return [...stopped, ...failed];
 }
 
 /** The node was already declared silent. If only its engine is away, it can still fall silent. */
@@ -126,54 +158,44 @@ export const hasTasks = (view: View, nodeId: string): boolean => {
 export function nodeLeft(view: View, nodeId: string): readonly Change[] {
   const node = view.node(nodeId);
   if (node === undefined) return [];
-  if (isLost(node) && node.heldUntil === undefined) return [];
-  return [patchNode(nodeId, { ...down(node), heldUntil: undefined })];
+  if (isLost(node) && absenceOf(node) === undefined) return [];
+  return [patchNode(nodeId, { ...down(node), heldUntil: undefined, absence: undefined })];
 }
 
-/** Ends a hold or flap cooldown: the node is given up, or gets tasks again. */
-export const nodeGivenUp = ({ id, status }: Node): Change =>
-  patchNode(id, {
-    heldUntil: undefined,
-    restUntil: undefined,
-    ...(status.state === 'ready' && { status: { ...status, message: '' } }),
-  });
+/** Ends the grace periods of all tasks of a node that is down. */
+export function nodeGivenUp(node: Node): Change {
+  const absence = absenceOf(node);
+  return patchNode(node.id, absence ? absentFields(absence, undefined) : { heldUntil: undefined });
+}
 
-const down = ({ status }: Node) => ({
-  // Swarm's words, whatever the reason
-  status: { ...status, state: 'down' as const, message: 'heartbeat failure' },
+/** Ends the flap cooldown. */
+export const nodeRested = ({ id, status }: Node): Change =>
+  patchNode(id, { restUntil: undefined, status: { ...status, message: '' } });
+
+/** @param message by default Swarm's words, whatever the reason */
+const down = ({ status }: Node, message = 'heartbeat failure') => ({
+  status: { ...status, state: 'down' as const, message },
   restUntil: undefined,
   engineAwaySince: undefined,
 });
 
-const message = 'natswarm was stopped on this node; its containers keep running';
+const stoppedMessage = 'natswarm was stopped on this node; its containers keep running';
 
 /** Records that the node's daemon stops on purpose, usually for a restart. Nothing else changes yet. */
 export const nodeStops = (view: View, nodeId: string, now: number): readonly Change[] =>
   view.node(nodeId) === undefined ? [] : [patchNode(nodeId, { stoppedAt: now })];
 
 /** Until when a silent node keeps its tasks because its daemon was stopped; undefined if it was not. */
-export function stoppedUntil(
-  view: View,
-  { stoppedAt, engineAwaySince, heldUntil }: Node,
-  now: number,
-): number | undefined {
-  if (stoppedAt === undefined) return undefined;
+function stoppedUntil(view: View, node: Node, now: number): number | undefined {
+  const { stoppedAt, engineAwaySince } = node;
+  if (stoppedAt === undefined || isGivenUp(node)) return undefined;
   // an engine that was away before has its own grace period
   const until =
     engineAwaySince === undefined
       ? stoppedAt + stopGraceMs(view.cluster()?.spec.Labels ?? {})
-      : heldUntil;
+      : absenceOf(node)?.until;
   return until !== undefined && until > now ? until : undefined;
 }
-
-/** The fields of such a node. It is down, but this does not count as an outage. */
-export const stoppedFields = ({ status }: Node, until: number) =>
-  ({
-    status: { ...status, state: 'down', message },
-    heldUntil: until,
-    restUntil: undefined,
-    engineAwaySince: undefined,
-  }) as const;
 
 /** The phase of a node, as `natswarm tree` shows it. */
 export type NodePhase =

@@ -4,7 +4,7 @@ import type { Node, Outage } from '../model/objects.ts';
 /** Outages within this time count for the flap cooldown, ms, and at most this many are kept. */
 const flapWindowMs = 10 * 60_000;
 const outagesKept = 10;
-/** After more outages, a node that returns gets no new tasks for a while, which doubles each time. */
+/** After more outages, the scheduler avoids a node that returns for a while, which doubles each time. */
 const outagesTolerated = 2;
 const rest = { firstMs: 15_000, maxMs: 240_000 } as const;
 
@@ -17,14 +17,14 @@ const takeOverMs = 10_000;
 export const withOutage = (outages: readonly Outage[], last: Outage): readonly Outage[] =>
   [...outages.filter(({ at }) => at > last.at - flapWindowMs), last].slice(-outagesKept);
 
-/** The flap cooldown: how long a node that returns gets no new tasks, ms. */
+/** The flap cooldown: how long the scheduler prefers other nodes to one that returns, ms. */
 export function restMs(outages: readonly Outage[], now: number): number {
   const recent = outages.filter(({ at }) => at > now - flapWindowMs).length;
   return backoffMs(rest, recent - outagesTolerated);
 }
 
 /**
- * Until when nodes that fall silent at `now` keep their tasks: until `now`, as long as most nodes are well. If half of the nodes are
+ * Until when nodes that fall silent at `now` keep their tasks at least: until `now`, as long as most nodes are well. If half of the nodes are
  * lost together, because of a switch or of the leader's own network, they are given up one after the other. Each other node then
  * takes over the tasks of at most one lost node per `takeOverMs`, and nodes that return in time lose nothing.
  * @param silent the silent nodes, each with whether it has tasks; the result has their order

@@ -35,9 +35,20 @@ export function taskReports(
     return patchOf('task', taskId, {
       status: timely(ownOf(view, nodeId, status), ctx.now),
       ...(runningAt !== undefined && { runningAt }),
+      ...(isEndInOutage(view, task, status, ctx.now) && { endedInOutage: true }),
     });
   });
   return { changes, foreign };
+}
+
+/** A node that returns reports within this time what has become of its containers, ms. */
+const findingMs = 10_000;
+
+/** A reboot ends containers with any exit code, which says nothing about their application. The end of a job is its outcome. */
+function isEndInOutage(view: View, task: Task, { state }: TaskStatus, now: number): boolean {
+  const backAt = view.node(task.nodeId)?.backAt ?? 0;
+  const isFound = task.meta.createdAt < backAt && now < backAt + findingMs;
+  return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');
 }
 
 /** Removes a container ID that another node has reported first, since containers are found by it. */

@@ -1,17 +1,40 @@
-import type { Node } from './objects.ts';
+import { limits } from '../limits.ts';
+import type { Node, Task } from './objects.ts';
+import type { Absence } from './outage.ts';
 
-/** The tasks of the node are lost. */
+/** The grace periods of all of its tasks have ended. */
 export const isGivenUp = ({ status, heldUntil }: Node): boolean =>
   status.state === 'down' && heldUntil === undefined;
 
-/** The node responds, or only its engine or daemon has stopped, and the grace period for containers is not over. */
-export const mayRunOn = ({ status, engineAwaySince, stoppedAt, heldUntil }: Node): boolean =>
-  status.state !== 'down' ||
-  ((engineAwaySince ?? stoppedAt) !== undefined && heldUntil !== undefined);
+/** Undefined if the node is not down, has left, is blocked, or was given up by a leader of 0.2. */
+export function absenceOf({
+  status,
+  absence,
+  heldUntil,
+  stoppedAt,
+  engineAwaySince,
+  meta,
+}: Node): Absence | undefined {
+  if (status.state !== 'down') return undefined;
+  if (absence !== undefined && absence.heldUntil === heldUntil) return absence;
+  if (heldUntil === undefined) return undefined;
+  // a leader of 0.2 has begun this hold
+  const reason = engineAwaySince ? 'engine-away' : stoppedAt ? 'daemon-stopped' : 'mass-failure';
+  return { reason, since: meta.updatedAt, until: heldUntil };
+}
 
-/** The node keeps its tasks and gets no new ones. */
-export const isSuspended = ({ spec, heldUntil, restUntil }: Node): boolean =>
-  spec.Availability === 'pause' || heldUntil !== undefined || restUntil !== undefined;
+/** The task's grace period on this node has ended. It may stay there all the same (`holdOf`). */
+export const isLostWith = (node: Node | undefined, { id }: Pick<Task, 'id'>): boolean =>
+  node === undefined || isGivenUp(node) || absenceOf(node)?.lost?.includes(id) === true;
+
+/** Until when other work waits for a node that is down, ms. A long grace period keeps a task, but delays nothing else. */
+export function expectedUntil(node: Node): number {
+  const { until = 0, graceFrom = Number.NEGATIVE_INFINITY } = absenceOf(node) ?? {};
+  return isGivenUp(node) ? 0 : Math.max(until, graceFrom + limits.outageGraceMs);
+}
+
+export const isSchedulable = ({ status, spec }: Node): boolean =>
+  status.state === 'ready' && spec.Availability === 'active';
 
 /** Only the daemon has stopped, and its grace period lasts. */
 export const isInStopGrace = (node: Node): boolean =>

@@ -22,6 +22,7 @@ import type {
 import type { NodeCsiInfo, VolumeAttachment } from './csi.ts';
 import type { BackupTerms } from './backup-terms.ts';
 import type { LogLimit, LowDisk } from './disks.ts';
+import type { Absence, Outage } from './outage.ts';
 import type { ContainerStatus, TaskExit, TaskStatus } from './task-status.ts';
 
 /** Times are milliseconds since 1970 (UTC), from the log's transactions. */
@@ -154,14 +155,6 @@ export interface ManagerPlace {
 
 export type ManagerTold = Pick<ManagerPlace, 'addr' | 'bus' | 'route' | 'featureLevel'>;
 
-/** A time in which a node or its engine did not respond. */
-export interface Outage {
-  /** When it was declared down, ms. */
-  readonly at: number;
-  /** When its tasks were given up, ms; absent without tasks. */
-  readonly givenUpAt?: number;
-}
-
 /** A key for which a node got a certificate. */
 export interface IssuedKey {
   /** The public key, base64 of the DER. */
@@ -198,9 +191,13 @@ export interface Node extends Stored {
   readonly stoppedAt?: number;
   /** Since when the host or the containers of its stopped daemon do not answer, ms. Earlier versions may leave that of a former stop. */
   readonly unansweredAt?: number;
-  /** Until when a node that is down keeps its tasks, ms. */
+  /** When the next grace period of a task on this node ends, ms; absent once all have ended. */
   readonly heldUntil?: number;
-  /** Until when a ready node gets no new tasks (flap cooldown), ms. */
+  /** Read it with `absenceOf`. */
+  readonly absence?: Absence;
+  /** When it returned from an outage in which it may have been rebooted, ms. */
+  readonly backAt?: number;
+  /** Until when the scheduler prefers other nodes (flap cooldown), ms. */
   readonly restUntil?: number;
   /** Until when it is blocked from the bus because it sent too much, ms. */
   readonly barredUntil?: number;
@@ -303,7 +300,7 @@ export interface Scaling {
   readonly share?: number;
 }
 
-export type { ContainerStatus, TaskExit, TaskStatus };
+export type { ContainerStatus, Outage, TaskExit, TaskStatus };
 
 export interface Task extends Stored {
   readonly serviceId: string;
@@ -364,8 +361,10 @@ export interface Task extends Stored {
   readonly proxyRole?: 'proxy' | 'backend';
   /** In assignments only: the service's credential for that registry, if it is newer than the one in `spec`. */
   readonly serviceAuth?: string;
-  /** Its node is down, and it stays there because of its volumes. */
+  /** Its node is down, and it stays there after its grace period (`holdOf`). */
   readonly isStranded?: boolean;
+  /** Its node found it ended after an outage. It is replaced like a lost task, and that uses up no restart attempt. */
+  readonly endedInOutage?: true;
   /** For a sidecar: the task whose network namespace it joins. */
   readonly owner?: { readonly id: string; readonly container: string };
   /** The anonymous volumes of other services that it mounts. */

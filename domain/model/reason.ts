@@ -37,7 +37,8 @@ const texts = {
     `no new tasks: Docker Engine has been unresponsive since ${date(since)}`,
   'tasks-held': ({ until }: Until) =>
     `rescheduling is delayed until ${date(until)}, in case the node reconnects`,
-  'node-resting': ({ until }: Until) => `no new tasks until ${date(until)}: the node is flapping`,
+  'node-resting': ({ until }: Until) =>
+    `new tasks prefer other nodes until ${date(until)}: the node is flapping`,
   'node-blocked': ({ until }: Until) => `blocked until ${date(until)}: rate limit exceeded`,
   'name-taken': ({ name, value, holder }: TakenName) =>
     `the ${name === 'addr' ? 'address' : name} "${value}" is already used by node ${holder ?? '(unknown)'}, so constraints on it do not match this node: change it, or remove the other node if it no longer exists`,

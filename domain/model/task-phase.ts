@@ -16,5 +16,5 @@ export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);
 
 /** The task ended by itself, not by a manager's request or with its node. */
-export const endedItself = ({ status: { state } }: Task): boolean =>
-  state === 'complete' || state === 'failed' || state === 'rejected';
+export const endedItself = ({ status: { state }, endedInOutage }: Task): boolean =>
+  !endedInOutage && (state === 'complete' || state === 'failed' || state === 'rejected');

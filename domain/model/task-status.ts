@@ -1,4 +1,4 @@
-import type { TaskState } from '../task-state.ts';
+import { isTerminal, type TaskState } from '../task-state.ts';
 import type { PortConfig } from './spec.ts';
 
 export interface ContainerStatus {
@@ -36,4 +36,5 @@ export interface TaskExit extends Pick<TaskStatus, 'state' | 'at' | 'reason'> {
 export const reasonOf = (task: {
   readonly status: TaskStatus;
   readonly isStranded?: boolean;
-}): string | undefined => (task.isStranded ? 'stranded' : task.status?.reason);
+}): string | undefined =>
+  task.isStranded && !isTerminal(task.status?.state) ? 'stranded' : task.status?.reason;

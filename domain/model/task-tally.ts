@@ -19,6 +19,7 @@ export function taskTally(
     if (state === 'running' && !task.isStranded) running += 1;
     // a slot may have two finished tasks if the node of the first was lost for a while
     if (state === 'complete') complete.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
+    if (Mode.Global && task.isStranded) continue;
     if (isOfJob ? task.desired === 'complete' && state !== 'complete' : task.desired === 'running')
       wanted += 1;
   }

@@ -1,3 +1,4 @@
+import { takesClients } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Template } from '../model/template.ts';
 import { canaryOf } from '../spec/canary-labels.ts';
@@ -98,7 +99,8 @@ function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting
   let until = 0;
   for (const slot of canaries) {
     const task = canaryIn(builder, slot);
-    const since = task && builder.mayStillRun(task) ? ranAt(task) : undefined;
+    const isTested = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
+    const since = isTested ? ranAt(task) : undefined;
     until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
   }
   if (until <= now) return true;

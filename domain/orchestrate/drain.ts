@@ -1,4 +1,4 @@
-import { isGivenUp } from '../model/node-state.ts';
+import { isLostWith } from '../model/node-state.ts';
 import { levelOf, movesLevel } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import { endedItself } from '../model/task-phase.ts';
@@ -18,7 +18,9 @@ import { isActive, isPaused, isRollback, isWindowOpen, rolloutOf } from './updat
 export function staysForNow(builder: ServicePlanBuilder, task: Task): boolean {
   const node = builder.nodeOf(task);
   const isLeaving =
-    node?.spec.Availability === 'drain' && !isGivenUp(node) && task.status.state === 'running';
+    node?.spec.Availability === 'drain' &&
+    !isLostWith(node, task) &&
+    task.status.state === 'running';
   // before a reboot, all tasks that can move have left
   if (isRebooting(node)) return false;
   if (!isLeaving || !mayReplaceFirst(builder) || hasFailedSuccessor(builder, task)) return false;

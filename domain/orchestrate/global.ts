@@ -1,17 +1,19 @@
-import { isDown, isGivenUp, isSuspended } from '../model/node-state.ts';
+import { isDown, isLostWith } from '../model/node-state.ts';
 import type { Node, Task } from '../model/objects.ts';
 import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { canEncrypt } from '../schedule/filter.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import { heldTemplate } from './canaries.ts';
+import { holdOf } from './hold.ts';
 import { wantedAs } from './new-task.ts';
+import { markStranded } from './restart.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from './slot.ts';
 
 /**
  * Runs one task on every node that is up, not drained and meets the constraints (swarm-compat §4.2). Returns the slots
- * that may be repaired and updated. Slots of suspended nodes, and of nodes with an unreadable record, stay as they are.
+ * that may be repaired and updated. Slots of nodes that are paused, down or unreadable stay as they are.
  */
 export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
   const { view, service } = builder;
@@ -19,10 +21,10 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
   const slots: Slot[] = [];
   const isSpare = spareProxyNodes(builder, constraints);
   for (const node of view.list('node')) {
-    if (!isUsable(node)) withdraw(builder, node);
+    if (isDrained(node)) withdraw(builder, node);
     else if (recordErrorOf(node) !== undefined) leave(builder, node);
     else if (!nodeMatches(constraints, node) || isSpare(node)) withdraw(builder, node);
-    else if (isSuspended(node)) leaveOne(builder, node);
+    else if (isDown(node) || isPaused(node)) leaveOne(builder, node);
     else {
       const slot = builder.slot(node.id);
       if (newestOf(slot) !== undefined) slots.push(slot);
@@ -39,7 +41,8 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
   return slots;
 }
 
-const isUsable = (node: Node): boolean => node.spec.Availability !== 'drain' && !isGivenUp(node);
+const isDrained = ({ spec }: Node): boolean => spec.Availability === 'drain';
+const isPaused = ({ spec }: Node): boolean => spec.Availability === 'pause';
 
 /**
  * A proxy on a node without WireGuard cannot reach the sites on encrypted networks, so the routing mesh should send visitors to
@@ -55,10 +58,11 @@ function spareProxyNodes(
     return slot ? wantedOf(slot) : [];
   };
   const better = [...view.list('node')].filter(
-    (node) => canEncrypt(node) && isUsable(node) && !isDown(node) && nodeMatches(constraints, node),
+    (node) =>
+      canEncrypt(node) && !isDrained(node) && !isDown(node) && nodeMatches(constraints, node),
   );
   const isServed = better.flatMap(tasksOn).some(({ status }) => status.state === 'running');
-  const isComing = better.some((node) => !isSuspended(node));
+  const isComing = better.some((node) => !isPaused(node));
   return (node) => !canEncrypt(node) && (isServed || (isComing && tasksOn(node).length === 0));
 }
 
@@ -68,10 +72,14 @@ function leave(builder: ServicePlanBuilder, node: Node): void {
   leaveOne(builder, node);
 }
 
-/** Finishes a start-first step that had begun when the node was paused, so that only one task remains. */
+/** Stops the tasks that are lost, and finishes a start-first step that had begun, so that only one task remains. */
 function leaveOne(builder: ServicePlanBuilder, node: Node): void {
   const slot = builder.slots.get(node.id);
   if (slot === undefined) return;
+  for (const task of wantedOf(slot))
+    if (isLostWith(node, task) && holdOf(builder.view, task, builder.now) === undefined)
+      builder.shutdown(slot, task);
+    else markStranded(builder, slot, task);
   const wanted = wantedOf(slot);
   if (wanted.at(-1)?.status.state !== 'running') return;
   for (const task of wanted.slice(0, -1)) builder.shutdown(slot, task);

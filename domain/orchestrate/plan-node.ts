@@ -1,6 +1,8 @@
-import { nodeGivenUp } from '../assign/node-status.ts';
+import { searchMsMax } from '../assign/leader-search.ts';
+import { absentFields, nodeGivenUp, nodeRested } from '../assign/node-status.ts';
 import { limits } from '../limits.ts';
 import { isGlobal } from '../model/mode.ts';
+import { absenceOf, isLostWith } from '../model/node-state.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { Placement } from '../model/spec.ts';
 import { Capacity } from '../schedule/capacity.ts';
@@ -8,41 +10,63 @@ import { holdsPlace } from '../schedule/claims.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { needsOf } from '../spec/needs.ts';
 import { recordErrorOf } from '../model/record-error.ts';
-import { type Change, patchOf } from '../store/changes.ts';
+import { type Change, patchNode, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
-import { isWanted } from '../task-state.ts';
-import { strandingOf } from '../volumes/outage.ts';
+import { isTerminal, isWanted } from '../task-state.ts';
 import { specDifference } from './dirty.ts';
+import { holdOf } from './hold.ts';
 import type { Plan } from './plan.ts';
 import { isActive, isPaused } from './update-state.ts';
 
-/** After this time the tasks of a node that is down are orphaned (swarm-compat §4.6), ms. */
-const orphanedAfterMs = 24 * 60 * 60 * 1_000;
+/** Interval at which a node that may be returning is looked at again, ms. */
+const returnCheckMs = 250;
 
 /**
  * Plans what a change of a node means for its tasks. Tasks of a deleted node, and of a node that is down for a day, are
- * orphaned. Tasks that the node no longer may or can run are rejected. Expired holds and cooldowns end. Service plans
+ * orphaned. Tasks that the node no longer may or can run are rejected. Expired grace periods and cooldowns end. Service plans
  * handle nodes that are down or drained. Called when the node changed, after a change of leader, and at `wakeAt`.
+ * @param mayBeBack the leader hears the node again, or has not listened long enough to know
  */
-export function planNode(view: View, nodeId: string, ctx: Context): Plan {
+export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = false): Plan {
   const node = view.node(nodeId);
   if (node === undefined)
     return orphan(view, nodeId, ctx, 'Task belonged to a node that has been deleted');
-  const until = node.heldUntil ?? node.restUntil ?? Number.POSITIVE_INFINITY;
-  // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
-  const isCleared = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
-  if (ctx.now >= until || (isCleared && node.heldUntil !== undefined))
-    return { changes: [nodeGivenUp(node)], wakeAt: ctx.now };
+  if (node.heldUntil !== undefined) return planGrace(view, node, ctx.now, mayBeBack);
+  const until = node.restUntil ?? Number.POSITIVE_INFINITY;
+  if (ctx.now >= until) return { changes: [nodeRested(node)], wakeAt: ctx.now };
   const plan = planStanding(view, node, ctx);
   const wakeAt = Math.min(until, plan.wakeAt ?? until);
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
+}
+
+/** Records which tasks are lost, and when the next one will be. With the last one, the node is given up. */
+function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Plan {
+  const absence = absenceOf(node);
+  const givenUp = { changes: [nodeGivenUp(node)], wakeAt: now };
+  // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
+  const isCleared = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
+  if (absence === undefined || isCleared) return givenUp;
+  const ends = [...view.tasksOfNode(node.id)]
+    .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
+    .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
+  const due = ends.filter(({ until }) => until <= now);
+  const patienceMs = searchMsMax(view.count('node'));
+  // bounded, because a node can send heartbeats without ever completing a hello
+  if (mayBeBack && due.some(({ until }) => now < until + patienceMs))
+    return { changes: [], wakeAt: now + returnCheckMs };
+  const later = ends.flatMap(({ until }) => (until > now ? until : []));
+  const next = later.length > 0 ? Math.min(...later) : absence.until;
+  if (next <= now) return givenUp;
+  if (due.length === 0 && next === node.heldUntil) return { changes: [], wakeAt: next };
+  const lost = [...(absence.lost ?? []), ...due.map(({ id }) => id)];
+  return { changes: [patchNode(node.id, absentFields({ ...absence, lost }, next))], wakeAt: next };
 }
 
 function planStanding(view: View, node: Node, ctx: Context): Plan {
   const nodeId = node.id;
   if (node.status.state === 'down') {
     // A change of the node's spec restarts the day, which does no harm.
-    const wakeAt = node.meta.updatedAt + orphanedAfterMs;
+    const wakeAt = node.meta.updatedAt + limits.orphanedAfterMs;
     if (ctx.now < wakeAt) return hasLive(view, nodeId) ? { changes: [], wakeAt } : { changes: [] };
     return orphan(view, nodeId, ctx, 'Node was down for too long');
   }
@@ -57,7 +81,7 @@ function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan
   return bounded(
     ctx,
     [...view.tasksOfNode(nodeId)]
-      .filter((task) => holdsPlace(task) && !strandingOf(view, task, ctx.now))
+      .filter((task) => holdsPlace(task) && holdOf(view, task, ctx.now)?.reason !== 'volume')
       .map(({ id }) => ({ op: 'patch', kind: 'task', id, fields: { status } })),
   );
 }

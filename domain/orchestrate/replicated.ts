@@ -1,4 +1,6 @@
+import { takesClients } from '../model/node-state.ts';
 import { hasAffinity } from '../schedule/affinity.ts';
+import type { View } from '../store/view.ts';
 import { sidecarsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -20,7 +22,7 @@ export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] 
   );
   const leaving = isOrdered
     ? slots.toSorted((a, b) => Number(a.key) - Number(b.key)).slice(replicas)
-    : surplus(slots, replicas);
+    : surplus(builder.view, slots, replicas);
   for (const slot of leaving) for (const task of slot.tasks) builder.remove(slot, task);
   const gone = new Set(leaving);
   return slots.filter((slot) => !gone.has(slot));
@@ -44,15 +46,15 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
 }
 
 /**
- * Chooses the slots to remove so that `count` remain: first those without a node or with several tasks, then those on the
+ * Chooses the slots to remove so that `count` remain: first those without a working node or with several tasks, then those on the
  * nodes with the most tasks of the service, so that the rest stays spread.
  */
-function surplus(slots: readonly Slot[], count: number): readonly Slot[] {
+function surplus(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
   const perNode = new Map<string, number>();
-  const ranked = slots.toSorted(runningThenLower).map((slot) => {
+  const ranked = slots.toSorted(runningThenLower(view)).map((slot) => {
     const wanted = wantedOf(slot);
     const task = wanted.length === 0 ? newestOf(slot) : wanted[0];
-    if (task === undefined || task.nodeId === '' || wanted.length > 1)
+    if (task === undefined || !takesClients(view.node(task.nodeId)) || wanted.length > 1)
       return { slot, place: Number.POSITIVE_INFINITY };
     const place = (perNode.get(task.nodeId) ?? 0) + 1;
     perNode.set(task.nodeId, place);
@@ -63,5 +65,7 @@ function surplus(slots: readonly Slot[], count: number): readonly Slot[] {
   return ranked.slice(count).map(({ slot }) => slot);
 }
 
-const runningThenLower = (a: Slot, b: Slot): number =>
-  Number(runs(b)) - Number(runs(a)) || Number(a.key) - Number(b.key);
+const runningThenLower =
+  (view: View) =>
+  (a: Slot, b: Slot): number =>
+    Number(runs(view, b)) - Number(runs(view, a)) || Number(a.key) - Number(b.key);

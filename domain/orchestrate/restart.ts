@@ -1,4 +1,4 @@
-import { isGivenUp } from '../model/node-state.ts';
+import { isLostWith } from '../model/node-state.ts';
 import { homesLevel, levelOf } from '../format/levels.ts';
 import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
@@ -8,10 +8,10 @@ import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
-import { strandingOf } from '../volumes/outage.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
 import { exitsAfter } from './exits.ts';
+import { holdOf } from './hold.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from './slot.ts';
@@ -26,7 +26,7 @@ type Break = 'dead' | 'lost';
 function breakOf(builder: ServicePlanBuilder, task: Task): Break | undefined {
   if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
   if (isEvicted(builder, task)) return 'lost';
-  if (!losesNode(builder, task) || strandingOf(builder.view, task, builder.now)) return undefined;
+  if (!losesNode(builder, task) || holdOf(builder.view, task, builder.now)?.err) return undefined;
   return task.owner !== undefined || staysForNow(builder, task) ? undefined : 'lost';
 }
 
@@ -38,10 +38,10 @@ function isEvicted({ view }: ServicePlanBuilder, { displaced, owner }: Task): bo
 }
 
 /** Shows why a task stays on a node that is down, until that node is back. */
-function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
   if (isTerminal(task.status.state)) return;
-  const { err, until } = strandingOf(builder.view, task, builder.now) ?? {};
-  const isStranded = until !== undefined;
+  const { err, until = 0 } = holdOf(builder.view, task, builder.now) ?? {};
+  const isStranded = err !== undefined;
   if (isStranded) builder.wake(until);
   if (isStranded !== (task.isStranded ?? false))
     builder.patch(slot, task, { isStranded, status: compact({ ...task.status, err }) });
@@ -50,7 +50,7 @@ function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void
 function losesNode(builder: ServicePlanBuilder, task: Task): boolean {
   if (task.nodeId === '') return false;
   const node = builder.nodeOf(task);
-  return node === undefined || isGivenUp(node) || node.spec.Availability === 'drain';
+  return isLostWith(node, task) || node?.spec.Availability === 'drain';
 }
 
 /** The slot has one wanted task, which needs no restart, move or update. Nearly all slots of a large service are steady. */
@@ -152,7 +152,8 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
   const node = builder.nodeOf(task);
   // older nodes report a server that a reboot has stopped as complete
   if (hasFinished(task) && (!node || levelOf(node.description) >= homesLevel)) return false;
-  if (Condition === 'on-failure' && task.status.state === 'complete') return false;
+  if (Condition === 'on-failure' && task.status.state === 'complete' && endedItself(task))
+    return false;
   if (MaxAttempts === 0 || !endedItself(task)) return true;
   if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
   const since = task.meta.updatedAt - Window / nsPerMs;
@@ -227,7 +228,7 @@ const endOfWait = ({ service }: ServicePlanBuilder, { meta }: Task): number =>
   meta.createdAt + drainLimitOf(service.spec.Labels) + limits.taskStopWaitMs;
 
 /**
- * Whether an earlier task of the slot may still run on a reachable node, and the wait for it is not over. Its last report
+ * Whether an earlier task of the slot may still run, and the wait for it is not over. Its last report
  * does not matter, because the task may have started since.
  */
 function mustWait(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean {

@@ -1,4 +1,4 @@
-import { mayRunOn } from '../model/node-state.ts';
+import { isLostWith } from '../model/node-state.ts';
 import { areTasksWhole } from '../assign/whole-tasks.ts';
 import { limits } from '../limits.ts';
 import { nodeToAwait } from '../volumes/bound-data.ts';
@@ -79,10 +79,9 @@ export class ServicePlanBuilder {
     return task.nodeId === '' ? undefined : this.view.node(task.nodeId);
   }
 
-  /** Its node is reachable and has not reported its end. */
+  /** It is not lost, and its node has not reported its end. */
   mayStillRun(task: Task): boolean {
-    const node = this.nodeOf(task);
-    return node !== undefined && mayRunOn(node) && !isTerminal(task.status.state);
+    return !isLostWith(this.nodeOf(task), task) && !isTerminal(task.status.state);
   }
 
   isDirty(task: Task): boolean {

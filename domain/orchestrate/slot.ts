@@ -1,5 +1,7 @@
 import { isGlobal } from '../model/mode.ts';
+import { takesClients } from '../model/node-state.ts';
 import type { Service, Task } from '../model/objects.ts';
+import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 
 export type SlotKey = number | string;
@@ -39,6 +41,8 @@ export const completionOf = (slot: Slot): Task | undefined =>
 /** The slot has no wanted task: the newest one ended for good, or the slot is being removed. */
 export const isIdle = (slot: Slot): boolean => !slot.tasks.some((t) => isWanted(t.desired));
 
-/** A wanted task of the slot runs. */
-export const runs = (slot: Slot): boolean =>
-  slot.tasks.some((t) => isWanted(t.desired) && t.status.state === 'running');
+/** A wanted task of the slot runs, on a node that can serve. */
+export const runs = (view: View, slot: Slot): boolean =>
+  slot.tasks.some(
+    (t) => isWanted(t.desired) && t.status.state === 'running' && takesClients(view.node(t.nodeId)),
+  );

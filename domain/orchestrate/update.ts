@@ -1,3 +1,4 @@
+import { expectedUntil, isDown } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
@@ -63,8 +64,8 @@ export function advanceUpdate(
   const isOpen =
     (fresh.length === 0 && !isUnprepared(builder)) ||
     mayTakeMore(builder, Math.max(1, fresh.length));
-  const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst)) : [];
-  const waiting = [...begun.sort(downFirst), ...next];
+  const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst(builder))) : [];
+  const waiting = [...begun.sort(downFirst(builder)), ...next];
   for (const slot of waiting.slice(0, Math.max(0, rollout.parallelism - busy))) {
     if (builder.isFull) return builder.wake(builder.now);
     take(builder, slot, rollout);
@@ -148,7 +149,10 @@ function isBegun(builder: ServicePlanBuilder, slot: Slot): boolean {
 }
 
 /** Slots without a running task come first. */
-const downFirst = (a: Slot, b: Slot): number => Number(runs(a)) - Number(runs(b)) || byKey(a, b);
+const downFirst =
+  ({ view }: ServicePlanBuilder) =>
+  (a: Slot, b: Slot): number =>
+    Number(runs(view, a)) - Number(runs(view, b)) || byKey(a, b);
 const byKey = ({ key: a }: Slot, { key: b }: Slot): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** Updates one slot. Stop-first prepares the new task while the old one stops; start-first stops the old one when the new one runs. */
@@ -218,11 +222,21 @@ function completeInTime(
   builder.note({ kind: 'update-monitored' });
 }
 
-/** The slot keeps an old task, or its first new one has not run yet. Paused nodes keep their tasks of global services, as in Swarm. */
+/**
+ * The slot keeps an old task, or its first new one has not run yet. A global task on a node that is paused, as in Swarm, or that
+ * stays down is updated when the node is available again.
+ */
 function isBehind(builder: ServicePlanBuilder, slot: Slot): boolean {
-  if (builder.view.node(String(slot.key))?.spec.Availability === 'pause') return false;
+  const node = builder.view.node(String(slot.key));
+  if (node?.spec.Availability === 'pause') return false;
+  if (node && isDown(node)) {
+    if (expectedUntil(node) <= builder.now) return false;
+    builder.wake(expectedUntil(node));
+  }
   return wantedOf(slot).some(
-    (task) => builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined),
+    (task) =>
+      !(node && task.isStranded) &&
+      (builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined)),
   );
 }
 

@@ -1,16 +1,12 @@
-import { isGivenUp } from '../model/node-state.ts';
+import { limits } from '../limits.ts';
+import { expectedUntil, isDown } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
-import type { Node, Task } from '../model/objects.ts';
+import type { Node } from '../model/objects.ts';
 import type { VolumeCopy } from '../model/volume-home.ts';
-import { backupPlanOf } from '../spec/backup-labels.ts';
 import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { localClaimsOf } from './claims.ts';
-import { hostOfCopy, isAdoptable, newCopy } from './copies.ts';
+import { hostOfCopy, isAdoptable } from './copies.ts';
 import { isDirectory, volumeWord } from './directories.ts';
-
-/** As long as Swarm takes to give a node up, ms. */
-const preferWaitMs = 15_000;
 
 /** Until when a task that prefers this node waits for it, ms. */
 export function awaitedUntil(node: Node | undefined): number {
@@ -18,8 +14,8 @@ export function awaitedUntil(node: Node | undefined): number {
   if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
     return 0;
   // a node that is not down yet becomes ready or down soon
-  if (!isGivenUp(node)) return Number.POSITIVE_INFINITY;
-  return (node.outages?.at(-1)?.at ?? 0) + preferWaitMs;
+  if (!isDown(node)) return Number.POSITIVE_INFINITY;
+  return Math.max(expectedUntil(node), (node.outages?.at(-1)?.at ?? 0) + limits.outageGraceMs);
 }
 
 /** Why a task cannot run where its volume is, and the ways out. */
@@ -57,23 +53,4 @@ export function waysToReplace(view: View, id: string): string {
     : '';
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   return `${adopt}run "natswarm volume ${fill} ${name} --to NODE", or start empty with "natswarm volume release ${name}"`;
-}
-
-/** If a task stays on a node that was given up, where its container may have survived: why, and until when. */
-export function strandingOf(
-  view: View,
-  task: Task,
-  now: number,
-): { readonly err: string; readonly until: number } | undefined {
-  const node = view.node(task.nodeId);
-  if (node === undefined || !isGivenUp(node) || node.spec.Availability === 'drain')
-    return undefined;
-  const owner = view.task(task.owner?.id ?? '');
-  const claims = [...localClaimsOf(view, task), ...(owner ? localClaimsOf(view, owner) : [])];
-  const claim = claims.find(({ isPinned }) => isPinned) ?? claims[0];
-  if (claim === undefined || backupPlanOf(task.spec)) return undefined;
-  const until = claim.isPinned ? Number.POSITIVE_INFINITY : awaitedUntil(node);
-  return until > now
-    ? { err: homeProblem(view, claim.name, newCopy(view, node.id, 'live')), until }
-    : undefined;
 }

@@ -38,6 +38,7 @@ import { recoveryJobsOf } from './reconcile/recovery-jobs.ts';
 import { RecoveryState, type RecoveryStatePorts } from './reconcile/recovery-state.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
+import { nodePlans } from './reconcile/nodes.ts';
 import { objectReconcilers } from './reconcile/table.ts';
 import { UpdateChecks } from './reconcile/update-checks.ts';
 import { PluginNetworks } from './reconcile/plugin-networks.ts';
@@ -130,7 +131,7 @@ export class Leader {
     this.commands = new LeaderCommands({ ...shared, ca, leases, autoscaler: this.#autoscaler });
     this.#reconcilers = new Reconcilers({
       ...shared,
-      objects: objectReconcilers,
+      objects: [...objectReconcilers, nodePlans((id) => this.#dispatcher?.mayBeBack(id) ?? true)],
       cluster: [
         allocatorOf(shared),
         schedulerOf(shared),

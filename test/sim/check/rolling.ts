@@ -1,4 +1,3 @@
-import { isSuspended } from '../../../domain/model/node-state.ts';
 import type { Service, Task } from '../../../domain/model/objects.ts';
 import { updateVersionOf } from '../../../domain/orchestrate/update-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
@@ -36,10 +35,10 @@ export function checkRolling({ seq, applied, store }: Seen): void {
   }
 }
 
-/** What a global service has on a node that is paused, held for what may come back, or resting stays as it is. */
+/** What a global service has on a node that is paused or down stays as it is. */
 function isLeftAlone(store: Store, nodeId: string): boolean {
   const node = store.node(nodeId);
-  return node !== undefined && isSuspended(node);
+  return node?.spec.Availability === 'pause' || node?.status.state === 'down';
 }
 
 function parallelismOf({ spec, updateStatus }: Service): number {

@@ -1,5 +1,5 @@
 import type { Node, Service, Task } from '../../../domain/model/objects.ts';
-import { isSuspended, mayRunOn } from '../../../domain/model/node-state.ts';
+import { isLostWith } from '../../../domain/model/node-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { isTerminal, taskStateRank } from '../../../domain/task-state.ts';
@@ -29,9 +29,9 @@ export const nodesThatCameBack = (applied: readonly Applied[]): ReadonlySet<stri
   );
 
 const isOutOfUse = (node: Node): boolean =>
-  node.status.state === 'down' || node.spec.Availability === 'drain' || isSuspended(node);
+  node.status.state === 'down' || node.spec.Availability !== 'active';
 
-/** A task is told to run only when nothing else in its slot can still be running on a node that answers. */
+/** A task is told to run only when nothing else in its slot can still be running unless it is lost. */
 export function checkExclusive({ seq, entry, applied, store }: Seen): void {
   const cameBack = nodesThatCameBack(applied);
   for (const change of applied) {
@@ -62,6 +62,6 @@ function mayStillRun(store: Store, task: Task): boolean {
     task.desired !== 'remove' &&
     taskStateRank[task.status.state] >= taskStateRank.assigned &&
     !isTerminal(task.status.state) &&
-    (node === undefined || mayRunOn(node))
+    (node === undefined || !isLostWith(node, task))
   );
 }

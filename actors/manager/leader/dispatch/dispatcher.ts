@@ -38,8 +38,10 @@ import {
   handleHeartbeat,
   heardAt,
   isSilent,
+  mayBeBack,
   nodeLogic,
   type SessionPorts,
+  silentMs,
 } from './node.machine.ts';
 
 export interface DispatcherPorts
@@ -79,6 +81,9 @@ export class Dispatcher {
   #isOutage: boolean;
   #heartbeat = heartbeatPeriodOf(0, 0);
   #looking: number | undefined;
+  /** When the next look at the heartbeats is due, and when this process last resumed after a stall, on the clock, ms. */
+  #lookAt = Number.POSITIVE_INFINITY;
+  #resumedAt = Number.NEGATIVE_INFINITY;
 
   constructor(ports: DispatcherPorts) {
     const { children, clock } = ports;
@@ -101,7 +106,13 @@ export class Dispatcher {
     this.#nodeDownBatcher = new NodeDownBatcher(clock, (nodeIds) =>
       this.#records.commit((view, now) =>
         this.#isReceiving()
-          ? nodesSilent(view, nodeIds, now, (id) => isSilent(this.#nodes.get(id)))
+          ? nodesSilent(
+              view,
+              nodeIds,
+              now,
+              (id) => isSilent(this.#nodes.get(id)),
+              (id) => silentMs(this.#sessions, this.#nodes.get(id)),
+            )
           : [],
       ),
     );
@@ -154,11 +165,28 @@ export class Dispatcher {
   }
 
   #look(): void {
-    for (const [, actor] of this.#nodes.list()) checkHeartbeats(this.#sessions, actor);
     const { clock } = this.#ports;
-    this.#looking = clock.setTimeout(
-      () => this.#look(),
-      untilTick(clock, this.#heartbeat.everyMs / 2),
+    // if the whole server was paused, heartbeats are not queued here, but wait for TCP to send them again
+    if (this.#hasStalled()) {
+      this.#resumedAt = clock.now();
+      this.excuseNodes();
+    }
+    for (const [, actor] of this.#nodes.list()) checkHeartbeats(this.#sessions, actor);
+    const waitMs = untilTick(clock, this.#heartbeat.everyMs / 2);
+    this.#lookAt = clock.now() + waitMs;
+    this.#looking = clock.setTimeout(() => this.#look(), waitMs);
+  }
+
+  #hasStalled(): boolean {
+    return this.#ports.clock.now() > this.#lookAt + this.#heartbeat.everyMs;
+  }
+
+  /** Whether a node that is down in the store may have returned without this leader having recorded it yet. */
+  mayBeBack(nodeId: string): boolean {
+    const actor = this.#nodes.get(nodeId);
+    const isResuming = this.#ports.clock.now() < this.#resumedAt + this.#heartbeat.graceMs;
+    return (
+      actor === undefined || this.#hasStalled() || isResuming || mayBeBack(this.#sessions, actor)
     );
   }
 
@@ -261,7 +289,7 @@ export class Dispatcher {
   }
 
   /** Gives all nodes but `except` more time to return, because a manager has closed connections or has failed. */
-  excuseNodes(except: string): void {
+  excuseNodes(except?: string): void {
     for (const [nodeId, actor] of this.#nodes.list())
       if (nodeId !== except) actor.send({ type: 'excuse' });
   }

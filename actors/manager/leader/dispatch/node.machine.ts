@@ -226,7 +226,7 @@ export const nodeMachine = setup({
         onError: 'unseen',
       },
     },
-    down: { on: { heartbeat: { actions: 'prompt' } } },
+    down: { on: { heartbeat: { actions: ['prompt', 'hear'] } } },
   },
 });
 
@@ -324,6 +324,22 @@ export function checkHeartbeats({ clock }: SessionPorts, actor: NodeActor): void
 export function heardAt(actor: NodeActor | undefined): number | undefined {
   const { value, context } = (actor && snapshotOf(actor)) ?? {};
   return value === 'active' || value === 'registering' ? context?.lastHeartbeat.at : undefined;
+}
+
+/** How long the leader has listened in vain for a node, ms. */
+export function silentMs({ clock }: SessionPorts, actor: NodeActor | undefined): number {
+  if (actor === undefined) return 0;
+  const { lastHeartbeat, cutAt } = snapshotOf(actor).context;
+  return clock.now() - Math.max(lastHeartbeat.at, cutAt);
+}
+
+const undecidedStates: readonly unknown[] = ['blind', 'unseen', 'unheard', 'registering'];
+
+/** Whether a node that is down in the store is opening a session, or has not had the chance with this leader. */
+export function mayBeBack({ clock }: SessionPorts, actor: NodeActor): boolean {
+  const { value, context } = snapshotOf(actor);
+  if (value !== 'down') return undecidedStates.includes(value);
+  return clock.now() - context.lastHeartbeat.at < context.period.silenceMs;
 }
 
 const silentStates: readonly unknown[] = ['unseen', 'unheard', 'late', 'suspect', 'behind', 'lost'];

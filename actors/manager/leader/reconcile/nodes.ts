@@ -1,22 +1,32 @@
+import type { Node } from '../../../../domain/model/objects.ts';
 import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { type ObjectReconciler } from './reconciler.ts';
 import { nodeMattersToPlans } from './services.ts';
 
-export const nodes: ObjectReconciler = {
+/** @param mayBeBack whether a node that is down in the store may have returned */
+export const nodePlans = (mayBeBack: (nodeId: string) => boolean): ObjectReconciler => ({
   name: 'node-plans',
   field: 'member',
   *all(view) {
     for (const { id } of view.list('node')) yield id;
   },
-  *keys(applied) {
+  *keys(applied, view) {
     for (const change of applied)
       if (change.kind === 'node' && nodeMattersToPlans(change)) yield change.id;
+      else if (change.kind === 'task') yield* inGrace([view.node(change.before?.nodeId ?? '')]);
+    // their labels set the grace periods
+    if (applied.some(({ kind }) => kind === 'service' || kind === 'cluster'))
+      yield* inGrace(view.list('node'));
   },
   needsActor,
-  plan: planNode,
+  plan: (view, id, ctx) => planNode(view, id, ctx, mayBeBack(id)),
   isGone: (view, id) => view.node(id) === undefined,
-};
+});
+
+function* inGrace(nodes: Iterable<Node | undefined>): Iterable<string> {
+  for (const node of nodes) if (node?.heldUntil !== undefined) yield node.id;
+}
 
 /** A node without tasks needs no plan: the scheduler already avoids nodes by their state. */
 function needsActor(view: View, id: string): boolean {

@@ -1,4 +1,5 @@
 import { isGlobal } from '../../../../domain/model/mode.ts';
+import { isDown } from '../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { planService } from '../../../../domain/orchestrate/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestrate/service-phase.ts';
@@ -24,8 +25,12 @@ export const services: ObjectReconciler = {
       else if (change.kind === 'task') yield* ofTask(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
-    if (applied.some((change) => change.kind === 'node' && nodeMattersToPlans(change)))
-      for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
+    if (!applied.some((change) => change.kind === 'node' && nodeMattersToPlans(change))) return;
+    for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
+    // another node may be able to run a stranded task now
+    for (const node of view.list('node'))
+      for (const task of isDown(node) ? view.tasksOfNode(node.id) : [])
+        if (task.isStranded) yield task.serviceId;
   },
   plan: planService,
   phase: servicePhase,
@@ -69,5 +74,6 @@ const sameForPlans = (a: Node, b: Node): boolean =>
   a.status.addr === b.status.addr &&
   a.role === b.role &&
   a.heldUntil === b.heldUntil &&
+  a.absence === b.absence &&
   a.restUntil === b.restUntil &&
   a.description === b.description;

@@ -104,7 +104,7 @@ test.each(['update', 'remove'] as const)('a service can be %sd meanwhile', (how)
   expect(on().filter((t) => t.status.state === 'running')).toEqual([]);
 });
 
-test('a global service comes back to it', () => {
+test('a global service keeps its task there', () => {
   const { world, hear } = build();
   world.create('each', { Mode: { Global: {} } });
   world.settle();
@@ -114,7 +114,7 @@ test('a global service comes back to it', () => {
   hear(undefined);
   world.run(10_000);
   const here = world.tasks('each').filter(({ nodeId }) => nodeId === 'n1');
-  expect(here.find(({ id }) => id === before?.id)?.desired).toBe('shutdown');
+  expect(here.find(({ id }) => id === before?.id)?.desired).toBe('running');
   expect(here.filter((t) => t.status.state === 'running')).toHaveLength(1);
 });
 
@@ -142,6 +142,7 @@ test('a hello with the error holds the tasks of a node that was ready or without
 test('one that was given up before is down with the error, and nothing is held again', () => {
   const { world, node, hello } = build();
   world.lose('n1');
+  world.run(12_000);
   expect(node().heldUntil).toBeUndefined();
   hello(trouble);
   expect(node()).toMatchObject({ status: { state: 'down', message: trouble.error } });
@@ -155,8 +156,8 @@ test('when it falls silent, too, its tasks are lost with it, and it is as any si
   hear(trouble);
   world.lose('n1');
   expect(node().status).toMatchObject({ state: 'down', message: 'heartbeat failure' });
+  world.run(12_000);
   expect(node().engineAwaySince ?? node().heldUntil).toBeUndefined();
-  world.settle();
   expect(elsewhere()).toHaveLength(3);
   expect(nodesSilent(world.store, ['n1'], world.now, nobody)).toEqual([]);
   expect(engineHeard(world.store, 'n1', trouble, world.now)).toEqual([]);

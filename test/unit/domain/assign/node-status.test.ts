@@ -18,6 +18,8 @@ const wholeMs = (ms: number | undefined) => ms && Math.round(ms);
 /** @param services global ones, so that each node has a task */
 function buildWorld(nodes: number, services = 1) {
   const world = new World(nodes);
+  // these rules hold whatever the grace period is
+  world.grace('0s');
   for (let i = 0; i < services; i++) world.create(`each${i}`, { Mode: { Global: {} } });
   world.settle();
   const node = (id: string) => world.store.node(id);
@@ -140,7 +142,9 @@ test('a node that goes down again and again rests before it is used, longer each
     rests.push(until === undefined ? undefined : (until - world.now) / 1_000);
   }
   expect(rests).toEqual([undefined, undefined, 15, 30, 60, 120, 240, 240, 240]);
-  expect(node('n1')?.status.message).toBe('node is flapping: no new tasks for 240 s');
+  expect(node('n1')?.status.message).toBe(
+    'node is flapping: new tasks prefer other nodes for 240 s',
+  );
   expect(node('n1')?.outages?.length).toBeLessThanOrEqual(10);
   world.run(4 * minute);
   expect(node('n1')?.restUntil).toBeUndefined();
@@ -174,6 +178,7 @@ test.each([4, 5, 9])('%i nodes: many declared at once are held as one after the 
     }
     one.world.lose(...ids);
     other.world.apply(nodesSilent(other.world.store, ids, other.world.now, nobody));
+    other.world.settle();
     expect(other.held().map(wholeMs)).toEqual(one.held().map(wholeMs));
   }
 });
@@ -225,7 +230,7 @@ test('a held node that is back has lost nothing; one that leaves is given up', (
   expect(node('n4')?.heldUntil).toBeUndefined();
 });
 
-test('while a node rests it keeps what it has and gets nothing new', () => {
+test('while a node rests it keeps what it has, and gets only what no other node can run', () => {
   const { world, node } = buildWorld(2, 0);
   world.create('all', { Mode: { Global: {} } });
   world.create('web', { Mode: { Replicated: { Replicas: 4 } } });
@@ -240,38 +245,50 @@ test('while a node rests it keeps what it has and gets nothing new', () => {
   const running = () =>
     [...world.store.tasksOfNode('n1')].filter((t) => t.status.state === 'running').length;
   expect(node('n1')?.restUntil).toBeDefined();
-  expect(running()).toBe(0);
+  expect(running()).toBe(1);
   world.create('more', { Mode: { Replicated: { Replicas: 2 } } });
   world.run(14_000);
-  expect(running()).toBe(0);
-  world.run(1_000);
   expect(running()).toBe(1);
+  world.create('each', { Mode: { Global: {} } });
+  world.create('db', { task: { Placement: { Constraints: ['node.id==n1'] } } });
+  world.settle();
+  expect(running()).toBe(3);
+  world.run(1_000);
   world.create('later', { Mode: { Replicated: { Replicas: 2 } } });
   world.settle();
-  expect(running()).toBe(2);
+  expect(running()).toBe(4);
 });
 
-test('half of twenty nodes lost at once: no survivor takes over more than a node’s tasks in 10 s', () => {
-  const { world } = buildWorld(20, 0);
-  for (let i = 0; i < 10; i++) world.create(`web${i}`, { Mode: { Replicated: { Replicas: 100 } } });
-  world.settle();
-  const ids = [...world.store.list('node')].map(({ id }) => id);
-  const [lost, well] = [ids.slice(0, 10), ids.slice(10)];
-  const wanted = (id: string) =>
-    [...world.store.tasksOfNode(id)].filter((t) => t.desired === 'running').length;
-  expect(ids.map(wanted)).toEqual(ids.map(() => 50));
-  world.lose(...lost);
-  const counts = [well.map(wanted)];
-  for (let second = 0; second <= 12; second++) {
-    world.run(1_000);
-    counts.push(well.map(wanted));
-  }
-  for (const [second, now] of counts.entries())
-    for (const [i, count] of now.entries())
-      expect(count - (counts[Math.max(0, second - 10)]?.[i] ?? 0)).toBeLessThanOrEqual(55);
-  // five nodes' worth after half of the time, everything at its end
-  const total = (at: number) => counts[at]?.reduce((sum, count) => sum + count, 0);
-  expect(total(1)).toBeLessThanOrEqual(650);
-  expect(total(5)).toBeLessThanOrEqual(800);
-  expect(total(13)).toBe(1_000);
-});
+test.each([
+  ['0s', 0],
+  ['15s', 12_000],
+])(
+  'half of twenty nodes lost at once: after %s, no survivor takes over more than a node’s tasks in 10 s',
+  (grace, waitMs) => {
+    const { world } = buildWorld(20, 0);
+    world.grace(grace);
+    for (let i = 0; i < 10; i++)
+      world.create(`web${i}`, { Mode: { Replicated: { Replicas: 100 } } });
+    world.settle();
+    const ids = [...world.store.list('node')].map(({ id }) => id);
+    const [lost, well] = [ids.slice(0, 10), ids.slice(10)];
+    const wanted = (id: string) =>
+      [...world.store.tasksOfNode(id)].filter((t) => t.desired === 'running').length;
+    expect(ids.map(wanted)).toEqual(ids.map(() => 50));
+    world.lose(...lost);
+    const counts = [well.map(wanted)];
+    world.now += waitMs;
+    for (let second = 0; second <= 12; second++) {
+      world.run(1_000);
+      counts.push(well.map(wanted));
+    }
+    for (const [second, now] of counts.entries())
+      for (const [i, count] of now.entries())
+        expect(count - (counts[Math.max(0, second - 10)]?.[i] ?? 0)).toBeLessThanOrEqual(55);
+    // five nodes' worth after half of the time, everything at its end
+    const total = (at: number) => counts[at]?.reduce((sum, count) => sum + count, 0);
+    expect(total(1)).toBeLessThanOrEqual(650);
+    expect(total(5)).toBeLessThanOrEqual(800);
+    expect(total(13)).toBe(1_000);
+  },
+);

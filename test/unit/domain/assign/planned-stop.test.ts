@@ -83,11 +83,10 @@ test('one that is drained meanwhile loses them at once', () => {
   expect(elsewhere()).toHaveLength(3);
 });
 
-test('what is lost afterwards, without a word, is lost at once', () => {
+test('what is lost afterwards, without a word, gets no stop grace', () => {
   const { world, fallSilent, comeBack, elsewhere } = build();
   comeBack();
   fallSilent();
-  world.run(1);
-  world.settle();
+  world.run(15_000);
   expect(elsewhere()).toHaveLength(3);
 });

@@ -118,12 +118,30 @@ export class World {
     this.apply(planNode(this.store, id, this.ctx()).changes);
   }
 
-  /** The leader hears these nodes no more: it declares them down one after the other. */
+  /** The leader has not heard these nodes for three seconds: it declares them down one after the other. */
   lose(...ids: readonly string[]): void {
     for (const id of ids) {
       this.onLost(id);
-      this.apply(nodesSilent(this.store, [id], this.now, (other) => ids.includes(other)));
+      this.apply(
+        nodesSilent(
+          this.store,
+          [id],
+          this.now,
+          (other) => ids.includes(other),
+          () => 3_000,
+        ),
+      );
+      this.#planNode(id);
     }
+  }
+
+  /** Sets the grace period of the swarm. */
+  grace(value: string): void {
+    const cluster = this.store.cluster() ?? ({ id: 'c', spec: clusterDefaults } as Cluster);
+    const Labels = { ...cluster.spec.Labels, 'natswarm.outage.grace': value };
+    this.apply([
+      { op: 'put', kind: 'cluster', object: { ...cluster, spec: { ...cluster.spec, Labels } } },
+    ]);
   }
 
   /** The nodes say hello again. */

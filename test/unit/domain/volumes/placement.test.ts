@@ -153,6 +153,7 @@ test.each<[string, Record<string, string>, string, SpecPatch]>([
 });
 
 test('an existing NFS volume fails over at once', () => {
+  world.grace('0s');
   for (const node of ['n1', 'n3']) store(node, 'data', true);
   create('db', pinned, ['data']);
   world.lose('n1');

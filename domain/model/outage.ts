@@ -1,0 +1,22 @@
+/** A time in which a node or its engine did not respond. */
+export interface Outage {
+  /** When it was declared down, ms. */
+  readonly at: number;
+  /** Its turn to be given up during a mass failure, otherwise the same as `at`, ms; absent without tasks. */
+  readonly givenUpAt?: number;
+}
+
+/** The facts from which `holdOf` decides how long each task stays on a node that is down. Times are in ms. */
+export interface Absence {
+  readonly reason: 'silent' | 'mass-failure' | 'daemon-stopped' | 'engine-away';
+  /** When the node was declared down. */
+  readonly since: number;
+  /** Until when the reason keeps all of its tasks, whatever their labels say. */
+  readonly until: number;
+  /** When the grace periods begin: at its last heartbeat, plus its wait in a mass failure. Absent if it has not been silent. */
+  readonly graceFrom?: number;
+  /** The tasks whose grace period has ended while that of others lasts. */
+  readonly lost?: readonly string[];
+  /** The node's `heldUntil`. If they differ, a leader of 0.2 has changed the node, and these facts are outdated. */
+  readonly heldUntil?: number;
+}

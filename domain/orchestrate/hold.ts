@@ -1,0 +1,99 @@
+/** Whether a task stays on a node that is down. Its container may still run there, and stopping it cannot be undone. */
+import { limits } from '../limits.ts';
+import { isGlobal, isJob } from '../model/mode.ts';
+import { absenceOf, isLostWith, isSchedulable } from '../model/node-state.ts';
+import type { Node, Service, Task } from '../model/objects.ts';
+import type { Absence } from '../model/outage.ts';
+import { recordErrorOf } from '../model/record-error.ts';
+import { isHere } from '../model/task-phase.ts';
+import { backupPlanOf } from '../spec/backup-labels.ts';
+import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import { outageGraceIn } from '../spec/outage-label.ts';
+import { hostOfNode } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
+import { isWanted } from '../task-state.ts';
+import { localClaimsOf } from '../volumes/claims.ts';
+import { newCopy } from '../volumes/copies.ts';
+import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { isGated } from './gates.ts';
+import { isActive, updateVersionOf } from './update-state.ts';
+
+export interface Hold {
+  readonly reason: Absence['reason'] | 'volume' | 'only-node';
+  /** ms. A grace period lasts until the node's plan has recorded its end, because events and credentials follow from the log. */
+  readonly until: number;
+  /** Set after the grace period: the task is stranded, and shows this error. */
+  readonly err?: string;
+}
+
+/** Undefined if its node is not down, or if nothing keeps the task there. */
+export function holdOf(view: View, task: Task, now: number): Hold | undefined {
+  const node = view.node(task.nodeId);
+  if (node?.status.state !== 'down') return undefined;
+  // a sidecar lives and ends with its owner
+  const main = view.task(task.owner?.id ?? '') ?? task;
+  if (!isLostWith(node, task)) return graceOf(view, node, main);
+  if (node.spec.Availability === 'drain') return undefined;
+  const service = view.service(task.serviceId);
+  // a global task never moves away from its volumes
+  if (service && isGlobal(service))
+    return isHere(task) ? onlyNodeHold(view, node, main) : undefined;
+  return volumeHold(view, node, task, main, now) ?? onlyNodeHold(view, node, main);
+}
+
+function graceOf(view: View, node: Node, task: Task): Hold {
+  const {
+    reason = 'silent',
+    until = 0,
+    graceFrom = Number.NEGATIVE_INFINITY,
+  } = absenceOf(node) ?? {};
+  const service = view.service(task.serviceId);
+  const declaredMs =
+    outageGraceIn(service?.spec.Labels) ??
+    outageGraceIn(view.cluster()?.spec.Labels) ??
+    limits.outageGraceMs;
+  const mayStayLong =
+    service !== undefined && isAtWork(service, task) && !holdsUpUpdate(service, task);
+  const end = graceFrom + (mayStayLong ? declaredMs : Math.min(declaredMs, limits.outageGraceMs));
+  return end > until ? { reason: 'silent', until: end } : { reason, until };
+}
+
+/** Deploys wait for tasks that start or stop. A job that its node has accepted may have begun since. */
+const isAtWork = (service: Service, { desired, status: { state } }: Task): boolean =>
+  isWanted(desired) && (isJob(service) ? state !== 'assigned' : state === 'running');
+
+/** An update waits until its canaries have passed. */
+const holdsUpUpdate = (service: Service, task: Task): boolean =>
+  isActive(service) && isGated(service) && updateVersionOf(task) === service.specVersion;
+
+function volumeHold(view: View, node: Node, task: Task, main: Task, now: number): Hold | undefined {
+  const claims = [...new Set([task, main])].flatMap((one) => localClaimsOf(view, one));
+  const claim = claims.find(({ isPinned }) => isPinned) ?? claims[0];
+  if (claim === undefined || backupPlanOf(task.spec)) return undefined;
+  const until = claim.isPinned ? Number.POSITIVE_INFINITY : awaitedUntil(node);
+  if (until <= now) return undefined;
+  return {
+    reason: 'volume',
+    until,
+    err: homeProblem(view, claim.name, newCopy(view, node.id, 'live')),
+  };
+}
+
+/** A replacement could only wait for this node. A job needs an outcome, and a node that has left has no containers. */
+function onlyNodeHold(view: View, node: Node, task: Task): Hold | undefined {
+  const service = view.service(task.serviceId);
+  if (service === undefined || isJob(service) || absenceOf(node) === undefined) return undefined;
+  if (!isHere(task) || holdsUpUpdate(service, task)) return undefined;
+  const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
+  const matches = (one: Node): boolean =>
+    recordErrorOf(one) === undefined && nodeMatches(constraints, one);
+  if (!matches(node)) return undefined;
+  if (!isGlobal(service))
+    for (const other of view.list('node'))
+      if (matches(other) && isSchedulable(other)) return undefined;
+  return {
+    reason: 'only-node',
+    until: Number.POSITIVE_INFINITY,
+    err: `node ${hostOfNode(view, node.id)} is down; the task stays there, because no other node can run it`,
+  };
+}
