@@ -58,9 +58,9 @@ function lackOf(
 
 const rounded = (amount: number): string => String(Math.floor(Math.max(0, amount) * 10) / 10);
 
-function stateOf({ status, spec, restUntil }: Node): string {
+function stateOf({ status, spec }: Node): string {
   if (status.state !== 'ready') return status.state;
   if (spec.Availability === 'drain') return 'drained';
   if (spec.Availability === 'pause') return 'paused';
-  return restUntil === undefined ? 'not available' : 'excluded because it is flapping';
+  return 'not available';
 }

@@ -89,7 +89,7 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
     return `${up} of ${voters.length} managers are reachable; quorum requires ${majorityOf(voters.length)}. Start the others, or demote them.`;
   }
   if (kind === 'node-resting')
-    return `Disconnected ${first.outages?.length ?? 0} times within a few minutes, and temporarily excluded from scheduling. Check its network and power.`;
+    return `Disconnected ${first.outages?.length ?? 0} times within a few minutes, so new tasks prefer other nodes for now. Check its network and power.`;
   if (isRebooting(first))
     return 'It has not returned from natswarm node reboot. Check its console, and then run that command again.';
   if (first.engineAwaySince !== undefined)

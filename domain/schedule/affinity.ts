@@ -36,7 +36,7 @@ import { conditionOf } from '../volumes/notices.ts';
 import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
 import { donorsOf, isDonor } from '../volumes/takeover.ts';
 import { explainRefusal } from './explain.ts';
-import { type Filter, onNode, readyFilter } from './filter.ts';
+import { type Filter, onNode } from './filter.ts';
 import type { NodeSet } from './node-set.ts';
 import { volumesFrom } from './volumes-from.ts';
 
@@ -116,9 +116,7 @@ export function affinityOf(
   const placed = needs.filter(({ copies }) => copies.length > 0);
   const pinned = placed.filter(({ isPinned }) => isPinned);
   const required = [
-    ...filters.map((filter) =>
-      filter === readyFilter ? readyOrHome(placed, owner, [donor?.nodeId, awaited?.id]) : filter,
-    ),
+    ...filters,
     ...(owner
       ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
       : []),
@@ -222,23 +220,6 @@ const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
     ({ id }) => mayMountOn(home, id, isPinned),
     `an outdated copy of volume ${name} ("natswarm volume prune ${name}") is on`,
   );
-
-/** The cooldown of a flapping node must not separate tasks from their data. */
-const readyOrHome = (
-  needs: readonly Need[],
-  owner: Task | undefined,
-  formerIds: readonly (string | undefined)[],
-): Filter => ({
-  ...readyFilter,
-  accepts: ({ isReady, recordError, node }) =>
-    isReady ||
-    (recordError === undefined &&
-      node.status.state === 'ready' &&
-      node.spec.Availability === 'active' &&
-      (owner !== undefined ||
-        formerIds.includes(node.id) ||
-        needs.some(({ copies }) => isOn(copies, node)))),
-});
 
 const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[] =>
   peersOf(view, task).flatMap((peer) => {

@@ -7,7 +7,7 @@ import { hasAffinity } from './affinity.ts';
 import { filtersOf } from './filter.ts';
 import { loadedNodes, loadOf } from './load.ts';
 import type { Load, LoadedNode, NodeSet } from './node-set.ts';
-import { labelsOf, pickHosts, rankingFor } from './rank.ts';
+import { labelsOf, isFlapping, pickHosts, rankingFor } from './rank.ts';
 import { type Amounts, costOf, type RealUse, shareOf, unknownUse, usedOn } from './real-use.ts';
 
 /** Moves a task to the node that it would get if it were new. */
@@ -73,6 +73,7 @@ export class Balance {
       const best = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences).next().value;
       const isBetter =
         best !== undefined &&
+        !isFlapping(best) &&
         (spread.overLabels(best, from) ||
           (use === undefined
             ? spread.overNodes(best, from)

@@ -80,7 +80,7 @@ const readable: Filter = {
     `unreadable record of ${nodes(count)} (${node.id}: ${recordError})`,
 };
 
-export const readyFilter: Filter = {
+const readyFilter: Filter = {
   accepts: (host) => host.isReady,
   explain: (count) => `${nodes(count)} not available for new tasks`,
 };

@@ -1,5 +1,6 @@
 import { limits } from '../limits.ts';
 import { entryIn, setNewest } from '../maps.ts';
+import { isSchedulable } from '../model/node-state.ts';
 import type { Node } from '../model/objects.ts';
 import { addTo, Capacity } from './capacity.ts';
 import type { Needs } from '../spec/needs.ts';
@@ -38,11 +39,7 @@ export class LoadedNode {
   update(node: Node): void {
     this.#node = node;
     this.recordError = recordErrorOf(node);
-    this.isReady =
-      this.recordError === undefined &&
-      node.status.state === 'ready' &&
-      node.spec.Availability === 'active' &&
-      node.restUntil === undefined;
+    this.isReady = this.recordError === undefined && isSchedulable(node);
     if (this.recordError === undefined) this.capacity.resize(node);
   }
 

@@ -48,13 +48,24 @@ export function rankingFor(
  * Yields the best host for each further task, until no host accepts one. The caller must place a task on each host before it
  * takes the next.
  */
-export type Picker = Iterator<LoadedNode, void>;
+export type Picker = Generator<LoadedNode, void>;
 
-export function pickHosts(
+export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
+
+/** Flapping nodes get only the tasks that no other node accepts. */
+export function* pickHosts(
   set: NodeSet,
   ranking: Ranking,
   preferences: Placement['Preferences'],
 ): Picker {
+  for (const flapping of [false, true]) {
+    const accepts = (host: LoadedNode): boolean =>
+      isFlapping(host) === flapping && ranking.accepts(host);
+    yield* pickAmong(set, { ...ranking, accepts }, preferences);
+  }
+}
+
+function pickAmong(set: NodeSet, ranking: Ranking, preferences: Placement['Preferences']): Picker {
   if (ranking.packs) return packed(set.byLoad(), ranking);
   const labels = labelsOf(preferences);
   if (labels.length === 0) return inOrder(set.byLoad(), ranking);

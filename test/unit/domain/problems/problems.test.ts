@@ -134,7 +134,7 @@ test.each<Scene>([
   [
     'a node is lost again and again',
     [
-      'node-resting: n1 is flapping. Disconnected 6 times within a few minutes, and temporarily excluded from scheduling. Check its network and power.',
+      'node-resting: n1 is flapping. Disconnected 6 times within a few minutes, so new tasks prefer other nodes for now. Check its network and power.',
     ],
     (world) => {
       for (let i = 0; i < 6; i++) {
