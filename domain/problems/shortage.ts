@@ -1,4 +1,4 @@
-import { isGivenUp } from '../model/node-state.ts';
+import { isDown } from '../model/node-state.ts';
 import { isRebooting } from '../spec/reboot-labels.ts';
 import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
@@ -83,7 +83,7 @@ function lostNodesOf(view: View, { spec }: Service): readonly Node[] {
   const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
   return [...view.list('node')].filter(
     (node) =>
-      isGivenUp(node) &&
+      isDown(node) &&
       (node.spec.Availability !== 'drain' || isRebooting(node)) &&
       nodeMatches(constraints, node),
   );

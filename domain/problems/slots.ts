@@ -1,4 +1,4 @@
-import { isGivenUp } from '../model/node-state.ts';
+import { isLostWith } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
@@ -14,17 +14,16 @@ export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
     (slot) => newestOf(slot) !== undefined && (!isGlobal(service) || isOfUse(slot)),
   );
 
-/** False for the slot of a node that was drained, or no longer meets the constraints. */
-const isOfUse = (slot: Slot): boolean => !isIdle(slot) || slot.tasks.slice(-1).some(endedItself);
+/** False for the slot of a node that is lost, was drained, or no longer meets the constraints. */
+const isOfUse = (slot: Slot): boolean =>
+  isIdle(slot) ? slot.tasks.slice(-1).some(endedItself) : !newestOf(slot)?.isStranded;
 
-/** A task of the slot runs, on a node that is not given up. */
+/** A task of the slot runs, and is not lost with its node. */
 export const isWorking = (view: View, { tasks }: Slot): boolean =>
   tasks.some((task) => runsIn(view, task));
 
-export function runsIn(view: View, { nodeId, status }: Task): boolean {
-  const node = view.node(nodeId);
-  return status.state === 'running' && node !== undefined && !isGivenUp(node);
-}
+export const runsIn = (view: View, task: Task): boolean =>
+  task.status.state === 'running' && !isLostWith(view.node(task.nodeId), task);
 
 /** Its task has ended as it was meant to: for good, or until its next run. */
 export const isDone = (slot: Slot): boolean =>

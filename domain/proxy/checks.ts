@@ -12,7 +12,7 @@ import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { takesClients } from '../model/node-state.ts';
+import { isDown, takesClients } from '../model/node-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -98,7 +98,7 @@ export function expectsProbingProxy(view: View, now: number): boolean {
   const service = proxyServiceOf(view);
   // a crashed task is wanted until its successor is created, so its last change counts, and not its age
   const isComing = (task: Task): boolean =>
-    canProbe(view, task) && now - task.meta.updatedAt < startMs;
+    canProbe(view, task) && !isDown(view.node(task.nodeId)) && now - task.meta.updatedAt < startMs;
   return [...(service ? slotsOf(service, proxyTasks(view)).values() : [])].some(
     (slot) => wantedOf(slot).some(isComing) && loopIn(slot, now).length === 0,
   );

@@ -146,7 +146,7 @@ function frontState(view: View, proxies: readonly Proxy[], now: number): State {
     !task.restarts &&
     isYoung(task, now);
   const isNew = now - service.meta.createdAt < schedulingMs;
-  const tasks = proxyTasks(view);
+  const tasks = proxyTasks(view).filter(({ isStranded }) => !isStranded);
   if (isNew || tasks.some(isStarting)) return pending('the proxy is starting');
   return failing(
     tasks.some(({ desired }) => isWanted(desired))

@@ -57,7 +57,7 @@ export function serviceStatusOf(
   const TaskReason = taskReasonOf(service, slots, exited, loops.length > 0);
   const isSurplus = TaskReason === 'running' && running > desired;
   const ofTasks = isSurplus ? 'stopping' : TaskReason;
-  const error = [...slots.filter(([latest]) => !isRunning(latest)), ...loops]
+  const error = [...slots.filter(([latest]) => !isRunning(latest) || isStranded(latest)), ...loops]
     .flatMap((slot) => slot.slice(0, 2))
     .find(({ Status }) => Status.Err)?.Status.Err;
   const MonitorMs = monitorLeftMs(service.Spec, slots, now);
@@ -112,8 +112,7 @@ function taskReasonOf(
   if (isJob(spec) && running >= desired) return 'completed';
   if (hasLoop) return 'restart-loop';
   // Docker's count includes tasks that are being stopped, and for a day those of a lost node
-  const isCounted = (task: ApiTask): boolean =>
-    isRunning(task) && task.Status.Reason !== 'stranded';
+  const isCounted = (task: ApiTask): boolean => isRunning(task) && !isStranded(task);
   const leaving = slots.flat().filter((task) => isCounted(task) && !isWanted(task)).length;
   const serving = isJob(spec) ? running : Math.max(0, running - leaving);
   const finished = canEnd(spec) && !isJob(spec) ? exited : 0;
@@ -160,6 +159,7 @@ function isLooping(spec: Spec, slot: Slot, now: number): boolean {
 
 const changedAt = ({ Status }: ApiTask): number => Date.parse(Status.Timestamp ?? '');
 const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
+const isStranded = (task: ApiTask | undefined): boolean => task?.Status.Reason === 'stranded';
 const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';
 export const isServing = (task: ApiTask): boolean => isRunning(task) && isWanted(task);
 const isUnscheduled = ({ Status }: ApiTask): boolean =>
@@ -182,5 +182,7 @@ export function slotsOf(service: ApiService, tasks: readonly ApiTask[]): readonl
   const sorted = tasks
     .filter((task) => task.DesiredState !== 'remove' && runOf(task) === runOf(service.JobStatus))
     .sort((a, b) => compareText(b.CreatedAt, a.CreatedAt));
-  return [...groupBy(sorted, (task) => ((Global ?? GlobalJob) ? task.NodeID : task.Slot)).values()];
+  const slots = groupBy(sorted, (task) => ((Global ?? GlobalJob) ? task.NodeID : task.Slot));
+  // a global service needs no task on a node that is down
+  return [...slots.values()].filter(([latest]) => !(Global && isStranded(latest)));
 }
