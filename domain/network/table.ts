@@ -29,6 +29,16 @@ import {
 export const mayServe = ({ isServing, desired }: Task): boolean =>
   isServing === true && isWanted(desired);
 
+/** A task on a node that is down may still be reachable, so it keeps its clients unless they have another replica. */
+function getsClients(view: View, task: Task): boolean {
+  const serves = (one: Task): boolean =>
+    isHere(one) && mayServe(one) && takesClients(view.node(one.nodeId));
+  if (serves(task)) return true;
+  if (!mayServe(task) || isAttachment(task) || view.node(task.nodeId) === undefined) return false;
+  for (const other of view.tasksOfService(task.serviceId)) if (serves(other)) return false;
+  return true;
+}
+
 /** Only overlay networks have tables, since other networks are local to a node. */
 type OverlayNetwork = Network & Required<Pick<Network, 'overlay'>>;
 const isOverlay = (network: Network | undefined): network is OverlayNetwork =>
@@ -191,7 +201,7 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
     ...namesOf(task, network),
     ...(!network.spec.Ingress && !network.isProxied && hostnameOf(task, view.node(task.nodeId))),
     address,
-    isServing: mayServe(task) && takesClients(view.node(task.nodeId)),
+    isServing: getsClients(view, task),
     ...(network.isProxied &&
       task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
   };

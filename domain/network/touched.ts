@@ -10,7 +10,7 @@ import { ingressOf, mayServe, networksOfNode } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
-/** Rows that committed changes may have affected, as keys by network. Costs O(changes), not O(cluster). */
+/** Rows that committed changes may have affected, as keys by network. Costs O(changes), and O(nodes) if a task has begun or ceased to serve. */
 export function touchedRows(
   view: View,
   applied: readonly Applied[],
@@ -19,7 +19,23 @@ export function touchedRows(
   const touch: Touch = (networkId, kind, id) =>
     entryIn(touched, networkId, () => new Set()).add(rowKey({ kind, id }));
   for (const change of applied) touchBy(change, view, touch);
+  // whether a task on a node that is down gets clients depends on the other replicas
+  const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));
+  for (const node of services.size > 0 ? view.list('node') : [])
+    for (const task of takesClients(node) ? [] : view.tasksOfNode(node.id))
+      if (services.has(task.serviceId) && isServingHere(task))
+        for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
   return touched;
+}
+
+const isServingHere = (task: Task | undefined): boolean => isHere(task) && mayServe(task);
+
+/** The services that gain or lose a serving task by this change. */
+function servicesShiftedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {
+  if (kind === 'task' && isServingHere(before) !== isServingHere(after))
+    return [(after ?? before)?.serviceId ?? ''];
+  if (kind !== 'node' || takesClients(before) === takesClients(after)) return [];
+  return Array.from(view.tasksOfNode(id), ({ serviceId }) => serviceId);
 }
 
 function touchBy({ kind, id, before, after }: Applied, view: View, touch: Touch): void {

@@ -34,19 +34,16 @@ function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean 
   return replaces !== undefined && (view.task(replaces) ?? { displaced: true }).displaced === true;
 }
 
+/** By its node's last report. */
+const wasReady = (route: ServiceRoute, task: Task): boolean =>
+  isHere(task) && task.isServing === true && isListening(route, task) && !isUnproven(route, task);
+
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
   for (const task of view.tasksOfService(route.service.id)) {
     if (isTerminal(task.status.state)) continue;
-    if (
-      isHere(task) &&
-      task.isServing &&
-      isUp(task) &&
-      isListening(route, task) &&
-      !isUnproven(route, task)
-    )
-      (isWanted(task.desired) ? ready : leaving).push(task);
+    if (wasReady(route, task) && isUp(task)) (isWanted(task.desired) ? ready : leaving).push(task);
     else if (isWanted(task.desired)) unready.push(task);
   }
   const coming = unready.filter(
@@ -96,8 +93,9 @@ export function backendsOf(
         ...compact({ scheme: route.options.scheme }),
       };
   }
-  // a task that is about to stop is better than none, unless none is wanted
-  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : leaving;
+  // a task that is about to stop, or whose node is down, is better than none, unless none is wanted
+  const doubtful = leaving.length > 0 ? leaving : unready.filter((task) => wasReady(route, task));
+  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : doubtful;
   // a route has one scheme, so it changes when the first task with the new one is ready
   const schemes = usable.map((task) => schemeOf(route, task));
   const scheme =

@@ -121,14 +121,14 @@ describe('the table of a network', () => {
     },
   );
 
-  test('a task serves while it is wanted and its node is up', () => {
+  test('an only replica serves while it is wanted, even if its node is down', () => {
     const serves = (...more: readonly Change[]) =>
       (tableRowOf(storeOf(...state, ...more), 'other', 'task/t2') as { isServing?: boolean })
         ?.isServing;
     const down = { status: { state: 'down', message: '', addr: '' } } as const;
     expect(serves()).toBe(true);
     expect(serves(patchTask('t2', { desired: 'shutdown' }))).toBe(false);
-    expect(serves(put.node('n2', down))).toBe(false);
+    expect(serves(put.node('n2', down))).toBe(true);
     expect(serves(patchTask('t2', { status: status('failed') }))).toBeUndefined();
   });
 });

@@ -222,7 +222,7 @@ test('a proxy keeps a removed site’s routes briefly, and its certificate for a
 
 test('the tasks of a stopped daemon stay backends until its host is lost', () => {
   const world = withProxy();
-  publish(world, 'web', { host });
+  publish(world, 'web', { host }, { Mode: { Replicated: { Replicas: 2 } } });
   world.run(1_000);
   serve(world, 'web');
   const { nodeId = '' } = world.tasks('web')[0] ?? {};

@@ -102,6 +102,11 @@ test('a task that no node can take is an error at once, and no request waits for
   world.lose('n2');
   world.run(20_000);
   expect(domainOf(world)?.Error).toContain('web has no running task');
+  // its container may still answer
+  expect(sitesOf(world.store)[0]?.routes[0]?.backends).toHaveLength(1);
+  world.node('n2', { spec: { Availability: 'drain' } });
+  world.settle();
+  expect(domainOf(world)?.Error).toContain('web has no running task');
   expect(sitesOf(world.store)[0]?.routes).toEqual([{ path: '', backends: [], maySleep: false }]);
 });
 
