@@ -34,6 +34,8 @@ async function disturb(scenario: Scenario, history: string[]): Promise<void> {
     const [name, step] = random.pick(chosen);
     history.push(`${world.now / 1_000} ${name}`);
     await attempt(() => step(scenario));
+    // whatever the step has begun, such as an update, a drain or a backup, is under way now
+    if (random.chance(0.15)) history.push(await scenario.outages.interrupt());
     if (random.chance(0.9)) await scenario.run(random.pick([0, 3_000, 12_000, 30_000, 90_000]));
   }
 }

@@ -90,7 +90,7 @@ export async function reboot(scenario: Scenario, id: string): Promise<Error | un
     wasHarmful = hasAppFailed();
     world.lose(id);
     await scenario.run(scenario.random.pick([20_000, 100_000]));
-    world.back(id);
+    scenario.bringBack(id);
     await turn.refill();
   };
   const error = await run().catch((thrown: Error) => {

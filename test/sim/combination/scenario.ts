@@ -1,4 +1,5 @@
 import { schedules } from '../../../actors/manager/leader/reconcile/schedules.ts';
+import { isDown, isLostWith } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { UpdateConfig } from '../../../domain/model/spec.ts';
 import { checked, dueCheckOf } from '../../../domain/orchestrate/update-check.ts';
@@ -15,6 +16,7 @@ import { certify, serve, withProxy } from '../../unit/domain/proxy/world.ts';
 import { Random } from '../../../simulation/random.ts';
 import { Disks } from './disks.ts';
 import { OnCall } from './on-call.ts';
+import { Outages } from './outages.ts';
 import { Shop } from './shop.ts';
 import { Subscriber } from './subscriber.ts';
 import { siteHosts, Visitor } from './visitor.ts';
@@ -48,6 +50,7 @@ function drawFeatures(random: Random) {
     isRouted: random.chance(0.4),
     hasDirectory: random.chance(0.3),
     hasShop: random.chance(0.5),
+    grace: random.weighted({ '': 4, '0s': 1, '2m': 1 }),
   };
 }
 
@@ -59,6 +62,7 @@ export class Scenario {
   readonly visitor = new Visitor(this.world);
   readonly subscriber = new Subscriber(this.world);
   readonly onCall = new OnCall(this.world);
+  readonly outages = new Outages(this);
   readonly shop: Shop | undefined;
   readonly random: Random;
   readonly features: ReturnType<typeof drawFeatures>;
@@ -82,17 +86,17 @@ export class Scenario {
       fates[imageOf(task).replace(/:.*/, '')]?.(task) ??
       forever;
     world.onReport = (task, state) => {
-      const { serviceId, id, nodeId } = task;
+      const { serviceId, id } = task;
       if (state === 'failed') {
         this.onCall.crashed(task);
         this.shop?.crashed(task, this.pickyNodes.size === 0);
       }
       if (serviceId !== 'web' || state !== 'failed') return;
       this.subscriber.expect('failed', id);
-      if (this.#isInGrace(nodeId)) this.subscriber.spare(id);
+      if (this.#isInGrace(task)) this.subscriber.spare(id);
     };
     world.onLost = (nodeId) => {
-      for (const task of world.tasks('web'))
+      for (const task of isDown(world.store.node(nodeId)) ? [] : world.tasks('web'))
         if (task.nodeId === nodeId && task.status.state === 'running')
           this.subscriber.expect('lost', task.id);
     };
@@ -126,6 +130,7 @@ export class Scenario {
 
   observe(applied: readonly Applied[]): void {
     this.subscriber.observe(applied);
+    this.outages.observe(applied);
     this.disks.observe(applied);
     if (this.features.isRouted) this.visitor.observe(applied);
   }
@@ -175,6 +180,7 @@ export class Scenario {
     const { canaries, hasCheck, hasJob, hasWindow, autoscales, policy } = this.features;
     return {
       ...(this.features.isRouted && { 'natswarm.http.host': 'web.example' }),
+      ...(this.features.grace && { 'natswarm.outage.grace': this.features.grace }),
       ...(policy && { 'natswarm.volumes': policy }),
       ...(canaries > 0 && {
         'natswarm.update.canary': `${canaries}`,
@@ -194,8 +200,9 @@ export class Scenario {
     };
   }
 
-  #isInGrace(nodeId: string): boolean {
-    return (this.world.store.node(nodeId)?.heldUntil ?? 0) > this.world.now;
+  #isInGrace(task: Task): boolean {
+    const node = this.world.store.node(task.nodeId);
+    return isDown(node) && !isLostWith(node, task);
   }
 
   /** The node and its disk never return. */
@@ -204,6 +211,13 @@ export class Scenario {
     this.world.lose(id);
     this.disks.destroy(id);
     this.#destroyed.add(id);
+  }
+
+  bringBack(id: string): void {
+    const { world } = this;
+    for (const task of world.tasks('web'))
+      if (task.nodeId === id && this.#isInGrace(task)) this.subscriber.spare(task.id);
+    if (world.store.node(id)?.status.state === 'down') world.back(id);
   }
 
   /** Brings lost nodes back, and replaces destroyed ones. */
@@ -215,9 +229,7 @@ export class Scenario {
         world.send('node.remove', { id: old });
         world.addNode((nodeIds[i] = id));
       }
-      for (const task of this.#isInGrace(id) ? world.tasks('web') : [])
-        if (task.nodeId === id) this.subscriber.spare(task.id);
-      if (world.store.node(id)?.status.state === 'down') world.back(id);
+      this.bringBack(id);
       world.node(id, { spec: { Availability: 'active' } });
       disks.on(id).isFull = false;
     }

@@ -10,6 +10,7 @@ import type { Applied } from '../../../domain/store/changes.ts';
 import { isWanted } from '../../../domain/task-state.ts';
 import type { World } from '../../unit/domain/orchestrate/world.ts';
 import { listen, serve } from '../../unit/domain/proxy/world.ts';
+import { isUp } from './containers.ts';
 
 export const siteHosts = ['web.example', 'other.example'] as const;
 
@@ -62,7 +63,12 @@ export class Visitor {
         proxies.length > 0 && answering.flat().some(({ desired }) => isWanted(desired));
       const hangs = answering.flat().some((task) => isWanted(task.desired) && isMute(task));
       assert.equal(Status === 'ok', isServed && !isHeld && !hangs, `${ID} is ${Status}`);
-      assert(isHeld ?? answering.every(({ length }) => length > 0), `${ID} has a dead backend`);
+      // tasks on silent nodes keep their visitors only while no other one can take them
+      const isLastResort = guardedBackends.every((backend) => this.#isKeptAt(backend));
+      assert(
+        isHeld ?? (isLastResort || answering.every(({ length }) => length > 0)),
+        `${ID} has a dead backend`,
+      );
       const isDue = this.#live('web').some(
         (task) => isWanted(task.desired) && this.#isLabelled(task),
       );
@@ -85,6 +91,15 @@ export class Visitor {
         ({ status, nodeId }) =>
           status.state === 'running' && store.node(nodeId)?.status.state === 'ready',
       );
+  }
+
+  #isKeptAt(backend: string): boolean {
+    const world = this.#world;
+    const isAt = (task: Task) =>
+      task.addresses?.some(({ address }) => `${address}:${portOf(task)}` === backend);
+    return world
+      .tasks('web')
+      .some((task) => isWanted(task.desired) && !isUp(world, task.nodeId) && isAt(task));
   }
 
   #answering(backend: string): readonly Task[] {
