@@ -1,4 +1,3 @@
-import { searchMsMax } from '../assign/leader-search.ts';
 import { absentFields, nodeGivenUp, nodeRested } from '../assign/node-status.ts';
 import { limits } from '../limits.ts';
 import { isGlobal } from '../model/mode.ts';
@@ -50,10 +49,7 @@ function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Pla
     .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
     .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
   const due = ends.filter(({ until }) => until <= now);
-  const patienceMs = searchMsMax(view.count('node'));
-  // bounded, because a node can send heartbeats without ever completing a hello
-  if (mayBeBack && due.some(({ until }) => now < until + patienceMs))
-    return { changes: [], wakeAt: now + returnCheckMs };
+  if (mayBeBack && due.length > 0) return { changes: [], wakeAt: now + returnCheckMs };
   const later = ends.flatMap(({ until }) => (until > now ? until : []));
   const next = later.length > 0 ? Math.min(...later) : absence.until;
   if (next <= now) return givenUp;

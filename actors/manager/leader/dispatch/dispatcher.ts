@@ -81,9 +81,9 @@ export class Dispatcher {
   #isOutage: boolean;
   #heartbeat = heartbeatPeriodOf(0, 0);
   #looking: number | undefined;
-  /** When the next look at the heartbeats is due, and when this process last resumed after a stall, on the clock, ms. */
+  /** When the next look at the heartbeats is due, and until when a stall of this process may delay them, on the clock, ms. */
   #lookAt = Number.POSITIVE_INFINITY;
-  #resumedAt = Number.NEGATIVE_INFINITY;
+  #excusedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(ports: DispatcherPorts) {
     const { children, clock } = ports;
@@ -168,7 +168,8 @@ export class Dispatcher {
     const { clock } = this.#ports;
     // if the whole server was paused, heartbeats are not queued here, but wait for TCP to send them again
     if (this.#hasStalled()) {
-      this.#resumedAt = clock.now();
+      this.#excusedUntil =
+        clock.now() + Math.min(clock.now() - this.#lookAt, this.#heartbeat.graceMs);
       this.excuseNodes();
     }
     for (const [, actor] of this.#nodes.list()) checkHeartbeats(this.#sessions, actor);
@@ -183,11 +184,8 @@ export class Dispatcher {
 
   /** Whether a node that is down in the store may have returned without this leader having recorded it yet. */
   mayBeBack(nodeId: string): boolean {
-    const actor = this.#nodes.get(nodeId);
-    const isResuming = this.#ports.clock.now() < this.#resumedAt + this.#heartbeat.graceMs;
-    return (
-      actor === undefined || this.#hasStalled() || isResuming || mayBeBack(this.#sessions, actor)
-    );
+    const isDeaf = this.#hasStalled() || this.#ports.clock.now() < this.#excusedUntil;
+    return isDeaf || mayBeBack(this.#nodes.get(nodeId));
   }
 
   async stop(): Promise<void> {

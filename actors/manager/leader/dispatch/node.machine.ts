@@ -3,6 +3,7 @@ import type { Assign, Heartbeat, Hello, HelloReply, LeaderTerm } from '../../../
 import { wireFault } from '../../../../bus/wire-fault.ts';
 import type { EngineTrouble } from '../../../../domain/assign/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/assign/heartbeat.ts';
+import { searchMs } from '../../../../domain/assign/leader-search.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import { AssignmentFeed, type Parts, promptFor } from './assignment-feed.ts';
@@ -135,6 +136,7 @@ export const nodeMachine = setup({
   },
   delays: {
     silence: 0,
+    nextHello: searchMs.hello[2] + searchMs.helloPauseMax + searchMs.description,
     grace: ({ context }) => context.period.graceMs,
     // leaves time to handle heartbeats that arrived while this process was busy
     lastCall: ({ context }) => context.period.everyMs / 2,
@@ -226,7 +228,10 @@ export const nodeMachine = setup({
         onError: 'unseen',
       },
     },
-    down: { on: { heartbeat: { actions: ['prompt', 'hear'] } } },
+    down: { on: { heartbeat: { target: 'returning', actions: 'prompt' } } },
+    // Bounded, because a node can send heartbeats without ever completing a hello.
+    returning: { on: { heartbeat: { actions: 'prompt' } }, after: { nextHello: 'sessionless' } },
+    sessionless: { on: { heartbeat: { actions: 'prompt' } } },
   },
 });
 
@@ -333,14 +338,17 @@ export function silentMs({ clock }: SessionPorts, actor: NodeActor | undefined):
   return clock.now() - Math.max(lastHeartbeat.at, cutAt);
 }
 
-const undecidedStates: readonly unknown[] = ['blind', 'unseen', 'unheard', 'registering'];
+const undecidedStates: readonly unknown[] = [
+  'blind',
+  'unseen',
+  'unheard',
+  'returning',
+  'registering',
+];
 
 /** Whether a node that is down in the store is opening a session, or has not had the chance with this leader. */
-export function mayBeBack({ clock }: SessionPorts, actor: NodeActor): boolean {
-  const { value, context } = snapshotOf(actor);
-  if (value !== 'down') return undecidedStates.includes(value);
-  return clock.now() - context.lastHeartbeat.at < context.period.silenceMs;
-}
+export const mayBeBack = (actor: NodeActor | undefined): boolean =>
+  actor === undefined || undecidedStates.includes(snapshotOf(actor).value);
 
 const silentStates: readonly unknown[] = ['unseen', 'unheard', 'late', 'suspect', 'behind', 'lost'];
 

@@ -7,7 +7,6 @@ import { taskReports } from '../../../../domain/assign/reports.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { tableOf } from '../../../../domain/network/table.ts';
 import { holdOf } from '../../../../domain/orchestrate/hold.ts';
-import { planNode } from '../../../../domain/orchestrate/plan-node.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
 import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
@@ -255,14 +254,6 @@ test('a node that returns without its engine gets the engine grace, but cannot r
     return reasonOf(task());
   });
   expect([reasons[4], reasons.at(-1)]).toEqual(['engine-away', 'stopped']);
-});
-
-test('heartbeats without a hello delay the loss for a bounded time', () => {
-  start('web', replicas(3));
-  world.lose('n1');
-  const changes = (ms: number) =>
-    planNode(world.store, 'n1', { ...world.ctx(), now: world.now + ms }, true).changes;
-  expect([changes(30_000).length, changes(70_000).length]).toEqual([0, 1]);
 });
 
 test('a hold by a leader of 0.2 lasts as long as it says, whatever is left of an earlier outage', () => {
