@@ -4,8 +4,8 @@ import { type Dial, dialerIn, type HostPort } from '../task-network.ts';
 import { placeOf, reasonOf } from './site-probe.ts';
 import { runIn } from './run-in.ts';
 
-/** A host must be silent for both, ms. */
-const patienceMs = { kernel: 4_000, application: 8_000 } as const;
+/** A host must be silent for both, ms. Together they outlast the default grace period of its tasks. */
+const patienceMs = { kernel: 8_000, application: 8_000 } as const;
 
 /** The `ADDRESS:PORT` of the peers that a proxy has connected to. */
 export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
