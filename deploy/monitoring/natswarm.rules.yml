@@ -27,7 +27,7 @@ groups:
         expr: max(natswarm_troubles{kind="node-resting"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: '{{ $value }} nodes are flapping and are temporarily excluded from scheduling.'
+          summary: '{{ $value }} nodes are flapping, so new tasks prefer other nodes.'
           todo: Check their network and power.
       - alert: SwarmPortInUse
         expr: max(natswarm_troubles{kind="port-in-use"}) > 0
