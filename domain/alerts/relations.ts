@@ -30,10 +30,10 @@ function parts(subject: string): readonly [noun: string, id: string] {
 }
 
 /** Its idle slots wait for their first image, health check or dependency. */
-const isFirstStart = (view: View, service: Service): boolean =>
+const isFirstStart = (view: View, service: Service, now: number): boolean =>
   slotsInUse(view, service).every((slot) => {
     const task = currentIn(slot);
-    if (task === undefined || isWorking(view, slot)) return true;
+    if (task === undefined || isWorking(view, slot, now)) return true;
     const isNew = !task.replaces && !task.byUpdate && task.runningAt === undefined;
     const isOnItsWay = isNodeUp(view, task.nodeId) || awaitedBy(task, view) !== undefined;
     return isNew && isOnItsWay && isWanted(task.desired);
@@ -51,7 +51,7 @@ function isBusy(view: View, service: Service, since: number): boolean {
 }
 
 /** How long routine work may cause the problem without an alert, ms; undefined if there is no such work. */
-export function graceOf(view: View, problem: Problem): number | undefined {
+export function graceOf(view: View, problem: Problem, now: number): number | undefined {
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
   const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
   const isOfReboot =
@@ -64,7 +64,7 @@ export function graceOf(view: View, problem: Problem): number | undefined {
   if (kind !== 'service-short') return undefined;
   const services = ids.flatMap((id) => view.service(id) ?? []);
   if (!services.every((one) => isBusy(view, one, since))) return undefined;
-  return services.every((one) => isFirstStart(view, one) && slotsInUse(view, one).length > 0)
+  return services.every((one) => isFirstStart(view, one, now) && slotsInUse(view, one).length > 0)
     ? plannedMs.unstarted
     : plannedMs.interrupted;
 }
@@ -83,7 +83,7 @@ function isAtWork(view: View, job: Service): boolean {
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
   if (isDone(slot)) return false;
   const { status } = currentIn(slot) ?? {};
-  if (!isWorking(view, slot) || status?.state !== 'running' || now - status.at < 60_000)
+  if (!isWorking(view, slot, now) || status?.state !== 'running' || now - status.at < 60_000)
     return true;
   const last = exitsIn(slot).at(-1);
   return (
@@ -108,12 +108,16 @@ export function isUndecided(view: View, subject: string, kind: string, now: numb
   return slotsInUse(view, service).some((slot) => isOnProbation(view, slot, isLoop, now));
 }
 
-function endingOfService(view: View, service: Service | undefined): string | undefined {
+function endingOfService(
+  view: View,
+  service: Service | undefined,
+  now: number,
+): string | undefined {
   if (service === undefined) return 'The service was removed.';
   if (isJob(service)) return undefined;
   if (service.spec.Mode.Replicated && replicasOf(service) === 0)
     return 'The service was scaled to zero.';
-  return slotsInUse(view, service).some((slot) => isWorking(view, slot))
+  return slotsInUse(view, service).some((slot) => isWorking(view, slot, now))
     ? undefined
     : 'The service has no running task, and needs none now.';
 }
@@ -122,12 +126,12 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
   const [noun, id] = parts(subject);
   if (noun === 'node') return view.node(id) ? undefined : 'The node was removed.';
   if (['service', 'down', 'update', 'job-failed', 'run-missed'].includes(noun))
-    return endingOfService(view, view.service(id));
+    return endingOfService(view, view.service(id), now);
   if (noun === 'domain-failing')
     return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';
   if (noun === 'volume-left-behind')
     return 'Its copy was adopted or pruned, or its node was removed. A removed node keeps it on its disk.';
-  if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id));
+  if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id), now);
   if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
   if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
   const home = [...view.list('home')].find((one) => `volume ${volumeWord(one.id)}` === id);

@@ -135,6 +135,6 @@ export class AlertTracker {
   #isDue(view: View, problem: Dated, now: number): boolean {
     // after an election, the stored state looks worse than it is until the nodes have reported
     const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;
-    return isSeen && now - problem.since >= (graceOf(view, problem) ?? waitMs.lasted);
+    return isSeen && now - problem.since >= (graceOf(view, problem, now) ?? waitMs.lasted);
   }
 }

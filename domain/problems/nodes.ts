@@ -5,12 +5,12 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import { isVoter, placedManagers } from '../members/form.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Node, Task } from '../model/objects.ts';
+import { isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
 import { isDirectory, volumeWord } from '../volumes/directories.ts';
 import { counted, listed } from '../words.ts';
 import { type Found, namesMax, patienceMs } from './problem.ts';
-import { runsIn } from './slots.ts';
 
 /** Nodes that were lost within this time have one cause, ms. */
 const togetherMs = 1_000;
@@ -121,6 +121,9 @@ function replacedOn(view: View, { id }: Node): number {
     slot > 0 &&
     !isWanted(desired) &&
     !isTerminal(status.state) &&
-    [...view.tasksOfService(serviceId)].some((other) => other.slot === slot && runsIn(view, other));
+    [...view.tasksOfService(serviceId)].some(
+      (other) =>
+        other.slot === slot && other.status.state === 'running' && isNodeUp(view, other.nodeId),
+    );
   return [...view.tasksOfNode(id)].filter(hasMoved).length;
 }

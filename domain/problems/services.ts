@@ -31,7 +31,7 @@ export function serviceProblems(
     problems: [
       ...stoppedUpdate(view, service, slots, failing, now),
       ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
-      ...exited(view, service, slots),
+      ...exited(view, service, slots, now),
     ],
     shortage: shortageOf(view, service, slots, rest, places, now),
   };
@@ -60,7 +60,7 @@ function stoppedUpdate(
   const updated = slots.filter(
     (slot) =>
       !failing.includes(slot) &&
-      slot.tasks.some((task) => task.specVersion === specVersion && runsIn(view, task)),
+      slot.tasks.some((task) => task.specVersion === specVersion && runsIn(view, task, now)),
   );
   const missing = slots.filter((slot) => isLacking(view, service, slot, now)).length;
   const found = {
@@ -98,7 +98,7 @@ function restartLoop(
   const noun = state === 'complete' ? 'exits' : 'failures';
   // a task that was rejected has no container
   const logs = state === 'rejected' ? '' : ` Read docker service logs ${service.spec.Name}.`;
-  const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot));
+  const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot, now));
   return {
     ...about(service),
     ...(isDown && outage(service)),
@@ -106,7 +106,7 @@ function restartLoop(
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
     since: Math.min(...failing.map((slot) => loopIn(slot, now)[0]?.at ?? now)),
     why: `${lastExitText(last)}. ${count} ${noun} since the last update.${logs}`,
-    missing: failing.filter((slot) => !isWorking(view, slot)).length,
+    missing: failing.filter((slot) => !isWorking(view, slot, now)).length,
   };
 }
 
@@ -114,8 +114,13 @@ function restartLoop(
 const longRunMs = 10 * 60_000;
 
 /** Tasks that have exited and will not restart. That is an outage if they were serving. */
-function exited(view: View, service: Service, slots: readonly Slot[]): readonly Found[] {
-  if (slots.every((slot) => isWorking(view, slot))) return [];
+function exited(
+  view: View,
+  service: Service,
+  slots: readonly Slot[],
+  now: number,
+): readonly Found[] {
+  if (slots.every((slot) => isWorking(view, slot, now))) return [];
   const { Labels, EndpointSpec } = service.spec;
   const tasks = slots.flatMap((slot) => slot.tasks);
   const isReached = httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
@@ -126,7 +131,7 @@ function exited(view: View, service: Service, slots: readonly Slot[]): readonly 
       ({ status, runningAt = status.at }) =>
         status.state === 'complete' && (isReached || status.at - runningAt >= longRunMs),
     );
-  const isDown = !slots.some((slot) => isWorking(view, slot));
+  const isDown = !slots.some((slot) => isWorking(view, slot, now));
   return exitedServices([apiService(service, tasks)], tasks.map(apiTask)).map(
     ({ what, remedy }) => ({
       ...about(service),

@@ -61,7 +61,7 @@ export function shortageOf(
     absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
   );
   if (now - since < patienceMs) return undefined;
-  const running = slots.filter((slot) => isWorking(view, slot)).length;
+  const running = slots.filter((slot) => isWorking(view, slot, now)).length;
   const [cause, concerned] = mostFrequent([
     ...lacking.map((slot) => causeOf(view, slot, places)),
     ...Array<Cause>(absent).fill(

@@ -1,4 +1,4 @@
-import { isLostWith } from '../model/node-state.ts';
+import { expectedUntil, isDown, isLostWith } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
@@ -18,12 +18,15 @@ export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
 const isOfUse = (slot: Slot): boolean =>
   isIdle(slot) ? slot.tasks.slice(-1).some(endedItself) : !newestOf(slot)?.isStranded;
 
-/** A task of the slot runs, and is not lost with its node. */
-export const isWorking = (view: View, { tasks }: Slot): boolean =>
-  tasks.some((task) => runsIn(view, task));
+export const isWorking = (view: View, { tasks }: Slot, now: number): boolean =>
+  tasks.some((task) => runsIn(view, task, now));
 
-export const runsIn = (view: View, task: Task): boolean =>
-  task.status.state === 'running' && !isLostWith(view.node(task.nodeId), task);
+/** A brief outage of its node is no problem yet, but a long grace period must not hide one. */
+export function runsIn(view: View, task: Task, now: number): boolean {
+  const node = view.node(task.nodeId);
+  if (task.status.state !== 'running' || node === undefined || isLostWith(node, task)) return false;
+  return !isDown(node) || now < expectedUntil(node);
+}
 
 /** Its task has ended as it was meant to: for good, or until its next run. */
 export const isDone = (slot: Slot): boolean =>
@@ -35,7 +38,7 @@ const stepMs = 240_000;
 /** Nothing runs in the slot, it has not done its work, and no update is just replacing its task. */
 export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
-  if (newest === undefined || isWorking(view, slot) || isDone(slot)) return false;
+  if (newest === undefined || isWorking(view, slot, now) || isDone(slot)) return false;
   const isStep =
     isActive(service) &&
     newest.specVersion === service.specVersion &&
