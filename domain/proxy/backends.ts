@@ -75,7 +75,10 @@ export function backendsOf(
     addresses
       .filter(({ networkId }) => isProxyNetwork(view, networkId))
       .map(({ address }) => `${address}:${port}`);
-  const { ready, leaving, unready, coming } = tasksOf(view, route);
+  const { ready, leaving, unready, coming: starting } = tasksOf(view, route);
+  const silent = unready.filter((task) => wasReady(route, task));
+  // requests wait for a node that may return, or for the task that then replaces its own
+  const coming = [...starting, ...silent.filter(({ isStranded }) => !isStranded)];
   const draining = leaving.length > 0 && { drainS: Math.ceil(drainLimitOf(spec.Labels) / 1_000) };
   if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
     const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
@@ -94,7 +97,7 @@ export function backendsOf(
       };
   }
   // a task that is about to stop, or whose node is down, is better than none, unless none is wanted
-  const doubtful = leaving.length > 0 ? leaving : unready.filter((task) => wasReady(route, task));
+  const doubtful = leaving.length > 0 ? leaving : silent;
   const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : doubtful;
   // a route has one scheme, so it changes when the first task with the new one is ready
   const schemes = usable.map((task) => schemeOf(route, task));

@@ -100,6 +100,7 @@ test('a task that no node can take is an error at once, and no request waits for
   world.request('web', { task });
   world.run(20_000);
   world.lose('n2');
+  expect(sitesOf(world.store)[0]?.routes[0]?.isHeld).toBe(true);
   world.run(20_000);
   expect(domainOf(world)?.Error).toContain('web has no running task');
   // its container may still answer
