@@ -363,6 +363,8 @@ export interface Task extends Stored {
   readonly serviceAuth?: string;
   /** Its node is down, and it stays there after its grace period (`holdOf`). */
   readonly isStranded?: boolean;
+  /** When that last happened, ms. From it, its node learns that its credentials were revoked. */
+  readonly strandedAt?: number;
   /** Its node found it ended after an outage. It is replaced like a lost task, and that uses up no restart attempt. */
   readonly endedInOutage?: true;
   /** For a sidecar: the task whose network namespace it joins. */

@@ -43,8 +43,9 @@ export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task
   const { err, until = 0 } = holdOf(builder.view, task, builder.now) ?? {};
   const isStranded = err !== undefined;
   if (isStranded) builder.wake(until);
-  if (isStranded !== (task.isStranded ?? false))
-    builder.patch(slot, task, { isStranded, status: compact({ ...task.status, err }) });
+  if (isStranded ? task.isStranded && err === task.status.err : !task.isStranded) return;
+  const status = compact({ ...task.status, err });
+  builder.patch(slot, task, { isStranded, status, ...(isStranded && { strandedAt: builder.now }) });
 }
 
 function losesNode(builder: ServicePlanBuilder, task: Task): boolean {

@@ -17,7 +17,10 @@ import type { Plan } from './plan.ts';
 import { type Slot, type SlotKey, slotsOf } from './slot.ts';
 
 type TaskPatch = Partial<
-  Pick<Task, 'desired' | 'status' | 'replaces' | 'byUpdate' | 'takenOverBy' | 'isStranded'>
+  Pick<
+    Task,
+    'desired' | 'status' | 'replaces' | 'byUpdate' | 'takenOverBy' | 'isStranded' | 'strandedAt'
+  >
 >;
 type ServiceChange = Extract<Change, { op: 'patch'; kind: 'service' }>;
 type TaskChange =

@@ -35,7 +35,10 @@ interface Issued {
 export class CredentialsHook implements TaskHook {
   readonly #ports: CredentialsPorts;
   readonly #store: CredentialStore;
-  readonly #renewals = new Map<string, AbortController>();
+  readonly #renewals = new Map<
+    string,
+    { readonly scope: AbortController; readonly strandedAt: number | undefined }
+  >();
   readonly #changes = new ChangeSignal();
   #membership = '';
 
@@ -50,10 +53,14 @@ export class CredentialsHook implements TaskHook {
     this.#changes.notify();
   }
 
-  /** Renews the credentials of an adopted task at once: the previous agent may have missed a change, or written half of it. */
-  async assigned({ id, serviceLabels }: Task): Promise<void> {
-    if (hasClientLabel(serviceLabels) && !this.#renewals.has(id) && this.#store.has(id))
-      this.#startRenewing(id, undefined);
+  /**
+   * Renews the credentials of an adopted task at once: the previous agent may have missed a change, or written half of it. So it does
+   * for a task that has lost its access during an outage.
+   */
+  async assigned({ id, serviceLabels, strandedAt }: Task): Promise<void> {
+    const isCurrent = this.#renewals.has(id) && this.#renewals.get(id)?.strandedAt === strandedAt;
+    if (hasClientLabel(serviceLabels) && !isCurrent && this.#store.has(id))
+      this.#startRenewing(id, undefined, strandedAt);
   }
 
   async prepare(task: Task, _: ContainerHost, scope: AbortSignal): Promise<ContainerParts> {
@@ -76,14 +83,14 @@ export class CredentialsHook implements TaskHook {
   }
 
   #stopRenewing(taskId: string): void {
-    this.#renewals.get(taskId)?.abort();
+    this.#renewals.get(taskId)?.scope.abort();
     if (this.#renewals.delete(taskId)) this.#changes.notify();
   }
 
-  #startRenewing(taskId: string, issued: Issued | undefined): void {
+  #startRenewing(taskId: string, issued: Issued | undefined, strandedAt?: number): void {
     this.#stopRenewing(taskId);
     const scope = new AbortController();
-    this.#renewals.set(taskId, scope);
+    this.#renewals.set(taskId, { scope, strandedAt });
     const renewing = this.#keepRenewed(taskId, issued, scope.signal);
     background(renewing, this.#ports.log, 'task_hook_failed');
   }

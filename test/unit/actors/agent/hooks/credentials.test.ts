@@ -174,9 +174,15 @@ test('a restarted agent renews the credentials once, and stops when the containe
   await next.assigned(task);
   await wait(100);
   expect(verified().ok).toBe(true);
+  expect(ca.signed).toBe(2);
+  // once more after an outage that has outlasted its grace period
+  for (const _ of [1, 2]) {
+    await next.assigned({ ...task, strandedAt: 1 });
+    await wait(100);
+  }
   await next.removed(task.id);
   await wait(hourMs);
-  expect(ca.signed).toBe(2);
+  expect(ca.signed).toBe(3);
 });
 
 const request = createRequest(generateKeys().privateKey);
@@ -192,6 +198,7 @@ test('the leader signs only for a live task of the node that has the label', asy
       refusal('InvalidArgument'),
     );
   world.lose('n1');
+  world.run(12_000);
   expect(await ask('n1', askFor(task))).toMatchObject(refusal('NotFound'));
   world.back('n1');
   expect(await ask('n1', askFor(task))).toMatchObject({ ok: true });
