@@ -9,12 +9,14 @@ import { isHere } from '../model/task-phase.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { outageGraceIn } from '../spec/outage-label.ts';
+import { stackOf } from '../spec/stack-label.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { localClaimsOf } from '../volumes/claims.ts';
 import { newCopy } from '../volumes/copies.ts';
 import { awaitedUntil, homeProblem } from '../volumes/outage.ts';
+import { DirtyCheck } from './dirty.ts';
 import { isGated } from './gates.ts';
 import { isActive, updateVersionOf } from './update-state.ts';
 
@@ -48,12 +50,13 @@ function graceOf(view: View, node: Node, task: Task): Hold {
     graceFrom = Number.NEGATIVE_INFINITY,
   } = absenceOf(node) ?? {};
   const service = view.service(task.serviceId);
-  const declaredMs =
-    outageGraceIn(service?.spec.Labels) ??
-    outageGraceIn(view.cluster()?.spec.Labels) ??
-    limits.outageGraceMs;
+  const ownMs = outageGraceIn(service?.spec.Labels);
+  const declaredMs = ownMs ?? outageGraceIn(view.cluster()?.spec.Labels) ?? limits.outageGraceMs;
   const mayStayLong =
-    service !== undefined && isAtWork(service, task) && !holdsUpUpdate(service, task);
+    service !== undefined &&
+    isAtWork(service, task) &&
+    !holdsUpUpdate(service, node, task) &&
+    (ownMs !== undefined || !isAwaitedJob(view, service));
   const end = graceFrom + (mayStayLong ? declaredMs : Math.min(declaredMs, limits.outageGraceMs));
   return end > until ? { reason: 'silent', until: end } : { reason, until };
 }
@@ -62,9 +65,23 @@ function graceOf(view: View, node: Node, task: Task): Hold {
 const isAtWork = (service: Service, { desired, status: { state } }: Task): boolean =>
   isWanted(desired) && (isJob(service) ? state !== 'assigned' : state === 'running');
 
-/** An update waits until its canaries have passed. */
-const holdsUpUpdate = (service: Service, task: Task): boolean =>
-  isActive(service) && isGated(service) && updateVersionOf(task) === service.specVersion;
+/** An update waits until its canaries have passed, and until each node has the new task of a global service. */
+function holdsUpUpdate(service: Service, node: Node, task: Task): boolean {
+  if (isJob(service)) return false;
+  if (isActive(service) && isGated(service) && updateVersionOf(task) === service.specVersion)
+    return true;
+  return (
+    isGlobal(service) && (task.desired === 'ready' || new DirtyCheck(service).isDirty(task, node))
+  );
+}
+
+/** Only its own label lets such a job delay an update or a deploy for long. */
+const isAwaitedJob = (view: View, job: Service): boolean =>
+  isJob(job) &&
+  ([...view.list('service')].some((one) => one.updateProgress?.job?.id === job.id) ||
+    [...view.list('release')].some(
+      ({ stack, work }) => work && stack === stackOf(job.spec.Labels),
+    ));
 
 function volumeHold(view: View, node: Node, task: Task, main: Task, now: number): Hold | undefined {
   const claims = [...new Set([task, main])].flatMap((one) => localClaimsOf(view, one));
@@ -83,14 +100,13 @@ function volumeHold(view: View, node: Node, task: Task, main: Task, now: number)
 function onlyNodeHold(view: View, node: Node, task: Task): Hold | undefined {
   const service = view.service(task.serviceId);
   if (service === undefined || isJob(service) || absenceOf(node) === undefined) return undefined;
-  if (!isHere(task) || holdsUpUpdate(service, task)) return undefined;
+  if (!isHere(task) || holdsUpUpdate(service, node, task)) return undefined;
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   const matches = (one: Node): boolean =>
     recordErrorOf(one) === undefined && nodeMatches(constraints, one);
   if (!matches(node)) return undefined;
-  if (!isGlobal(service))
-    for (const other of view.list('node'))
-      if (matches(other) && isSchedulable(other)) return undefined;
+  for (const other of isGlobal(service) ? [] : view.list('node'))
+    if (matches(other) && isSchedulable(other)) return undefined;
   return {
     reason: 'only-node',
     until: Number.POSITIVE_INFINITY,

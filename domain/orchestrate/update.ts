@@ -1,4 +1,3 @@
-import { expectedUntil, isDown } from '../model/node-state.ts';
 import type { Task } from '../model/objects.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isPrepared, isUnprepared } from './job-before.ts';
@@ -222,21 +221,12 @@ function completeInTime(
   builder.note({ kind: 'update-monitored' });
 }
 
-/**
- * The slot keeps an old task, or its first new one has not run yet. A global task on a node that is paused, as in Swarm, or that
- * stays down is updated when the node is available again.
- */
+/** The slot keeps an old task, or its first new one has not run yet. Paused nodes keep their tasks of global services, as in Swarm. */
 function isBehind(builder: ServicePlanBuilder, slot: Slot): boolean {
   const node = builder.view.node(String(slot.key));
-  if (node?.spec.Availability === 'pause') return false;
-  if (node && isDown(node)) {
-    if (expectedUntil(node) <= builder.now) return false;
-    builder.wake(expectedUntil(node));
-  }
+  if (node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded)) return false;
   return wantedOf(slot).some(
-    (task) =>
-      !(node && task.isStranded) &&
-      (builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined)),
+    (task) => builder.isDirty(task) || (isOnItsWay(task) && task.restarts === undefined),
   );
 }
 

@@ -1,5 +1,4 @@
-import { isGlobal, isJob } from '../model/mode.ts';
-import { isDown } from '../model/node-state.ts';
+import { isJob } from '../model/mode.ts';
 import { nodeNameOf } from '../model/node-names.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
@@ -42,7 +41,6 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   const isOutdated = (task: Task): boolean =>
     task.status.state === 'running' &&
     isWanted(task.desired) &&
-    !(isGlobal(service) && isDown(view.node(task.nodeId))) &&
     check.isDirty(task, view.node(task.nodeId));
   const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
   const context = { isRollback, isBehind, now, gate: gateOf(view, service, now) };

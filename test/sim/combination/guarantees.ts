@@ -7,7 +7,6 @@ import type { Applied } from '../../../domain/store/changes.ts';
 import { isTerminal, isWanted } from '../../../domain/task-state.ts';
 import { tookHealthy } from '../check/rolling.ts';
 import { placeOf } from '../check/slots.ts';
-import { isUp } from './containers.ts';
 import { canaryWaitMs, imageOf, replicasMax, type Scenario, windowPeriodMs } from './scenario.ts';
 
 const secretOf = (spec: TaskSpec): string => spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '';
@@ -102,10 +101,8 @@ export class Guarantees {
       this.#isAutoscaled = after.scaled !== undefined && !isNewVersion;
     if (!state.endsWith('completed') || before.updateStatus === after.updateStatus) return;
     const release = releaseOf(after.spec.TaskTemplate);
-    const isAvailable = (id: string): boolean =>
-      isUp(this.#scenario.world, id) && store.node(id)?.spec.Availability !== 'pause';
     for (const { spec, desired, slot, nodeId } of live)
-      if (isWanted(desired) && (slot > 0 || isAvailable(nodeId)))
+      if (isWanted(desired) && (slot > 0 || store.node(nodeId)?.spec.Availability !== 'pause'))
         assert.equal(releaseOf(spec), release, `${state} with a task of another release`);
   }
 }

@@ -7,6 +7,7 @@ import { taskReports } from '../../../../domain/assign/reports.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { tableOf } from '../../../../domain/network/table.ts';
 import { holdOf } from '../../../../domain/orchestrate/hold.ts';
+import { problems } from '../../../../domain/problems/problems.ts';
 import { checkClusterLabels } from '../../../../domain/spec/cluster-labels.ts';
 import { storedStatusOf } from '../../../../domain/stacks/stored-status.ts';
 import { patchNode } from '../../../../domain/store/changes.ts';
@@ -190,6 +191,7 @@ describe.each(['0s', '15s', '2h'])('with a period of %s', (value) => {
     world.lose(world.tasks('web').find(({ byUpdate }) => byUpdate)?.nodeId ?? 'n1');
     world.run(60_000);
     expect(statusOf('web')).toMatchObject({ Update: 'completed', Reason: 'running' });
+    expect(wanted('web').join()).not.toContain('app:1');
     world.back('n1', 'n2', 'n3');
     world.run(10_000);
     expect(wanted('web')).toEqual(Array(3).fill(expect.stringContaining('running/running app:2')));
@@ -287,4 +289,27 @@ test('a task on a silent node has clients only while no other replica serves', (
   expect(serving()).toEqual(['n2']);
   world.report(world.tasks('web').find(({ nodeId }) => nodeId === 'n2') as Task, 'failed');
   expect(serving()).toEqual(['n1']);
+});
+
+test('a long grace period does not hide that a service is down', () => {
+  start('web', grace('2h'));
+  world.lose('n1');
+  const isShort = (ms: number): boolean => {
+    world.run(ms);
+    return JSON.stringify(problems({ view: world.store }, world.now)).includes(
+      '0/1 replicas running',
+    );
+  };
+  expect([10_000, 60_000].map(isShort)).toEqual([false, true]);
+});
+
+test('the swarm’s long grace period does not apply to a job that an update waits for', () => {
+  world.grace('2h');
+  start('migrate', job);
+  start('web', { ...replicas(3), Labels: { 'natswarm.update.before': 'migrate' } });
+  world.request('web', { image: 'app:2' });
+  world.run(10_000);
+  world.lose(world.tasks('migrate').at(-1)?.nodeId ?? '');
+  world.run(graceLeftMs);
+  expect(lost).toEqual(['migrate']);
 });
