@@ -34,6 +34,12 @@ async function found(name: string): Promise<number> {
   return Number(await inside(manager, 'client', 'sh', '-c', lookup));
 }
 
+/** `web` has a task on each node. All tasks of `db` are on the worker, so they never leave DNS. */
+async function untilWebTasks(count: number, usualMs: number): Promise<void> {
+  await until(async () => (await found('tasks.web')) === count, usualMs, `${count} tasks in DNS`);
+  expect(await found('tasks.db')).toBe(2);
+}
+
 async function revive(host: Host): Promise<void> {
   await host.boot();
   await host.startDaemon();
@@ -50,6 +56,8 @@ beforeAll(async () => {
   await join(worker, manager, 'worker');
   await manager.mustDocker('network', 'create', '--driver', 'overlay', 'back');
   await create('client', manager);
+  const web = `service create --quiet --no-resolve-image --mode global --network back --name web ${WEB_1}`;
+  await manager.mustDocker(...web.split(' '));
   await create('db', worker, '--publish=8080:80', '--replicas=2', '--hostname=db-{{.Task.Slot}}');
   await untilPage(hosts, manager, 8080, /natswarm-web/);
 });
@@ -77,7 +85,7 @@ test('no request fails while a worker’s daemon is stopped for 12 s', async () 
   );
   await worker.stopDaemon();
   await Promise.all([untilStatus(worker, 'down'), sleep(12_000)]);
-  expect(await found('tasks.db')).toBe(2);
+  expect([await found('tasks.db'), await found('tasks.web')]).toEqual([2, 2]);
   await worker.startDaemon();
   await untilStatus(worker, 'ready');
   const { count, failures } = await stop();
@@ -98,8 +106,9 @@ test('a task’s DNS query waits for its daemon to restart', async () => {
 test('tasks get clients again after a short network outage during the stop grace', async () => {
   await worker.stopDaemon();
   await hosts.cut(worker);
-  await until(async () => (await found('tasks.db')) === 0, 5_000, 'the tasks to leave DNS');
+  await untilWebTasks(1, 5_000);
   await hosts.heal();
+  await untilWebTasks(2, 30_000);
   await untilPage(hosts, manager, 8080, /natswarm-web/);
   await worker.startDaemon();
   await untilStatus(worker, 'ready');
@@ -111,8 +120,9 @@ test('a container that ends during the stop grace gets no more clients', async (
   await worker.stopDaemon();
   await untilStatus(worker, 'down');
   await untilPage(hosts, manager, 8080, /natswarm-web/);
+  await untilWebTasks(2, 5_000);
   await worker.engine.mustDocker('kill', await containerOf(worker, 'all'));
-  await until(async () => (await found('tasks.db')) === 0, 8_000, 'the node to leave DNS');
+  await untilWebTasks(1, 8_000);
   const heldTasks = 'service ps db --filter desired-state=running --format {{.Node}}';
   expect(await manager.mustDocker(...heldTasks.split(' '))).toContain(worker.name);
   for (let i = 0; i < 10; i++) expect(await fetchFrom(hosts, manager, 8081)).toContain('web');
@@ -121,11 +131,12 @@ test('a container that ends during the stop grace gets no more clients', async (
   await manager.mustDocker('service', 'rm', 'all');
 });
 
-test('a host that loses power during the stop grace gets no more clients, and keeps its tasks', async () => {
+test('a host that loses power during the stop grace keeps its tasks, and only the clients that no other replica can serve', async () => {
   await worker.stopDaemon();
   await untilStatus(worker, 'down');
+  await untilWebTasks(2, 5_000);
   await worker.powerOff();
-  await until(async () => (await found('tasks.db')) === 0, 5_000, 'the tasks to leave DNS');
+  await untilWebTasks(1, 5_000);
   const wanted = 'service ps db --filter desired-state=running --format {{.Node}}';
   expect(await manager.mustDocker(...wanted.split(' '))).toBe(`${worker.name}\n${worker.name}`);
   await revive(worker);

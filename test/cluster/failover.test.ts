@@ -4,6 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import {
+  labelCluster,
   Load,
   said,
   serviceNames,
@@ -26,6 +27,8 @@ beforeAll(async () => {
   await hosts.loadImage();
   await hosts.startDaemons();
   await swarmOfManagers(hosts.all);
+  // these outages are too brief to move a task within the default grace period
+  await labelCluster(hosts.host(1).daemon, { 'natswarm.outage.grace': '0s' });
   await hosts
     .host(1)
     .mustDocker('service', 'create', '--detach', '--name=tasks', `--replicas=${replicas}`, SLEEP);
@@ -106,7 +109,6 @@ async function expectNothingLost(): Promise<void> {
   await untilWell();
 }
 
-// First what looks at the leader's own container: a node that was lost often rests before it is given a new one.
 test('without a majority nothing is acknowledged; containers go on; then all is as before', async () => {
   const [first, second] = others;
   const create = async (name: string): Promise<string> =>

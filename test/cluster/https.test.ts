@@ -370,6 +370,9 @@ test('wrong DNS, a closed port and a rate limit are explained, and other sites k
 
 test('the certificate arrives although the leader is killed during the order', async () => {
   const [leader, other] = await leaderFirst();
+  const containers = (): Promise<readonly string[]> =>
+    Promise.all(['natswarm-proxy', 'shop'].map((name) => containerOf(leader, name)));
+  const before = await containers();
   await pebble.resolve('late.example.org', other.ip);
   pebble.signalDns('SIGSTOP');
   await update('--label-add=natswarm.http.host=late.example.org', 'api');
@@ -391,8 +394,9 @@ test('the certificate arrives although the leader is killed during the order', a
   await until(
     async () => (await h1.mustDocker(...states)).match(/Running/g)?.length === 6,
     30_000,
-    'its new tasks',
+    'all tasks',
   );
+  expect(await containers()).toEqual(before);
 });
 
 test('5 s after the leader loses power the others serve, and so does the last one without a quorum', async () => {

@@ -166,40 +166,50 @@ test('many tasks are followed without a warning in the log of the daemon', async
   expect(readFileSync(leader.daemon.logFile, 'utf8')).not.toContain('MaxListenersExceededWarning');
 });
 
-test('a worker that is killed and comes back is named once, and no line is missing or there twice', async () => {
-  const count = 'i=0; while [ $i -lt 100000 ]; do i=$((i+1)); echo $h count $i; sleep 0.05; done';
-  await service(
-    'counts',
-    'global',
-    `h=$(hostname); ${count}`,
-    `--constraint=node.id==${ids.get(worker)}`,
-  );
-  const followed = [new Following(leader, '--raw', 'counts'), new Following(follower, 'counts')];
-  for (const one of followed) await until(() => sum(counts(one)) > 20, 20_000, 'lines');
-  await worker.killDaemon();
-  const away = `node ${ids.get(worker)} is not available`;
-  for (const one of followed)
-    await until(() => one.out.includes(away), 20_000, 'the node to be named');
-  const before = followed.map((one) => sum(counts(one)));
-  await worker.startDaemon();
-  // what the lost task wrote meanwhile comes, and its successor's lines
-  for (const [i, one] of followed.entries())
-    await until(
-      () => {
-        const [lost = [], next = []] = counts(one);
-        return lost.length > (before[i] ?? 0) + 20 && next.length > 20;
-      },
-      30_000,
-      'the lines of before and of after',
+test.each([
+  ['continues', 1],
+  ['is replaced', 2],
+])(
+  'a worker that is killed and comes back is named once, and no line is missing or there twice if its task %s',
+  async (_, containers) => {
+    const count = 'i=0; while [ $i -lt 100000 ]; do i=$((i+1)); echo $h count $i; sleep 0.05; done';
+    await service(
+      'counts',
+      'global',
+      `h=$(hostname); ${count}`,
+      `--constraint=node.id==${ids.get(worker)}`,
     );
-  for (const one of followed) {
-    expect(one.isOpen).toBe(true);
-    expect(one.lines.filter((line) => line.includes('is not available'))).toHaveLength(1);
-    for (const numbers of counts(one)) expect(numbers).toEqual(numbers.map((_, i) => i + 1));
-    await one.stop();
-  }
-  await leader.mustDocker('service', 'rm', 'counts');
-});
+    const followed = [new Following(leader, '--raw', 'counts'), new Following(follower, 'counts')];
+    for (const one of followed) await until(() => sum(counts(one)) > 20, 20_000, 'lines');
+    await worker.killDaemon();
+    const away = `node ${ids.get(worker)} is not available`;
+    for (const one of followed)
+      await until(() => one.out.includes(away), 20_000, 'the node to be named');
+    const before = followed.map((one) => sum(counts(one)));
+    // a global task that has missed an update is replaced when its node returns
+    if (containers > 1)
+      await leader.mustDocker('service', 'update', '--detach', '--force', 'counts');
+    await worker.startDaemon();
+    // what the task wrote meanwhile comes, and the lines of any successor
+    for (const [i, one] of followed.entries())
+      await until(
+        () => {
+          const [first = [], next = []] = counts(one);
+          return first.length > (before[i] ?? 0) + 20 && (containers === 1 || next.length > 20);
+        },
+        30_000,
+        'the lines of before and of after',
+      );
+    for (const one of followed) {
+      expect(one.isOpen).toBe(true);
+      expect(one.lines.filter((line) => line.includes('is not available'))).toHaveLength(1);
+      expect(counts(one)).toHaveLength(containers);
+      for (const numbers of counts(one)) expect(numbers).toEqual(numbers.map((_, i) => i + 1));
+      await one.stop();
+    }
+    await leader.mustDocker('service', 'rm', 'counts');
+  },
+);
 
 /** The lines and the warnings that a program gets from the SDK. */
 async function readByProgram(

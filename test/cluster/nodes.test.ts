@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
-import { join, nodeIdOf } from '../support/swarm-hosts.ts';
+import { join, labelCluster, nodeIdOf } from '../support/swarm-hosts.ts';
 
 interface ApiNode {
   readonly ID: string;
@@ -16,7 +16,7 @@ interface ApiTask {
   readonly ID: string;
   readonly NodeID?: string;
   readonly DesiredState: string;
-  readonly Status: { readonly State: string };
+  readonly Status: { readonly State: string; readonly Reason?: string };
 }
 
 let hosts: Hosts;
@@ -36,15 +36,18 @@ const stateOf = async (host: Host): Promise<string> => (await node(host)).Status
 const untilState = (host: Host, state: string, timeoutMs: number): Promise<void> =>
   until(async () => (await stateOf(host)) === state, timeoutMs, `${host.name} to be ${state}`);
 
-/** The tasks that are wanted and run; `on`: of one host. */
-async function running(on?: Host): Promise<readonly string[]> {
+/** The tasks that are wanted and were last reported as running; `on`: of one host. */
+async function wanted(isStranded: boolean, on?: Host): Promise<readonly string[]> {
   const tasks = await get<readonly ApiTask[]>('/tasks');
   return tasks
     .filter((t) => t.DesiredState === 'running' && t.Status.State === 'running')
+    .filter((t) => (t.Status.Reason === 'stranded') === isStranded)
     .filter((t) => on === undefined || t.NodeID === ids.get(on))
     .map((t) => t.ID)
     .toSorted();
 }
+const running = (on?: Host): Promise<readonly string[]> => wanted(false, on);
+const stranded = (): Promise<readonly string[]> => wanted(true);
 const untilRunning = (count: number, timeoutMs: number, on?: Host): Promise<void> =>
   until(
     async () => (await running(on)).length === count,
@@ -122,6 +125,8 @@ beforeAll(async () => {
   await hosts.loadImage();
   await hosts.startDaemons();
   await one.mustDocker('swarm', 'init');
+  // the deadlines here are those without a grace period; smoke.test.ts has the default
+  await labelCluster(one.daemon, { 'natswarm.outage.grace': '0s' });
   ids.set(one, await nodeIdOf(one));
   await enter(two);
   await enter(three);
@@ -167,14 +172,16 @@ test('a silent node is down after about 3 s; when it speaks again its stale task
   expect((await node(two)).Status.Message).toBe('heartbeat failure');
   await untilRunning(6 + 2, 3_000);
   expect(await running(two)).toEqual([]);
+  const kept = await stranded();
+  expect(kept).toHaveLength(1);
   // whatever the leader thinks, they run as long as nobody stops them
   expect(await containers(two)).toEqual(stale);
   two.resume('daemon');
   await untilState(two, 'ready', 5_000);
-  // a global service comes back by itself, a replicated one moves nothing
+  // the global task continues, and no replica moves back
   await untilRunning(6 + 3, 10_000);
   await untilClean(two);
-  expect(await containers(two)).toHaveLength(1);
+  expect(await containers(two)).toEqual(kept);
   await spread();
 });
 
@@ -186,21 +193,25 @@ test('power lost: the tasks run elsewhere; with power the node is used again', a
   await two.boot();
   await two.startDaemon();
   await untilState(two, 'ready', 10_000);
+  // the former global task counts as running until its node has reported its end
+  await until(async () => (await containers(two)).length === 1, 10_000, 'a new global task');
   await untilRunning(6 + 3, 10_000);
   await untilClean(two);
   await spread();
 });
 
-test('a network that is away for longer: tasks are replaced, and stale ones stop afterwards', async () => {
+test('a network that is away for longer: replicas are replaced and stop afterwards, and the global task continues', async () => {
   const stale = await running(three);
   await hosts.cut(three);
   await untilState(three, 'down', 6_000);
   await untilRunning(6 + 2, 5_000);
   expect(await containers(three)).toEqual(stale);
+  const kept = await stranded();
   await hosts.heal(three);
   await untilState(three, 'ready', 15_000);
   await untilRunning(6 + 3, 10_000);
   await untilClean(three);
+  expect(await containers(three)).toEqual(kept);
   await spread();
 });
 
@@ -230,6 +241,7 @@ test('an engine that dies: nothing new comes there, a drain ends, tasks are repl
   await one.mustDocker('node', 'update', '--availability=drain', ids.get(three) ?? '');
   await untilRunning(8 + 2, 20_000);
   expect(await running(three)).toEqual([]);
+  expect(await stranded()).toEqual([]);
   await one.mustDocker('node', 'update', '--availability=active', ids.get(three) ?? '');
   await three.engine.start();
   await untilState(three, 'ready', 10_000);
@@ -355,7 +367,8 @@ test('a leader cut off from all others gives up one of them, not both; who flaps
   for (const host of before.keys()) await untilState(host, 'down', 6_000);
   await hosts.heal(one);
   for (const host of before.keys()) await untilState(host, 'ready', 10_000);
-  await until(async () => (await running()).length >= 6 + 2, 10_000, 'all tasks');
+  // the flapping node has its global task too
+  await untilRunning(6 + 3, 10_000);
   for (const host of before.keys()) await untilClean(host);
   const kept: Host[] = [];
   for (const [host, tasks] of before) {
@@ -364,7 +377,9 @@ test('a leader cut off from all others gives up one of them, not both; who flaps
   }
   expect(kept).toHaveLength(1);
   // it was paused, lost its power and was cut off: three times within ten minutes
-  expect((await node(two)).Status.Message).toMatch(/^node is flapping: no new tasks for /);
+  expect((await node(two)).Status.Message).toMatch(
+    /^node is flapping: new tasks prefer other nodes for /,
+  );
   expect((await node(three)).Status.Message ?? '').not.toContain('flapping');
 });
 
@@ -382,4 +397,5 @@ test('a node leaves for another cluster', async () => {
   // what the first cluster knows of them is history
   for (const host of [two, three]) expect(await stateOf(host)).toBe('down');
   await untilRunning(6 + 1, 10_000);
+  expect(await stranded()).toEqual([]);
 });

@@ -28,7 +28,7 @@ test('no container of a worker ends when the network of the manager works 8 s af
   expect(await swarm.reboot(late)).toEqual({ ended: [], made: [], down: [] });
 });
 
-test('a worker whose daemon is stopped for 11 s keeps its containers; one whose daemon is killed for as long does not', async () => {
+test('without an outage grace period, a worker whose daemon is stopped for 11 s keeps its containers; one whose daemon is killed for as long does not', async () => {
   const { manager, hosts } = swarm;
   const worker = hosts.host(2);
   const before = await swarm.containers();

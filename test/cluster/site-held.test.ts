@@ -6,7 +6,7 @@ import { until } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
 import { resultsAtRate, TRAEFIK, visit } from '../support/https.ts';
 import { siteApp, SiteSwarm } from '../support/sites.ts';
-import { untilManagers } from '../support/swarm-hosts.ts';
+import { containerOf, untilManagers } from '../support/swarm-hosts.ts';
 import { mustRun, powerOn } from '../support/volumes.ts';
 
 let swarm: SiteSwarm;
@@ -112,6 +112,9 @@ test('a held version stays so through the loss of the leader, the proxy and its 
   for (const host of new Set([leader, manager])) {
     await host.killDaemon();
     await untilDown(host);
+    // the proxy would outlast its daemon, and a new one has not seen the version hang
+    if (host === manager)
+      await host.engine.mustDocker('kill', await containerOf(host, 'natswarm-proxy'));
     // the time for several reports without a proxy
     await sleep(15_000);
     await host.startDaemon();
@@ -123,6 +126,12 @@ test('a held version stays so through the loss of the leader, the proxy and its 
     await newHost.powerOff();
     await untilDown(newHost);
     await powerOn(hosts, newHost);
+    // the former task is shown as held until its node has reported its end
+    await until(
+      () => containerOf(newHost, 'shop_web').then(Boolean, () => false),
+      60_000,
+      'a new task',
+    );
     await untilHeld();
   });
   expect(Object.keys(results)).toEqual(['200 web']);

@@ -8,6 +8,7 @@ import { SLEEP, until, WEB_1, WEB_2 } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { countFrames, inside, untilAnswered, untilPage } from '../support/network-hosts.ts';
 import {
+  containerOf,
   join,
   Load,
   said,
@@ -190,16 +191,26 @@ test('an update replaces every task, and a failed one is rolled back', async () 
     expect(await engine.mustDocker('ps', '--filter=name=^web', '--format={{.Image}}')).toBe(WEB_2);
 });
 
-test('the tasks of a worker that loses power are rescheduled, and it rejoins after a reboot', async () => {
+test('the tasks of a worker that loses power are rescheduled after the grace period, and it rejoins after a reboot', async () => {
   await create('spread', 3, `--replicas=3 ${SLEEP}`);
   const tasks =
     'service ps --filter=desired-state=running --format={{.Node}}:{{.CurrentState}} spread';
   expect(await docker(tasks)).toContain('h3:Running');
+  const began = performance.now();
   await three.powerOff();
+  await untilPrints('node inspect --format={{.Status.State}} h3', /^down$/);
+  expect(await docker(tasks)).toContain('h3:Running');
   await untilPrints(tasks, /^(h[12]:Running.*\n?){3}$/);
-  expect(await docker('node inspect --format={{.Status.State}} h3')).toBe('down');
+  // 15 s from its last heartbeat, which is at most 3 s old on a ready node
+  expect(performance.now() - began).toBeGreaterThan(12_000);
+  await untilReplicas('web', 2);
+  expect(await docker('service ps --no-trunc --filter=desired-state=running web')).toContain(
+    'node h3 is down; the task stays there',
+  );
   await three.boot();
   await three.startDaemon();
+  // the former global task counts as running until its node has reported its end
+  await until(() => containerOf(three, 'web').then(Boolean, () => false), 20_000, 'web on h3');
   await untilReplicas('web', 3);
   await untilPage(hosts, three, 8081, /natswarm-web/);
 });

@@ -106,12 +106,26 @@ test('no request fails during an update and node upgrade', async () => {
 
 test('the site survives a server, and a backup restores it without the CA', async () => {
   const [s1, s2, s3] = servers;
+  const ps =
+    'docker service ps shop_web -f desired-state=running --format {{.Node}}:{{.CurrentState}}';
+  const tasks = async (): Promise<string> => said(await hosts.laptop.run(...BASH, ps));
+  const hadTask = (await tasks()).includes('s3:');
+  const began = performance.now();
   await s3.stop();
   await until(
     async () => said(await hosts.laptop.run('docker', 'node', 'ls')).includes('Down'),
     30_000,
     's3 to be down',
   );
+  // traffic moves before the tasks do
+  for (const host of [s1, s2]) expect(await curl(host)).toContain('version 2');
+  await until(
+    async () => /^(s[12]:Running.*\n?){3}$/.test(await tasks()),
+    30_000,
+    'its tasks to run elsewhere',
+  );
+  // 15 s from its last heartbeat, which is at most 3 s old on a ready node
+  expect(performance.now() - began).toBeGreaterThan(hadTask ? 12_000 : 0);
   await follow('Simulate a node failure');
   for (const host of [s1, s2]) expect(await curl(host)).toContain('version 2');
 

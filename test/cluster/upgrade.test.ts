@@ -59,6 +59,8 @@ beforeAll(async () => {
   for (const worker of workers) await join(worker, one, 'worker');
   await one.mustDocker(
     ...'service create --quiet --detach --no-resolve-image --name web --replicas 6'.split(' '),
+    // only the stop grace may keep the containers
+    '--label=natswarm.outage.grace=0s',
     SLEEP,
   );
   const runs = async (): Promise<boolean> =>

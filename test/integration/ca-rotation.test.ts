@@ -17,7 +17,9 @@ beforeAll(async () => {
   await pair.manager.mustDocker('swarm', 'init');
   await pair.join();
   await pair.allReady(2);
-  const service = 'service create --detach --no-resolve-image --name two --replicas 2';
+  // a grace period would hide a node that is wrongly declared down
+  const service =
+    'service create --detach --no-resolve-image --name two --replicas 2 --label natswarm.outage.grace=0s';
   await pair.manager.mustDocker(...service.split(' '), SLEEP, 'sleep', '1000');
   await until(async () => !(await containers()).includes(''), 20_000, 'two tasks to run');
 });

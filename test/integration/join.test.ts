@@ -134,7 +134,9 @@ describe('a worker', () => {
   });
 
   test('runs tasks, goes on without its daemon, and comes back with its list of managers', async () => {
-    const service = 'service create --detach --no-resolve-image --name two --replicas 2';
+    // a grace period would hide a node that is wrongly declared down
+    const service =
+      'service create --detach --no-resolve-image --name two --replicas 2 --label natswarm.outage.grace=0s';
     await manager.mustDocker(...service.split(' '), SLEEP, 'sleep', '1000');
     const nodes = async (): Promise<string> =>
       manager.mustDocker(

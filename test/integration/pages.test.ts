@@ -161,13 +161,9 @@ test('commands of the pages do what they are printed for, or are refused as they
   const ownOrder = async (blocks: readonly string[]): Promise<void> => {
     for (const block of blocks) await typed(block);
   };
-  const features = [
-    'scheduled-jobs',
-    'autoscaling',
-    'rollouts',
-    'scheduling',
-    'operations',
-  ].flatMap((page) => blocksWith(`docs/${page}.md`, 'docker', 'natswarm swarm'));
+  const features = ['scheduled-jobs', 'autoscaling', 'rollouts', 'scheduling'].flatMap((page) =>
+    blocksWith(`docs/${page}.md`, 'docker', 'natswarm swarm'),
+  );
   // In dependency order: `client create` writes the credentials that later commands use.
   const commands = [
     blocksWith('docs/monitoring.md', 'natswarm top'),
@@ -186,6 +182,8 @@ test('commands of the pages do what they are printed for, or are refused as they
     ...features.map(typed),
     networks.then(() => ownOrder(commands)),
   ]);
+  // one of these updates a service of docs/scheduling.md
+  await ownOrder(blocksWith('docs/operations.md', 'docker', 'natswarm swarm'));
   const planned = await inside('natswarm plan -c site.yml site || [ $? = 2 ]');
   expect(planned.stdout).toContain('service site_web');
 });

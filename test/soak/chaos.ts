@@ -4,7 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, type Part, startHosts } from '../support/hosts.ts';
-import { join, managersSeenBy, swarmOfManagers, untilManagers } from '../support/swarm-hosts.ts';
+import {
+  join,
+  labelCluster,
+  managersSeenBy,
+  swarmOfManagers,
+  untilManagers,
+} from '../support/swarm-hosts.ts';
 import { Doubles } from './doubles.ts';
 import { Operations } from './operations.ts';
 import { Owners, Rounds } from './owner.ts';
@@ -54,6 +60,8 @@ export async function chaos(
     await hosts.startDaemons();
     const some = hosts.all.slice(0, managers);
     await swarmOfManagers(some);
+    // the faults end within the default grace period, so no slot would get a second container
+    await labelCluster(hosts.host(1).daemon, { 'natswarm.outage.grace': '0s' });
     for (const host of hosts.all.slice(managers)) await join(host, hosts.host(1), 'worker');
     await hosts
       .host(1)

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SLEEP, until } from './engine.ts';
 import { type Host, type Hosts, startHosts } from './hosts.ts';
 import { patient } from './patience.ts';
-import { join, nodeIdOf } from './swarm-hosts.ts';
+import { join, labelCluster, nodeIdOf } from './swarm-hosts.ts';
 
 const workers = 5;
 const replicas = 8;
@@ -43,6 +43,8 @@ export class LoneManager {
       await hosts.startDaemons();
       const [manager, ...others] = hosts.all as readonly [Host, ...Host[]];
       await manager.mustDocker('swarm', 'init', '--availability=drain');
+      // a grace period would hide a worker that is wrongly declared down
+      await labelCluster(manager.daemon, { 'natswarm.outage.grace': '0s' });
       for (const host of others) await join(host, manager, 'worker');
       const swarm = new LoneManager(hosts, await Promise.all(others.map(nodeIdOf)));
       const how = ['--detach', '--no-resolve-image', `--replicas=${replicas}`, '--name=web'];
