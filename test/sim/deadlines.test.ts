@@ -82,14 +82,23 @@ describe.each(sample(range(1, 11), 1))('seed %i', (seed) => {
     expect(await failoverMs()).toBeLessThan(2_500);
   });
 
-  test('a lost worker is down after 2 to 4 s, and its tasks run elsewhere within 6 s', async () => {
-    expect(runsWithout(worker)).toBe(false);
-    powerOff(worker);
-    const downMs = await msUntil(() => isDown(worker));
-    expect(downMs).toBeGreaterThan(2_000);
-    expect(downMs).toBeLessThan(4_000);
-    expect(downMs + (await msUntil(() => runsWithout(worker)))).toBeLessThan(6_000);
-  });
+  test.each([
+    [6, { 'natswarm.outage.grace': '0s' }],
+    [16, {}],
+  ])(
+    'a lost worker is down after 2 to 4 s, and its tasks run elsewhere within %i s with %j',
+    async (limitS, Labels) => {
+      const { spec, meta } = cluster.audit.store.cluster()!;
+      void cluster.command('cluster.update', { version: meta.version, spec: { ...spec, Labels } });
+      await cluster.run(1_000);
+      expect(runsWithout(worker)).toBe(false);
+      powerOff(worker);
+      const downMs = await msUntil(() => isDown(worker));
+      expect(downMs).toBeGreaterThan(2_000);
+      expect(downMs).toBeLessThan(4_000);
+      expect(downMs + (await msUntil(() => runsWithout(worker)))).toBeLessThan(limitS * 1_000);
+    },
+  );
 
   test.each(['the leader', 'another manager'])(
     'a worker that is lost together with %s is down within 12 s',
