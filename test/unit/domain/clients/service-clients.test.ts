@@ -67,7 +67,13 @@ test('a task is a client with its service’s ID and name', () => {
 
 test.each<[string, (world: World, task: Task) => void]>([
   ['it fails', (world, task) => world.report(task, 'failed')],
-  ['its node is lost', (world) => world.lose('n1')],
+  [
+    'its node is lost',
+    (world) => {
+      world.lose('n1');
+      world.run(12_000);
+    },
+  ],
   ['its node is removed', (world) => world.apply([{ op: 'delete', kind: 'node', id: 'n1' }])],
   ['its service is removed', (world, task) => world.send('service.remove', { id: task.serviceId })],
 ])('a task loses access and its connections when %s', (_, end) => {
