@@ -39,25 +39,28 @@ export function holdOf(view: View, task: Task, now: number): Hold | undefined {
   const service = view.service(task.serviceId);
   // a global task never moves away from its volumes
   if (service && isGlobal(service))
-    return isHere(task) ? onlyNodeHold(view, node, main) : undefined;
-  return volumeHold(view, node, task, main, now) ?? onlyNodeHold(view, node, main);
+    return isHere(task) ? onlyNodeHold(view, node, main, now) : undefined;
+  return volumeHold(view, node, task, main, now) ?? onlyNodeHold(view, node, main, now);
 }
 
+const graceMsOf = (view: View, service: Service | undefined): number =>
+  outageGraceIn(service?.spec.Labels) ??
+  outageGraceIn(view.cluster()?.spec.Labels) ??
+  limits.outageGraceMs;
+
+/** For tasks that others wait for. */
+const shortGraceMsOf = (view: View, service: Service | undefined): number =>
+  Math.min(graceMsOf(view, service), limits.outageGraceMs);
+
 function graceOf(view: View, node: Node, task: Task): Hold {
-  const {
-    reason = 'silent',
-    until = 0,
-    graceFrom = Number.NEGATIVE_INFINITY,
-  } = absenceOf(node) ?? {};
+  const { reason = 'silent', until = 0, graceFrom = -Infinity } = absenceOf(node) ?? {};
   const service = view.service(task.serviceId);
-  const ownMs = outageGraceIn(service?.spec.Labels);
-  const declaredMs = ownMs ?? outageGraceIn(view.cluster()?.spec.Labels) ?? limits.outageGraceMs;
   const mayStayLong =
     service !== undefined &&
     isAtWork(service, task) &&
     !holdsUpUpdate(service, node, task) &&
-    (ownMs !== undefined || !isAwaitedJob(view, service));
-  const end = graceFrom + (mayStayLong ? declaredMs : Math.min(declaredMs, limits.outageGraceMs));
+    !isAwaitedJob(view, service);
+  const end = graceFrom + (mayStayLong ? graceMsOf(view, service) : shortGraceMsOf(view, service));
   return end > until ? { reason: 'silent', until: end } : { reason, until };
 }
 
@@ -78,6 +81,7 @@ function holdsUpUpdate(service: Service, node: Node, task: Task): boolean {
 /** Only its own label lets such a job delay an update or a deploy for long. */
 const isAwaitedJob = (view: View, job: Service): boolean =>
   isJob(job) &&
+  outageGraceIn(job.spec.Labels) === undefined &&
   ([...view.list('service')].some((one) => one.updateProgress?.job?.id === job.id) ||
     [...view.list('release')].some(
       ({ stack, work }) => work && stack === stackOf(job.spec.Labels),
@@ -97,19 +101,22 @@ function volumeHold(view: View, node: Node, task: Task, main: Task, now: number)
 }
 
 /** A replacement could only wait for this node. A job needs an outcome, and a node that has left has no containers. */
-function onlyNodeHold(view: View, node: Node, task: Task): Hold | undefined {
-  const service = view.service(task.serviceId);
-  if (service === undefined || isJob(service) || absenceOf(node) === undefined) return undefined;
+function onlyNodeHold(view: View, node: Node, task: Task, now: number): Hold | undefined {
+  const [service, absence] = [view.service(task.serviceId), absenceOf(node)];
+  if (service === undefined || isJob(service) || absence === undefined) return undefined;
   if (!isHere(task) || holdsUpUpdate(service, node, task)) return undefined;
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   const matches = (one: Node): boolean =>
     recordErrorOf(one) === undefined && nodeMatches(constraints, one);
   if (!matches(node)) return undefined;
-  for (const other of isGlobal(service) ? [] : view.list('node'))
-    if (matches(other) && isSchedulable(other)) return undefined;
-  return {
-    reason: 'only-node',
-    until: Number.POSITIVE_INFINITY,
-    err: `node ${hostOfNode(view, node.id)} is down; the task stays there, because no other node can run it`,
-  };
+  let until = Number.POSITIVE_INFINITY;
+  for (const other of isGlobal(service) ? [] : view.list('node')) {
+    if (!matches(other) || !isSchedulable(other)) continue;
+    // nodes that were lost together return within moments of each other
+    const { backAt = 0 } = other;
+    until = Math.min(until, backAt > absence.since ? backAt + shortGraceMsOf(view, service) : 0);
+    if (until <= now) return undefined;
+  }
+  const err = `node ${hostOfNode(view, node.id)} is down; the task stays there, because no other node can run it`;
+  return { reason: 'only-node', until, err };
 }

@@ -160,6 +160,18 @@ test.each<[string, () => unknown]>([
   expect([ids.length, ids.includes(id), lost]).toEqual([1, false, ['db']]);
 });
 
+test('the first node of a lost zone that returns does not take the tasks of the others at once', () => {
+  world.node('n2', { spec: { Labels: { db: 'yes' } } });
+  const task = start('db', { ...replicas(2), task: { Placement } });
+  world.lose('n1', 'n2');
+  world.run(hour);
+  world.back('n2');
+  world.run(14_999);
+  expect(reasonOf(task())).toBe('only-node');
+  world.run(1);
+  expect(reasonOf(task())).toBe('stopped');
+});
+
 test('a kept global task counts neither as desired nor as running, and is orphaned after a day', () => {
   const task = start('all', global);
   world.lose('n1');
