@@ -33,6 +33,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   recovery: () => import('./recovery.ts'),
   network: () => import('./network.ts'),
   nodeloss: () => import('./nodeloss.ts'),
+  outages: () => import('./outages.ts'),
   scale: () => import('./scale.ts'),
   proxy: () => import('./proxy.ts'),
   schedule: () => import('./schedule.ts'),
