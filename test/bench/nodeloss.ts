@@ -17,9 +17,9 @@ interface ListedTask {
 }
 
 /**
- * A manager that is drained and three workers with ten of 30 tasks each, on hosts of their own, default settings. The
- * power of one worker is cut: `downMs` until the API shows it down, `runningMs` until 30 tasks run on the others. Medians
- * of six; each worker is lost twice.
+ * A manager that is drained and three workers with ten of 30 tasks each, on hosts of their own, without an outage grace
+ * period, which would only add a constant. The power of one worker is cut: `downMs` until the API shows it down, `runningMs`
+ * until 30 tasks run on the others. Medians of six; each worker is lost twice.
  */
 export async function bench(progress: (line: string) => void): Promise<Record<string, number>> {
   const hosts = await startHosts(workers + 1);
@@ -83,6 +83,7 @@ class Cluster {
   async spread(name: string): Promise<void> {
     const { status, text } = await this.#manager.daemon.api('POST', '/v1.51/services/create', {
       Name: name,
+      Labels: { 'natswarm.outage.grace': '0s' },
       TaskTemplate: { ContainerSpec: { Image: SLEEP } },
       Mode: { Replicated: { Replicas: replicas } },
     });

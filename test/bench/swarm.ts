@@ -1,25 +1,40 @@
 import { startHosts } from '../support/hosts.ts';
+import { baseline, startSystem, type System, systems } from '../support/outages/systems.ts';
 import { profiled, profilerArgs } from './profile.ts';
+import { selected } from './selection.ts';
 import { median } from './statistics.ts';
-import { Cluster, type System } from './swarm/cluster.ts';
+import { Cluster } from './swarm/cluster.ts';
 import { type Rows, steps } from './swarm/steps.ts';
 
-const {
-  SWARM_ROUNDS = '2',
-  SWARM_STEPS = Object.keys(steps).join(),
-  SWARM_SYSTEMS = 'swarm,natswarm',
-} = process.env;
+const { SWARM_ROUNDS = '2' } = process.env;
 
-/** Docker's swarm mode and natswarm by turns, each on new hosts. Prints a table, and returns the ratios natswarm / Swarm. */
+/** The earlier release is compared only in how it handles losses. */
+const stepsOf = (system: System): readonly string[] =>
+  selected('SWARM_STEPS', Object.keys(steps)).filter(
+    (name) => system !== baseline || name === 'losses',
+  );
+
+/** The systems by turns, each on new hosts. Prints a table for each comparison, and returns the ratios natswarm / Swarm. */
 export async function bench(progress: (line: string) => void): Promise<Rows> {
-  const runs: Record<System, Rows[]> = { swarm: [], natswarm: [] };
+  const runs: Record<System, Rows[]> = { swarm: [], [baseline]: [], natswarm: [] };
+  const compared = selected('SWARM_SYSTEMS', systems).filter(
+    (system) => stepsOf(system).length > 0,
+  );
   for (let round = 1; round <= Number(SWARM_ROUNDS); round++)
-    for (const system of SWARM_SYSTEMS.split(',') as System[])
+    for (const system of compared)
       runs[system].push(await measure(system, (line) => progress(`${round} ${system}: ${line}`)));
+  compare(baseline, runs[baseline], runs.natswarm);
+  return compare('Swarm', runs.swarm, runs.natswarm);
+}
+
+function compare(title: string, theirRuns: readonly Rows[], ourRuns: readonly Rows[]): Rows {
   const ratios: Rows = {};
-  process.stdout.write('| Operation | Swarm | natswarm | Ratio | Range |\n|---|---|---|---|---|\n');
-  for (const name of Object.keys(runs.swarm[0] ?? {})) {
-    const [theirs = [], ours = []] = [runs.swarm, runs.natswarm].map((all) =>
+  if (theirRuns[0] === undefined) return ratios;
+  process.stdout.write(
+    `\n| Operation | ${title} | natswarm | Ratio | Range |\n|---|---|---|---|---|\n`,
+  );
+  for (const name of Object.keys(theirRuns[0])) {
+    const [theirs = [], ours = []] = [theirRuns, ourRuns].map((all) =>
       all.map((rows) => Number(rows[name])),
     );
     const each = ours.map((value, i) => value / Number(theirs[i]));
@@ -38,11 +53,11 @@ export async function bench(progress: (line: string) => void): Promise<Rows> {
 async function measure(system: System, progress: (line: string) => void): Promise<Rows> {
   const hosts = await startHosts(4, { nodeArgs: profilerArgs });
   try {
-    await Promise.all([hosts.loadImage(), system === 'natswarm' && hosts.startDaemons()]);
+    await Promise.all([hosts.loadImage(), ...hosts.all.map((host) => startSystem(system, host))]);
     const cluster = new Cluster(hosts, system);
     const all: Rows = {};
     for (const [name, step] of Object.entries(steps)) {
-      if (name !== 'form' && !SWARM_STEPS.includes(name)) continue;
+      if (name !== 'form' && !stepsOf(system).includes(name)) continue;
       const pids =
         system === 'natswarm' && name !== 'losses'
           ? { leader: cluster.via.pid('daemon'), worker: hosts.host(4).pid('daemon') }

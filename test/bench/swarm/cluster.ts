@@ -5,8 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiService, type ApiTask, filtered } from '../../../domain/model/docker-api.ts';
 import { SLEEP } from '../../support/engine.ts';
 import type { Host, Hosts } from '../../support/hosts.ts';
-
-export type System = 'swarm' | 'natswarm';
+import { endpointOf, type System } from '../../support/outages/systems.ts';
 
 /** Polls at a twentieth of the time waited, so that neither the error nor the load is large. */
 export async function poll(isDone: () => Promise<boolean>): Promise<void> {
@@ -17,7 +16,7 @@ export async function poll(isDone: () => Promise<boolean>): Promise<void> {
   }
 }
 
-/** Four hosts with either system, behind the same client. The first three are managers. */
+/** Four hosts with one of the systems, behind the same client. The first three are managers. */
 export class Cluster {
   readonly hosts: Hosts;
   readonly system: System;
@@ -32,7 +31,7 @@ export class Cluster {
   }
 
   endpoint(host = this.via): Host['engine'] | Host['daemon'] {
-    return this.system === 'swarm' ? host.engine : host.daemon;
+    return endpointOf(this.system, host);
   }
 
   open(method: string, path: string, body?: object, timeout = 20_000): Promise<IncomingMessage> {
@@ -66,12 +65,20 @@ export class Cluster {
     return JSON.parse(await this.send('GET', path)) as T;
   }
 
-  async create(Name: string, Replicas: number, container: object = {}): Promise<void> {
-    await this.send('POST', '/services/create', {
+  /** Returns the service's ID. */
+  async create(
+    Name: string,
+    Replicas: number,
+    container: object = {},
+    Labels?: object,
+  ): Promise<string> {
+    const response = await this.send('POST', '/services/create', {
       Name,
+      Labels,
       Mode: { Replicated: { Replicas } },
       TaskTemplate: { ContainerSpec: { Image: SLEEP, ...container } },
     });
+    return (JSON.parse(response) as { ID: string }).ID;
   }
 
   /** A GET and a POST, like the docker CLI. */

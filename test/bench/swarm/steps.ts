@@ -4,6 +4,7 @@ import type { ApiService } from '../../../domain/model/docker-api.ts';
 import { residentBytes } from '../../support/daemon.ts';
 import { SLEEP } from '../../support/engine.ts';
 import type { Host } from '../../support/hosts.ts';
+import { Client, isFailed, serverArgs } from '../../support/outages/client.ts';
 import { nodeIdOf } from '../../support/swarm-hosts.ts';
 import { range } from '../../support/tier.ts';
 import { median, timed } from '../statistics.ts';
@@ -81,6 +82,47 @@ async function idleUse(
     return [sum(perHost.slice(0, 3)) / 3, sum(perHost.slice(3))];
   };
   return { cpu: total('cpu'), memory: total('memory') };
+}
+
+async function loseWorker(cluster: Cluster): Promise<Rows> {
+  const { hosts, system } = cluster;
+  const worker = hosts.host(4);
+  const workerId = await nodeIdOf(cluster.endpoint(worker));
+  const client = await Client.start(system, hosts.host(2));
+  // One replica per node: a replacement would compete with the tasks that are timed.
+  const create =
+    'service create --detach --no-resolve-image --name=web --replicas=4 --replicas-max-per-node=1';
+  await cluster.endpoint().mustDocker(...create.split(' '), ...serverArgs(system));
+  const usual = await cluster.create('usual', 8);
+  // the other systems have no such setting
+  const eager =
+    system === 'natswarm'
+      ? await cluster.create('eager', 8, {}, { 'natswarm.outage.grace': '0s' })
+      : usual;
+  for (const id of [usual, eager])
+    await cluster.untilRunning(8, ({ ServiceID }) => ServiceID === id);
+  await client.untilServed('web', 4);
+  const stop = await client.send(40, 'web');
+  // at any moment between two of Swarm's heartbeats
+  await sleep(5_000 * Math.random());
+  await hosts.cut(worker);
+  const lostAt = Date.now();
+  const replacedMs = async (id: string): Promise<number> => {
+    await cluster.untilRunning(
+      8,
+      ({ ServiceID, NodeID }) => ServiceID === id && NodeID !== workerId,
+    );
+    return Date.now() - lostAt;
+  };
+  const [eagerMs] = await Promise.all([replacedMs(eager), worker.powerOff()]);
+  const usualMs = usual === eager ? eagerMs : await replacedMs(usual);
+  await client.untilServed('web', 3);
+  const lastFailure = (await stop()).findLast(isFailed);
+  return {
+    'Node loss until requests stop failing, ms': Number(lastFailure?.sentAt) - lostAt,
+    'Node loss until its tasks run elsewhere, ms': usualMs,
+    'Node loss until its tasks run elsewhere, with a grace period of `0s`, ms': eagerMs,
+  };
 }
 
 /** In this order: the first one creates the swarm, and the last one destroys it. */
@@ -217,16 +259,7 @@ export const steps: Readonly<
 
   async losses(cluster) {
     const { hosts } = cluster;
-    const lose = async (host: Host, recovered: () => Promise<void>): Promise<number> => {
-      await hosts.cut(host);
-      return (await Promise.all([timed(recovered), host.powerOff()]))[0];
-    };
-    await cluster.create('web', 8);
-    await cluster.untilRunning(8);
-    const worker = await nodeIdOf(cluster.endpoint(hosts.host(4)));
-    const node = await lose(hosts.host(4), () =>
-      cluster.untilRunning(8, ({ NodeID }) => NodeID !== worker),
-    );
+    const nodeLoss = await loseWorker(cluster);
     const isLeader = await cluster
       .endpoint()
       .mustDocker('node', 'inspect', '--format={{.ManagerStatus.Leader}}', 'self');
@@ -239,9 +272,10 @@ export const steps: Readonly<
           () => true,
           () => false,
         );
-    const leader = await lose(hosts.host(1), () => poll(write));
+    await hosts.cut(hosts.host(1));
+    const [leader] = await Promise.all([timed(() => poll(write)), hosts.host(1).powerOff()]);
     return {
-      'Node loss until its tasks run elsewhere, ms': node,
+      ...nodeLoss,
       'Leader loss until the next write, ms': leader,
     };
   },
