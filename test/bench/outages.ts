@@ -44,7 +44,7 @@ const rows = {
   loss10: ['10% packet loss for 60 s', losePackets(10), 60],
   loss25: ['25% packet loss for 90 s', losePackets(25), 90],
   flap: ['Five cuts of 5 s in two minutes', flap, 5],
-  cpu: ['The CPU is overloaded for 45 s', overloadCpu, 45],
+  cpu: ['The leader’s CPU is overloaded for 45 s', overloadCpu, 45, 'leader'],
 } as const satisfies Record<string, Row>;
 type RowName = keyof typeof rows;
 
