@@ -86,10 +86,10 @@ export function checkLabelNames(holder: Holder, labels: Labels, before: Labels =
   for (const name of Object.keys(labels)) {
     const plain = withoutRouteName(name);
     if (own.includes(plain) || Object.hasOwn(before, name) || !isOurs(name)) continue;
-    const right = holders.findLast((one) =>
-      (knownLabels[one] as readonly string[]).includes(plain),
-    );
-    if (right !== undefined) throw invalid(`label ${name} is the ${right}'s${hints[right]}`);
+    const right = holders
+      .filter((one) => (knownLabels[one] as readonly string[]).includes(plain))
+      .map((one) => `the ${one}'s${hints[one]}`);
+    if (right.length > 0) throw invalid(`label ${name} is ${right.join('; or ')}`);
     const hint =
       own.length > 0
         ? meant(name, labelsBeside(name) ?? own)

@@ -37,6 +37,7 @@ test('so is one whose containers have a label that is wrong, or the service’s'
   const of = (name: string): string =>
     faultOf(() => world().create(labelled({}, { [name]: '@daily' }, { Mode: job })));
   expect(of('natswarm.device')).toContain('did you mean natswarm.devices?');
+  expect(of('natswarm.outage.grace')).toMatch(/the service's: --label.*; or the cluster's/);
   expect(of('natswarm.schedule')).toContain("label natswarm.schedule is the service's: --label");
 });
 
