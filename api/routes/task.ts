@@ -3,6 +3,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isAttachment } from '../../domain/network/attachable.ts';
 import { DirtyCheck } from '../../domain/orchestrate/dirty.ts';
+import { longGraceText } from '../../domain/orchestrate/hold.ts';
 import type { View } from '../../domain/store/view.ts';
 import { taskStates } from '../../domain/task-state.ts';
 import { type ObjectActions, ok, okObjects } from '../call.ts';
@@ -27,11 +28,11 @@ export const taskActions: Pick<ObjectActions, 'list' | 'show'> = {
       'service',
     );
     const found = [...candidates(filters, view)].filter(matcher(filters, view));
-    return okObjects(found, asked, (task) => taskView(task, view));
+    return okObjects(found, asked, (task) => shown(view, task));
   },
   async show({ swarm }, word) {
     const view = await swarm.read();
-    return ok(taskView(getTask(view, word), view));
+    return ok(shown(view, getTask(view, word)));
   },
 };
 
@@ -55,6 +56,11 @@ function matcher(filters: Filters, view: View): (task: Task) => boolean {
     filters.prefix('name', fullTaskName(task)) &&
     filters.labels('label', fieldsOrNone(task.serviceLabels) as Labels) &&
     !(isDirty?.(task) ?? false);
+}
+
+function shown(view: View, task: Task): ReturnType<typeof taskView> {
+  const err = longGraceText(view, task);
+  return taskView(err ? { ...task, status: { ...task.status, err } } : task, view);
 }
 
 /** Tasks of a removed service are not up to date either. */

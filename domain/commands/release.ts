@@ -3,6 +3,7 @@ import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
+import { keptTaskWarning } from '../orchestrate/hold.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
 import { invalid } from '../spec/faults.ts';
@@ -140,8 +141,9 @@ export const releaseSubmit: Command = command(
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
+    const kept = deployed.flatMap((service) => keptTaskWarning(draft.view, service) ?? []);
     // clients print a deploy's warnings as they are, as the docker CLI does
-    for (const line of checkDirectoriesOf(draft.view, deployed, body.reports))
+    for (const line of [...checkDirectoriesOf(draft.view, deployed, body.reports), ...kept])
       draft.warnings.push(`Warning: ${line}`);
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =

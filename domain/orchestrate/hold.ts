@@ -1,14 +1,14 @@
 /** Whether a task stays on a node that is down. Its container may still run there, and stopping it cannot be undone. */
 import { limits } from '../limits.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
-import { absenceOf, isLostWith, isSchedulable } from '../model/node-state.ts';
+import { absenceOf, expectedUntil, isLostWith, isSchedulable } from '../model/node-state.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import type { Absence } from '../model/outage.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { isHere } from '../model/task-phase.ts';
 import { backupPlanOf } from '../spec/backup-labels.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
-import { outageGraceIn } from '../spec/outage-label.ts';
+import { outageGraceIn, outageGraceLabel } from '../spec/outage-label.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -41,6 +41,26 @@ export function holdOf(view: View, task: Task, now: number): Hold | undefined {
   if (service && isGlobal(service))
     return isHere(task) ? onlyNodeHold(view, node, main, now) : undefined;
   return volumeHold(view, node, task, main, now) ?? onlyNodeHold(view, node, main, now);
+}
+
+/** A task counts as running during its grace period. If a label has made that long, users must learn that it may not run. */
+export function longGraceText(view: View, task: Task): string | undefined {
+  const node = view.node(task.nodeId);
+  if (node?.heldUntil === undefined || !isHere(task) || isLostWith(node, task)) return undefined;
+  const { until } = graceOf(view, node, task);
+  if (until <= expectedUntil(node)) return undefined;
+  return `node ${hostOfNode(view, node.id)} is down; the task may not be running, but ${outageGraceLabel} keeps it there until ${new Date(until).toJSON()}`;
+}
+
+/** The same for a deploy, which replaces the outdated ones. */
+export function keptTaskWarning(view: View, service: Service): string | undefined {
+  const check = new DirtyCheck(service);
+  for (const task of view.tasksOfService(service.id)) {
+    const text = longGraceText(view, task);
+    if (text && !check.isDirty(task, view.node(task.nodeId)))
+      return `${service.spec.Name}: ${text}`;
+  }
+  return undefined;
 }
 
 const graceMsOf = (view: View, service: Service | undefined): number =>

@@ -325,3 +325,16 @@ test('the swarm’s long grace period does not apply to a job that an update wai
   world.run(graceLeftMs);
   expect(lost).toEqual(['migrate']);
 });
+
+test.each([
+  ['15s', 0],
+  ['2h', 1],
+])('with a period of %s, a deploy warns of %i kept tasks', (value, count) => {
+  const services = [{ spec: specOf('shop_web', grace(value)) }];
+  const deploy = () =>
+    world.send('release.submit', { id: 'shop', services, replace: true }).warnings;
+  expect(deploy()).toEqual([]);
+  world.run(10_000);
+  world.lose('n1');
+  expect(deploy()).toEqual(Array(count).fill(expect.stringContaining('shop_web: node n1 is down')));
+});
