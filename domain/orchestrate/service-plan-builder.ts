@@ -7,6 +7,7 @@ import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { type Reason, ReasonCounts } from '../model/reason.ts';
 import { ownPartOf, type Template } from '../model/template.ts';
+import { compact } from '../spec/compact.ts';
 import type { Change, Draft } from '../store/changes.ts';
 import { assertAdvances } from '../store/succession.ts';
 import type { Context, View } from '../store/view.ts';
@@ -156,6 +157,9 @@ export class ServicePlanBuilder {
     if (!isWanted(task.desired)) return;
     this.patch(slot, task, {
       desired: 'shutdown',
+      // its error says why it stays
+      ...(task.isStranded &&
+        !isTerminal(task.status.state) && { status: compact({ ...task.status, err: undefined }) }),
       // No agent has received it, so none will report that it stopped.
       ...(neverAssigned(task.status.state) && {
         status: { state: 'shutdown', at: this.now, message: 'shutdown' },

@@ -141,6 +141,7 @@ test.each<[string, () => unknown]>([
   ['such a node joins', () => world.addNode('n4', { db: 'yes' })],
   ['its node loses the label', () => world.node('n1', { spec: { Labels: {} } })],
   ['the constraint is removed', () => world.update('db', { task: { Placement: {} } })],
+  ['its image changes', () => world.update('db', { image: 'app:2' })],
   ['its node is drained', () => world.node('n1', { spec: { Availability: 'drain' } })],
   ['its node leaves', () => world.apply(nodeLeft(world.store, 'n1'))],
   ['its node is removed', () => world.send('node.remove', { id: 'n1' })],
@@ -158,6 +159,7 @@ test.each<[string, () => unknown]>([
   world.settle();
   const ids = world.tasks('db').flatMap((task) => (isWanted(task.desired) ? task.id : []));
   expect([ids.length, ids.includes(id), lost]).toEqual([1, false, ['db']]);
+  expect(world.store.task(id)?.status.err).toBeUndefined();
 });
 
 test('the first node of a lost zone that returns does not take the tasks of the others at once', () => {
