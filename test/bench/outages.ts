@@ -26,7 +26,6 @@ import { selected } from './selection.ts';
 
 type Row = readonly [title: string, disturb: Disturbance, seconds: number, victim?: VictimRole];
 
-/** Neighbours run side by side, so they take about equally long. */
 const rows = {
   cut3: ['The network is cut for 3 s', cut, 3],
   cut5: ['The network is cut for 5 s', cut, 5],
@@ -39,7 +38,6 @@ const rows = {
   leaderPath: ['Only the path to the leader is cut, for 30 s', cutFromLeader, 30],
   uplink: ['The uplink is full for 40 s', fillUplink, 40],
   cut40: ['The network is cut for 40 s', cut, 40],
-  workerCut40: ['A worker is cut off for 40 s', cut, 40, 'worker'],
   latency: ['150 ms round trip between managers for 60 s', delay(150), 60],
   loss10: ['10% packet loss for 60 s', losePackets(10), 60],
   loss25: ['25% packet loss for 90 s', losePackets(25), 90],
@@ -86,22 +84,18 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
     cells.set(key, `${stopped.length} / ${web} / ${db}${note}`);
     return `stopped ${stopped.length} [${stopped.join()}]; failed web ${web}, db ${db} of ${sent} each${note}`;
   };
-  for (const batch of batchesOf(names)) {
-    const runs = batch.flatMap((row) => compared.map((system): Run => ({ row, system })));
+  for (const row of names) {
+    const runs = compared.map((system): Run => ({ row, system }));
     // Starting and removing clusters loads the machine, so neither overlaps with a measurement.
     const sites = new Map<Run, Site>();
     const attempt = (run: Run, work: () => Promise<unknown>): Promise<unknown> =>
       work().catch((error: unknown) => progress(`${keyOf(run)}: ${String(error)}`));
-    for (const name of batch) {
-      const [, , , role = 'follower']: Row = rows[name];
-      await Promise.all(
-        runs
-          .filter(({ row }) => row === name)
-          .map((run) =>
-            attempt(run, async () => sites.set(run, await startSite(run.system, role))),
-          ),
-      );
-    }
+    const [, , , role = 'follower']: Row = rows[row];
+    await Promise.all(
+      runs.map((run) =>
+        attempt(run, async () => sites.set(run, await startSite(run.system, role))),
+      ),
+    );
     await Promise.all(
       Array.from(sites, ([run, site]) =>
         attempt(run, async () => {
@@ -125,13 +119,6 @@ export async function bench(progress: (line: string) => void): Promise<Record<st
 }
 
 const keyOf = ({ row, system }: Run): string => `${row}.${system}`;
-
-/** Two rows at a time. The CPU overload runs alone. */
-function batchesOf(names: readonly RowName[]): readonly (readonly RowName[])[] {
-  if (names.length === 0) return [];
-  const size = names.slice(0, 2).includes('cpu') ? 1 : 2;
-  return [names.slice(0, size), ...batchesOf(names.slice(size))];
-}
 
 async function measure(site: Site, [, disturb, seconds]: Row): Promise<Result> {
   const before = await containersOf(...site.hosts.all);
