@@ -31,6 +31,8 @@ export class Calm {
   mayBeDown = false;
   /** How long the engines take to describe their nodes, ms. */
   describeMs = 0;
+  /** How long the log takes to write a record, ms. */
+  writeMs = 0;
 
   constructor(seed: number, managers: number, latencyMs: readonly [number, number]) {
     const nodes = managers + 2;
@@ -39,6 +41,15 @@ export class Calm {
       { ...options, heartbeatPeriodMs: 5_000, clockSkewMs: 0, engineCallMs: 20 },
       {
         checks: [(seen) => (this.#isCalm ? checkCalm(seen, this.mayBeDown) : undefined)],
+        wrapLog: (log) => {
+          const append = log.append.bind(log);
+          log.append = async (...record) => {
+            if (this.writeMs > 0)
+              await pause(this.cluster.clock, this.writeMs, new AbortController().signal);
+            return append(...record);
+          };
+          return log;
+        },
         wrapExecutor: (executor) => {
           const describe = executor.describe.bind(executor);
           executor.describe = async (scope) => {

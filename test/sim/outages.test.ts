@@ -49,6 +49,21 @@ test('a slow engine gets no node declared down, with a new connection or a new l
   await calm.isWell();
 });
 
+test('a slow disk of the leader gets no node declared down, although its hellos time out', async () => {
+  const calm = await started(1);
+  const { cluster } = calm;
+  calm.writeMs = 7_000;
+  // hellos queue behind other writes
+  for (let n = 0; n < 10; n++) {
+    void cluster.command('config.create', { spec: { Name: `c${n}`, Data: 'MA==' } });
+    if (n === 1) for (const { agentBus } of cluster.hosts) agentBus?.bounce(100);
+    await cluster.run(6_000);
+  }
+  expect(cluster.traced().join()).toContain('hello_unanswered');
+  calm.writeMs = 0;
+  await calm.isWell();
+});
+
 test('a leader whose server was paused waits for heartbeats that TCP has yet to repeat', async () => {
   const calm = await started(1);
   const { cluster } = calm;

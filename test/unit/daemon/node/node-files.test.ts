@@ -253,3 +253,20 @@ describe('locked', () => {
     expect(files.locks()).toBe(false);
   });
 });
+
+test('a new session blocks on no write, and its term survives a restart but not a leave', async () => {
+  const files = new NodeFiles(dir);
+  files.writeManagers([]);
+  const blocking = jest.spyOn(writeFileAtomic, 'sync').mockClear();
+  const term = { generation: 1, epoch: 2 };
+  files.writeManagers([]);
+  const saved = files.terms.save(term);
+  expect([files.terms.load(), blocking.mock.calls]).toEqual([term, []]);
+  blocking.mockRestore();
+  await saved;
+  expect(new NodeFiles(dir).terms.load()).toEqual(term);
+  const late = files.terms.save({ ...term, epoch: 3 });
+  files.wipe();
+  await late;
+  expect([files.terms.load(), readdirSync(dir)]).toEqual([{ generation: 0, epoch: 0 }, []]);
+});
