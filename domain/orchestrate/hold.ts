@@ -49,7 +49,7 @@ export function longGraceText(view: View, task: Task): string | undefined {
   if (node?.heldUntil === undefined || !isHere(task) || isLostWith(node, task)) return undefined;
   const { until } = graceOf(view, node, task);
   if (until <= expectedUntil(node)) return undefined;
-  return `node ${hostOfNode(view, node.id)} is down; the task may not be running, but ${outageGraceLabel} keeps it there until ${new Date(until).toJSON()}`;
+  return `node ${hostOfNode(view, node.id)} is down; the task may not be running, but ${outageGraceLabel} keeps it there at least until ${new Date(until).toJSON()}`;
 }
 
 /** The same for a deploy, which replaces the outdated ones. */

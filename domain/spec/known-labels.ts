@@ -67,7 +67,7 @@ const all: readonly string[] = Object.keys(labelDescriptions);
 const hints: Readonly<Record<Holder, string>> = {
   service: ': --label, in a stack file "labels" below "deploy"',
   container: ': --container-label, in a stack file "labels" of the service instead of "deploy"',
-  cluster: '',
+  cluster: ': natswarm swarm label',
   node: '',
   volume: ': --mount volume-label, in a Compose file "labels" in the top-level "volumes"',
   network: '',

@@ -27,7 +27,7 @@ test.each([
   ['natswarm.schedule ', 'did you mean natswarm.schedule?'],
   ['natswarm.x', 'unknown label natswarm.x; there are: natswarm.schedule, '],
   ['natswarm.privileged', '--container-label'],
-  ['natswarm.nodes.max', "label natswarm.nodes.max is the cluster's"],
+  ['natswarm.nodes.max', "label natswarm.nodes.max is the cluster's: natswarm swarm label"],
 ])('a new service with the label "%s" is refused', (name, text) => {
   const spec = labelled({ [name]: '0 3 * * *' }, {}, { Mode: job });
   expect(faultOf(() => world().create(spec))).toContain(text);
