@@ -37,16 +37,11 @@ export class TermGate {
   /** If the disk cannot be written, the term is valid until the next restart. */
   obey(epoch: LeaderTerm): void {
     if (!this.isNew(epoch)) return;
-    this.#highest = { generation: epoch.generation, epoch: epoch.epoch };
-    void this.#save(this.#highest);
-    this.#onLeaderTerm(this.#highest);
-  }
-
-  async #save(term: LeaderTerm): Promise<void> {
-    try {
-      await this.#store.save(term);
-    } catch (error) {
-      this.#log('epoch_not_saved', { ...term, error: String(error) }, 'warn');
-    }
+    const term = { generation: epoch.generation, epoch: epoch.epoch };
+    this.#highest = term;
+    new Promise((saved) => saved(this.#store.save(term))).catch((error: unknown) =>
+      this.#log('epoch_not_saved', { ...term, error: String(error) }, 'warn'),
+    );
+    this.#onLeaderTerm(term);
   }
 }
