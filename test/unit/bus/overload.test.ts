@@ -1,4 +1,4 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import { type DialCaller, DialPace } from '../../../bus/nats/dialer.ts';
 import { NewestFirst } from '../../../bus/nats/newest-first.ts';
 
@@ -70,17 +70,14 @@ describe('newest first', () => {
   test('drops what is too much, and what is too old', async () => {
     const handled: number[] = [];
     const busyMs = 12;
-    const queue = new NewestFirst<number>(
-      (item) => {
-        handled.push(item);
-        for (const end = performance.now() + busyMs; performance.now() < end; );
-      },
-      { itemsMax: 5, ageMsMax: 2.5 * busyMs },
-    );
+    const now = jest.spyOn(performance, 'now').mockImplementation(() => handled.length * busyMs);
+    const queue = new NewestFirst<number>((item) => handled.push(item), {
+      itemsMax: 5,
+      ageMsMax: 2.5 * busyMs,
+    });
     for (let item = 1; item <= 8; item++) queue.add(item);
     for (let i = 0; i < 10; i++) await turn();
-    expect(handled.length).toBeGreaterThan(0);
-    expect(handled).toEqual([8, 7, 6, 5, 4].slice(0, handled.length));
-    expect(handled.length).toBeLessThan(5);
+    now.mockRestore();
+    expect(handled).toEqual([8, 7, 6]);
   });
 });
