@@ -230,6 +230,20 @@ test('scaling down removes the replica on the silent node', () => {
   expect(task().desired).toBe('remove');
 });
 
+test('a task that completes its work on a volume during an outage does not run again', () => {
+  const ContainerSpec = { Image: 'db', Mounts: [{ Type: 'volume', Source: 'data', Target: '/d' }] };
+  const { id } = start('import', {
+    task: { Placement, ContainerSpec, RestartPolicy: { Condition: 'on-failure' } },
+  } as SpecPatch)();
+  world.lose('n1');
+  world.run(5_000);
+  world.back('n1');
+  const status = { state: 'complete', at: world.now, message: '' } as const;
+  world.apply(taskReports(world.store, world.ctx(), 'n1', [{ taskId: id, status }]).changes);
+  world.run(hour);
+  expect(world.tasks('import').map((task) => task.id)).toEqual([id]);
+});
+
 test.each(['failed', 'complete'] as const)(
   'reboots that leave a kept task %s use up no restart attempts',
   (state) => {
