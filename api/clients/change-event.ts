@@ -1,4 +1,4 @@
-import { isDown, isLostWith } from '../../domain/model/node-state.ts';
+import { isDown, isNewlyLost } from '../../domain/model/node-state.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/events/schemas.ts';
 import { compareText } from '../../domain/ids.ts';
 import { limits } from '../../domain/limits.ts';
@@ -89,10 +89,6 @@ export function lostTaskEvents(
   for (const { kind, id, before, after } of changes)
     if (kind === 'node') nodes.set(id, { before, ...nodes.get(id), after });
   // a node that is removed within its grace period is given up at once
-  const isNewlyLost = (task: Task): boolean => {
-    const { before, after } = nodes.get(task.nodeId) ?? {};
-    return isLostWith(after, task) && !isLostWith(before, task);
-  };
   const orphans = changes.flatMap(({ kind, before, after }) =>
     kind === 'task' && after?.status.state === 'orphaned' && before ? before : [],
   );
@@ -100,7 +96,9 @@ export function lostTaskEvents(
     isDown(after) ? [...view.tasksOfNode(id)] : [],
   );
   return [...kept, ...orphans]
-    .filter((task) => !isTerminal(task.status.state) && isNewlyLost(task))
+    .filter(
+      (task) => !isTerminal(task.status.state) && isNewlyLost(nodes.get(task.nodeId) ?? {}, task),
+    )
     .sort((a, b) => compareText(a.id, b.id))
     .map((task) => eventOfTask(task, 'lost', task));
 }

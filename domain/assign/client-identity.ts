@@ -2,7 +2,7 @@
  * A bus client is a stored object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own
  * certificate and the permissions that it was created with. Consumers and actors belong to the service, and outlive its tasks.
  */
-import { isDown, isLostWith } from '../model/node-state.ts';
+import { isDown, isLostWith, isNewlyLost } from '../model/node-state.ts';
 import type { Client } from '../model/client.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { Labels } from '../model/spec.ts';
@@ -88,7 +88,5 @@ export const revokedBy = (view: View, applied: readonly Applied[]): readonly str
 function tasksLostBy(view: View, { kind, id, before, after }: Applied): Iterable<Task> {
   if (kind === 'service' && after === undefined) return view.tasksOfService(id);
   if (kind !== 'node' || !isDown(after)) return [];
-  return [...view.tasksOfNode(id)].filter(
-    (task) => isLostWith(after, task) && !isLostWith(before, task),
-  );
+  return [...view.tasksOfNode(id)].filter((task) => isNewlyLost({ before, after }, task));
 }

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../lib/async.ts';
-import type { Node, Outage } from '../model/objects.ts';
+import type { Node } from '../model/objects.ts';
+import type { Outage } from '../model/outage.ts';
 
 /** Outages within this time count for the flap cooldown, ms, and at most this many are kept. */
 const flapWindowMs = 10 * 60_000;

@@ -27,6 +27,11 @@ export function absenceOf({
 export const isLostWith = (node: Node | undefined, { id }: Pick<Task, 'id'>): boolean =>
   node === undefined || isGivenUp(node) || absenceOf(node)?.lost?.includes(id) === true;
 
+export const isNewlyLost = (
+  { before, after }: Partial<Record<'before' | 'after', Node | undefined>>,
+  task: Task,
+): boolean => isLostWith(after, task) && !isLostWith(before, task);
+
 /** Until when other work waits for a node that is down, ms. A long grace period keeps a task, but delays nothing else. */
 export function expectedUntil(node: Node): number {
   const { until = 0, graceFrom = Number.NEGATIVE_INFINITY } = absenceOf(node) ?? {};

@@ -300,7 +300,7 @@ export interface Scaling {
   readonly share?: number;
 }
 
-export type { ContainerStatus, Outage, TaskExit, TaskStatus };
+export type { ContainerStatus, TaskExit, TaskStatus };
 
 export interface Task extends Stored {
   readonly serviceId: string;

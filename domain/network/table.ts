@@ -29,13 +29,16 @@ import {
 export const mayServe = ({ isServing, desired }: Task): boolean =>
   isServing === true && isWanted(desired);
 
+export const isServingHere = (task: Task | undefined): boolean => isHere(task) && mayServe(task);
+
+export const serves = (view: View, task: Task): boolean =>
+  isServingHere(task) && takesClients(view.node(task.nodeId));
+
 /** A task on a node that is down may still be reachable, so it keeps its clients unless they have another replica. */
 function getsClients(view: View, task: Task): boolean {
-  const serves = (one: Task): boolean =>
-    isHere(one) && mayServe(one) && takesClients(view.node(one.nodeId));
-  if (serves(task)) return true;
+  if (serves(view, task)) return true;
   if (!mayServe(task) || isAttachment(task) || view.node(task.nodeId) === undefined) return false;
-  for (const other of view.tasksOfService(task.serviceId)) if (serves(other)) return false;
+  for (const other of view.tasksOfService(task.serviceId)) if (serves(view, other)) return false;
   return true;
 }
 

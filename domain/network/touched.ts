@@ -6,7 +6,7 @@ import type { Applied } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { rowKey, type TableRow } from '../model/network-rows.ts';
-import { ingressOf, mayServe, networksOfNode } from './table.ts';
+import { ingressOf, isServingHere, mayServe, networksOfNode } from './table.ts';
 
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
@@ -27,8 +27,6 @@ export function touchedRows(
         for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
   return touched;
 }
-
-const isServingHere = (task: Task | undefined): boolean => isHere(task) && mayServe(task);
 
 /** The services that gain or lose a serving task by this change. */
 function servicesShiftedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {

@@ -24,9 +24,13 @@ export interface Hold {
   readonly reason: Absence['reason'] | 'volume' | 'only-node';
   /** ms. A grace period lasts until the node's plan has recorded its end, because events and credentials follow from the log. */
   readonly until: number;
-  /** Set after the grace period: the task is stranded, and shows this error. */
+  /** What a stranded task shows. */
   readonly err?: string;
 }
+
+/** It keeps the task beyond its grace period. */
+export const strands = (hold: Hold | undefined): boolean =>
+  hold?.reason === 'volume' || hold?.reason === 'only-node';
 
 /** Undefined if its node is not down, or if nothing keeps the task there. */
 export function holdOf(view: View, task: Task, now: number): Hold | undefined {

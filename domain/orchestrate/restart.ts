@@ -11,7 +11,7 @@ import { isTerminal, isWanted } from '../task-state.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
 import { exitsAfter } from './exits.ts';
-import { holdOf } from './hold.ts';
+import { holdOf, strands } from './hold.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { newestOf, type Slot, wantedOf } from './slot.ts';
@@ -26,7 +26,8 @@ type Break = 'dead' | 'lost';
 function breakOf(builder: ServicePlanBuilder, task: Task): Break | undefined {
   if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
   if (isEvicted(builder, task)) return 'lost';
-  if (!losesNode(builder, task) || holdOf(builder.view, task, builder.now)?.err) return undefined;
+  if (!losesNode(builder, task) || strands(holdOf(builder.view, task, builder.now)))
+    return undefined;
   return task.owner !== undefined || staysForNow(builder, task) ? undefined : 'lost';
 }
 
@@ -40,8 +41,9 @@ function isEvicted({ view }: ServicePlanBuilder, { displaced, owner }: Task): bo
 /** Shows why a task stays on a node that is down, until that node is back. */
 export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
   if (isTerminal(task.status.state)) return;
-  const { err, until = 0 } = holdOf(builder.view, task, builder.now) ?? {};
-  const isStranded = err !== undefined;
+  const hold = holdOf(builder.view, task, builder.now);
+  const { err, until = 0 } = hold ?? {};
+  const isStranded = strands(hold);
   if (isStranded) builder.wake(until);
   if (isStranded ? task.isStranded && err === task.status.err : !task.isStranded) return;
   const status = compact({ ...task.status, err });

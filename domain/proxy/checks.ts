@@ -5,14 +5,14 @@ import { limits } from '../limits.ts';
 import type { Task } from '../model/objects.ts';
 import { proxyId, type Site, type SiteCheck } from '../model/proxy.ts';
 import { isHere } from '../model/task-phase.ts';
-import { mayServe } from '../network/table.ts';
+import { serves } from '../network/table.ts';
 import { loopIn } from '../orchestrate/exits.ts';
 import { slotsOf, wantedOf } from '../orchestrate/slot.ts';
 import { sameData } from '../same-data.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
-import { isDown, takesClients } from '../model/node-state.ts';
+import { isDown } from '../model/node-state.ts';
 import { routesOf } from './routes.ts';
 import { sitesOf } from './sites.ts';
 
@@ -77,9 +77,7 @@ export const proxyTasks = (view: View): readonly Task[] => [
 
 /** The proxies that get visitors. */
 export const servingProxies = (view: View): readonly Task[] =>
-  proxyTasks(view).filter(
-    (task) => isHere(task) && mayServe(task) && takesClients(view.node(task.nodeId)),
-  );
+  proxyTasks(view).filter((task) => serves(view, task));
 
 /** For so long after its creation, a task that does not serve yet counts as starting, ms. */
 const startMs = 600_000;
