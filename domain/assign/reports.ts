@@ -4,7 +4,6 @@ import type { Task, TaskStatus } from '../model/objects.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { Context, View } from '../store/view.ts';
 import { isAdvance, isTerminal, taskStateRank } from '../task-state.ts';
-import { localClaimsOf } from '../volumes/claims.ts';
 
 /** The result of a report. `foreign` has its tasks of other nodes. */
 export interface Reported {
@@ -49,9 +48,7 @@ const findingMs = 10_000;
 function isEndInOutage(view: View, task: Task, { state }: TaskStatus, now: number): boolean {
   const backAt = view.node(task.nodeId)?.backAt ?? 0;
   const isFound = task.meta.createdAt < backAt && now < backAt + findingMs;
-  if (!isFound || task.desired !== 'running') return false;
-  // a task that may have finished its work on a volume must not do it twice
-  return state === 'failed' || (state === 'complete' && localClaimsOf(view, task).length === 0);
+  return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');
 }
 
 /** Removes a container ID that another node has reported first, since containers are found by it. */

@@ -8,6 +8,7 @@ import { compact } from '../spec/compact.ts';
 import { hasFinished } from '../spec/compose-labels.ts';
 import { drainLimitOf } from '../spec/drain-label.ts';
 import { isTerminal, isWanted } from '../task-state.ts';
+import { localClaimsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
 import { exitsAfter } from './exits.ts';
@@ -155,8 +156,9 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
   const node = builder.nodeOf(task);
   // older nodes report a server that a reboot has stopped as complete
   if (hasFinished(task) && (!node || levelOf(node.description) >= homesLevel)) return false;
-  if (Condition === 'on-failure' && task.status.state === 'complete' && endedItself(task))
-    return false;
+  // a task that may have finished its work on a volume during an outage must not do it twice
+  if (Condition === 'on-failure' && task.status.state === 'complete')
+    return !endedItself(task) && localClaimsOf(builder.view, task).length === 0;
   if (MaxAttempts === 0 || !endedItself(task)) return true;
   if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
   const since = task.meta.updatedAt - Window / nsPerMs;
