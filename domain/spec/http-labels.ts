@@ -23,6 +23,7 @@ export const httpLabels = {
   stripPrefix: 'natswarm.http.strip-prefix',
   scheme: 'natswarm.http.scheme',
   sticky: 'natswarm.http.sticky',
+  probe: 'natswarm.http.probe',
 } as const;
 type Option = keyof typeof httpLabels;
 
@@ -37,6 +38,8 @@ export interface HttpRoute {
   /** The names of the secrets with its certificate and with its users. */
   readonly secret: string | undefined;
   readonly auth: string | undefined;
+  /** The path of its probe, or `none`. */
+  readonly probe: string | undefined;
   readonly options: RouteOptions;
 }
 
@@ -121,6 +124,10 @@ const forms = {
     (text: string) => (text === 'true' ? yearS * 1_000 : durationWithin(text, 0, 2_000 * yearS)),
     'true, false or a duration of up to two years, such as 180d',
   ],
+  probe: [
+    (text: string) => (text === 'none' || (text && pathIn(text) !== undefined) ? text : undefined),
+    'none, or a path such as /health, of up to 200 letters, digits and "/._~-"',
+  ],
   flag: oneOf('true', 'false'),
 } as const;
 
@@ -151,6 +158,7 @@ function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
     port: read('port', forms.port) ?? (scheme === 'https' ? 443 : undefined),
     secret: read('certificate', forms.secret),
     auth: read('auth', forms.secret, 'none'),
+    probe: read('probe', forms.probe),
     options: compact({
       ...hsts,
       allow: read('allow', forms.networks, 'all'),

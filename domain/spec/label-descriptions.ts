@@ -298,6 +298,10 @@ export const labelDescriptions = {
     value: '`http` (default), `https` or `h2c`',
     description: 'Protocol of the container port. Its certificate is not verified.',
   },
+  'natswarm.http.probe': {
+    value: 'a path, or `none`',
+    description: 'What the probe requests from each task. The default is the route’s path.',
+  },
   'natswarm.http.sticky': {
     value: '`true`',
     description: 'Keeps a browser on one task, with a cookie.',
