@@ -19,8 +19,9 @@ const probeAsk = v.object({
 export type ProbeAsk = Readonly<v.InferOutput<typeof probeAsk>>;
 export const probeAskFrom = reader(probeAsk);
 
+const flag = v.exactOptional(v.boolean());
 const probeReply = v.union([
-  v.object({ ok: v.literal(true), status: count, isSilent: v.exactOptional(v.boolean()) }),
+  v.object({ ok: v.literal(true), status: count, isSilent: flag, isClosed: flag }),
   refusalBody,
 ]);
 export const probeReplyFrom = reader(probeReply);

@@ -41,6 +41,7 @@ const checksReport = v.object({
 export type ChecksReport = Readonly<v.InferOutput<typeof checksReport>>;
 export const checksReportFrom = reader(checksReport);
 
+const flag = v.exactOptional(v.boolean());
 const port = countWithin(1, 65_535);
 const ports = listWithin(port, limits.taskSocketsMax);
 
@@ -57,7 +58,9 @@ const socketsReport = v.object({
         v.object({
           port,
           state: v.picklist(responseStates),
-          isServerUp: v.exactOptional(v.boolean()),
+          isServerUp: flag,
+          isClosed: flag,
+          isNew: flag,
         }),
         limits.taskSocketsMax,
       ),
@@ -100,4 +103,6 @@ const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boo
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);
 
-export const relayReplyFrom = reader(v.object({ ok: v.literal(true), isSilent: v.boolean() }));
+export const relayReplyFrom = reader(
+  v.object({ ok: v.literal(true), isSilent: v.boolean(), isClosed: flag }),
+);

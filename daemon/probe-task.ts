@@ -8,7 +8,7 @@ import { limits } from '../domain/limits.ts';
 import { readAtMost } from '../domain/read-at-most.ts';
 import type { ProbeUrl } from '../domain/spec/probe-url.ts';
 import { timeoutSignal } from '../lib/clock.ts';
-import { respondsToProxy } from './proxy/task-probe.ts';
+import { probeFromProxy } from './proxy/task-probe.ts';
 import { connectFrom, connectToTask } from './task-network.ts';
 
 /**
@@ -25,10 +25,9 @@ export async function probeTask(
     url.replace('://:', '://localhost:'),
   );
   if (route !== undefined) {
-    const { isMalformed, ...request } = route;
-    const probe = { ...request, port: Number(port) || 80, path: pathname };
-    const isResponse = await respondsToProxy(engineSocket, taskId, hostname, probe, isMalformed);
-    return { status: 0, text: '', isSilent: !isResponse };
+    const to = { host: hostname, port: Number(port) || 80 };
+    const result = await probeFromProxy(engineSocket, taskId, to, { ...route, path: pathname });
+    return { status: 0, text: '', isSilent: result !== 'response', isClosed: result === 'closed' };
   }
   const signal = timeoutSignal(limits.probeMs);
   const isTls = protocol === 'https:';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { errorText } from '../domain/errors.ts';
-import { taskPlace, taskSandbox } from '../engine/engine-facts.ts';
+import { type Sandbox, taskPlace, taskSandbox } from '../engine/engine-facts.ts';
 import { failureOf, startProcess } from '../lib/process.ts';
 import { firstToEnd } from '../lib/scopes.ts';
 import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
@@ -11,6 +11,7 @@ import { nameserversIn } from '../netplane/dns/resolv-conf.ts';
 export interface HostPort {
   readonly host: string;
   readonly port: number;
+  readonly localPort?: number;
 }
 
 /** Connects to a port of a task of this machine. */
@@ -69,6 +70,8 @@ export function dialerIn(
   const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
   const child = startProcess([...node, ...nameservers], { scope, stdio: [...stdio] });
+  // it ends with this process
+  for (const handle of [child, child.channel, child.stderr as Socket]) handle?.unref();
   const ended = child.ended
     .then(failureOf, errorText)
     .then((why) => Promise.reject(new DialerError(why)));
@@ -89,18 +92,22 @@ export function dialerIn(
     });
 }
 
+export async function sandboxOf(engineSocket: string, taskId: string): Promise<Sandbox> {
+  const sandbox = await taskSandbox(engineSocket, taskId).catch((error: unknown) => {
+    throw new DialerError(errorText(error));
+  });
+  if (sandbox === undefined) throw new DialerError(`task ${taskId} has no container here`);
+  return sandbox;
+}
+
 /** Connects to an address from the network of a task of this machine. */
 export async function connectFrom(
   engineSocket: string,
   taskId: string,
   { host, port }: HostPort,
   signal: AbortSignal,
-  timeoutMs = 0,
 ): Promise<Socket> {
-  const sandbox = await taskSandbox(engineSocket, taskId).catch((error: unknown) => {
-    throw new DialerError(errorText(error));
-  });
-  if (sandbox === undefined) throw new DialerError(`task ${taskId} has no container here`);
+  const sandbox = await sandboxOf(engineSocket, taskId);
   const nameservers = nameserversIn(await readFile(sandbox.resolvConf, 'utf8').catch(() => ''));
   const end = new AbortController();
   const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), {
@@ -108,7 +115,7 @@ export async function connectFrom(
     areKept: true,
   });
   try {
-    const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, timeoutMs);
+    const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);
     return addAbortSignal(signal, socket);
   } finally {
     // a connection may stay open for long, and needs no process

@@ -193,9 +193,9 @@ export const limits = {
   probeErrorLengthMax: 200,
   probeMs: 5_000,
   probeBytesMax: MiB,
-  /** Time for a routed task to respond to its node or to a proxy. */
+  /** Time for a routed task to respond to a probe. */
   routeProbeMs: 60_000,
-  /** Such requests that one proxy has open. A task that hangs keeps three, and must leave room for the version that mends it. */
+  /** Such requests that one proxy has open. A task that hangs keeps two, and must leave room for the version that mends it. */
   routeProbesMax: 3_000,
   /** Pairs of a hostname and a path in the HTTPS proxy. */
   routesMax: 2_000,

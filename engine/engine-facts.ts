@@ -48,18 +48,11 @@ export interface TaskPlace {
   readonly localAddress?: string;
 }
 
-/** @param address one of those of the task; by default any */
-export async function taskPlace(
-  socketPath: string,
-  taskId: string,
-  address?: string,
-): Promise<TaskPlace> {
+export async function taskPlace(socketPath: string, taskId: string): Promise<TaskPlace> {
   const signal = timeoutSignal(addressLimitMs);
   const container = await containerOf(socketPath, taskId, signal);
   const networks = Object.values(container?.NetworkSettings.Networks ?? {});
-  const place = networks.find(
-    ({ IPAddress }) => IPAddress !== '' && IPAddress === (address ?? IPAddress),
-  );
+  const place = networks.find(({ IPAddress }) => IPAddress !== '');
   if (place === undefined) throw new Error(`the container of task ${taskId} has no address`);
   const { IPAM } = await get<ApiNetwork>(socketPath, `/networks/${place.NetworkID}`, signal);
   const gateway = IPAM?.Config?.[0]?.Gateway ?? '';

@@ -2,7 +2,7 @@ import { drainReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { DrainTerms } from '../../domain/proxy/drain.ts';
-import { isOpenProbe, StreamSorter } from '../../domain/proxy/streams.ts';
+import { isProbe, StreamSorter } from '../../domain/proxy/streams.ts';
 import { drainLimitOf } from '../../domain/spec/drain-label.ts';
 import { pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
@@ -54,7 +54,7 @@ export async function drain(
     if (open === undefined || (open === 'unknown' && isOver)) return;
     if (open === 'unknown' || (!terms?.isDropped && !isOver)) continue;
     sorter ??= new StreamSorter(limitMs);
-    const visits = open.filter((one) => !isOpenProbe(one));
+    const visits = open.filter((one) => !isProbe(one));
     const streams = sorter.streamsIn(visits, clock.now(), isOver);
     if (closesStreams) await routed.close(streams).catch(noteFailure);
     const requests = visits.length - streams.length;

@@ -11,6 +11,7 @@ export interface ProbeAnswer {
   readonly text: string;
   /** Only for the request of a route. */
   readonly isSilent?: boolean;
+  readonly isClosed?: boolean;
 }
 
 /** Requests an HTTP address from the network of a task of this node. Ends by itself within a minute. */

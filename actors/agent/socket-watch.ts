@@ -2,7 +2,7 @@ import { relayReplyFrom, socketsReplyFrom } from '../../bus/proxy-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { limits } from '../../domain/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { PortResponse, ResponseProbe, TaskSockets } from '../../domain/model/sockets.ts';
+import type { PortResponse, ProbeResult, TaskSockets } from '../../domain/model/sockets.ts';
 import { hasSettled } from '../../domain/proxy/listeners.ts';
 import type { SocketsVerdict } from '../../domain/proxy/socket-reports.ts';
 import { sameData } from '../../domain/same-data.ts';
@@ -10,10 +10,11 @@ import { ChangeSignal, pollMs } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';
 import { background } from '../../lib/report.ts';
 import { untilDone } from '../../lib/scopes.ts';
+import { Supervisor } from '../../supervisors/supervisor.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import { abortedError } from './ports/executor.ts';
 import type { RoutedTask } from './ports/proxy.ts';
-import { type RelayResult, ResponseWatch } from './response-watch.ts';
+import { probeMachine } from './probe.machine.ts';
 import { shortErrorText } from './task-status.ts';
 
 /** Pauses between two looks. They grow while nothing changes. */
@@ -33,7 +34,9 @@ export class SocketWatch {
   readonly #open: () => Promise<RoutedTask>;
   readonly #onListed: () => unknown;
   #routed: RoutedTask | undefined;
-  #responses: readonly ResponseWatch[] | undefined;
+  readonly #probes: Supervisor;
+  #responses: readonly PortResponse[];
+  #named: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
   readonly #looked = new ChangeSignal();
@@ -61,6 +64,9 @@ export class SocketWatch {
     this.task = task;
     this.#open = open;
     this.#last = task.sockets;
+    this.#responses = task.sockets?.responses ?? [];
+    const address = `agent/${ports.nodeId}/probes/${task.id}`;
+    this.#probes = new Supervisor({ clock: ports.clock, report: ports.log, address });
     this.#wasHeld = task.awaitsResponse === true;
     this.#changedAt = ports.clock.now();
   }
@@ -78,10 +84,8 @@ export class SocketWatch {
         this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
       this.#looked.notify();
-      // the verdict tells a silent task about its successor
-      const isSilent = this.#responded().some(
-        ({ state }) => state !== 'given' && state !== 'unconfirmed',
-      );
+      // the verdict tells a silent task about its successor, and about a new label
+      const isSilent = this.#responses.some(({ state, isNew }) => state !== 'given' && !isNew);
       const { isReady, mustWait } = this.#verdict ?? {};
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
       const ms = pollMs(pace, clock.now() - this.#changedAt);
@@ -89,7 +93,7 @@ export class SocketWatch {
       if (
         this.#failure !== undefined ||
         this.#verdict === accepted ||
-        sameData(this.#responded(), this.#last?.responses)
+        sameData(this.#responses, this.#last?.responses)
       )
         await untilDone(signal, (own) =>
           Promise.race([this.#poked.next(own), pause(clock, ms, own)]),
@@ -133,7 +137,7 @@ export class SocketWatch {
 
   stop(): void {
     this.#end.abort();
-    for (const watch of this.#responses ?? []) watch.stop();
+    background(this.#probes.stopAll(), this.#ports.log, 'task_hook_failed');
   }
 
   async #round(): Promise<void> {
@@ -148,56 +152,52 @@ export class SocketWatch {
     if (!isSame || isClosed) this.#changedAt = now;
     const isSettled =
       (isSame && this.#last?.isSettled) || hasSettled(found, now - this.#changedAt, this.#wasReady);
-    const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responded() };
+    const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responses };
     const isDue = this.#verdict?.mustWait !== false || now - this.#reportedAt >= repeatMs;
     if (!isDue && sameData(sockets, this.#last)) return;
     [this.#last, this.#reportedAt] = [sockets, now];
     this.#verdict = await this.#report(sockets);
     this.#wasHeld = this.#verdict?.mustWait ?? this.#wasHeld;
     this.#wasReady ||= this.#verdict?.isReady === true;
-    if (this.#verdict?.probes && !this.#end.signal.aborted)
-      this.#follow(this.#routed, this.#verdict.probes);
-    if (this.#verdict?.hasSuccessor) for (const watch of this.#responses ?? []) watch.hurry();
+    if (this.#verdict) this.#follow(this.#verdict);
   }
 
-  /** Until the leader has named the probes, those that an earlier agent has reported. */
-  #responded(): readonly PortResponse[] {
-    return this.#responses?.map(({ response }) => response) ?? this.task.sockets?.responses ?? [];
-  }
-
-  #follow(routed: RoutedTask, probes: readonly ResponseProbe[]): void {
+  /** Runs a probe for each port that the leader names. Until then, the responses are those that an earlier agent has reported. */
+  #follow({ probes, hasSuccessor }: SocketsVerdict): void {
+    if (probes === undefined) return;
     const { clock, log } = this.#ports;
-    const ports = {
-      clock,
-      log,
-      ask: routed.ask.bind(routed),
-      askThroughProxy: this.#askThroughProxy.bind(this),
-      onChange: () => this.#poked.notify(),
-    };
-    const [before, stored] = [this.#responses ?? [], this.#responses ? [] : this.#responded()];
-    const watches = probes.map((probe) => {
-      const known = before.find((one) => sameData(one.probe, probe));
-      if (known) return known;
-      const watch = new ResponseWatch(
-        ports,
-        probe,
-        stored.find(({ port }) => port === probe.port),
-      );
-      background(watch.run(), log, 'task_hook_failed');
-      return watch;
-    });
-    for (const watch of before) if (!watches.includes(watch)) watch.stop();
-    this.#responses = watches;
+    const isNews = !sameData([probes, hasSuccessor], this.#named);
+    this.#named = [probes, hasSuccessor];
+    for (const [id, probe] of this.#probes.list())
+      if (!probes.some(({ port }) => `${port}` === id))
+        background(this.#probes.stop(id), log, 'task_hook_failed');
+      else if (isNews) probe.send({ type: 'again' });
+    const known = new Map(this.#responses.map((one) => [one.port, one]));
+    this.#responses = probes.map(
+      ({ port }) => known.get(port) ?? { port, state: 'awaited', isNew: true },
+    );
+    for (const response of this.#responses.filter(({ port }) => !this.#probes.has(`${port}`)))
+      this.#probes.start(`${response.port}`, probeMachine, () => ({
+        clock,
+        response,
+        ask: this.#ask.bind(this, response.port),
+        onResponse: this.#onResponse.bind(this),
+      }));
   }
 
-  async #askThroughProxy(port: number, isMalformed: boolean): Promise<RelayResult> {
+  #onResponse(next: PortResponse): void {
+    this.#responses = this.#responses.map((one) => (one.port === next.port ? next : one));
+    if (!sameData(this.#responses, this.#last?.responses)) this.#poked.notify();
+  }
+
+  async #ask(port: number, isMalformed: boolean): Promise<ProbeResult> {
     const { bus, nodeId } = this.#ports;
     const request = { taskId: this.task.id, port, isMalformed };
-    const reply = await bus
-      .request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs)
-      .then(relayReplyFrom, () => undefined);
-    if (reply === undefined) return 'unsent';
-    return reply.isSilent ? 'silence' : 'response';
+    const reply = relayReplyFrom(
+      await bus.request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs),
+    );
+    if (reply === undefined) throw new Error('no proxy has sent the probe');
+    return reply.isClosed ? 'closed' : reply.isSilent ? 'silence' : 'response';
   }
 
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {

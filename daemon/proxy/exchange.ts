@@ -3,12 +3,29 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 
-/** Servers refuse a request without a Host header before the application sees it. */
-export const malformed = 'OPTIONS * HTTP/1.1\r\n\r\n';
 export const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 
-export const headRequest = (host: string, path: string): string =>
-  `HEAD ${path} HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: natswarm\r\nConnection: close\r\n\r\n`;
+/** Applications rely on what Traefik adds to each request. @param from the proxy's address */
+export const proxyHeaders = (host: string, from = ''): Readonly<Record<string, string>> => ({
+  'User-Agent': 'natswarm',
+  Accept: '*/*',
+  'Accept-Encoding': 'gzip',
+  'X-Forwarded-For': from,
+  'X-Forwarded-Host': host,
+  'X-Forwarded-Port': '443',
+  'X-Forwarded-Proto': 'https',
+  'X-Forwarded-Server': 'natswarm-proxy',
+  'X-Real-Ip': from,
+});
+
+export const requestText = (start: string, headers: object): string =>
+  [`${start} HTTP/1.1`, ...Object.entries(headers).map((one) => one.join(': ')), '\r\n'].join(
+    '\r\n',
+  );
+
+/** Servers refuse a request without a Host header before the application sees it. */
+export const malformed = (host: string, from?: string): string =>
+  requestText('OPTIONS *', proxyHeaders(host, from));
 
 /** The first bytes of the response: '' if the peer closes the connection, undefined if it is silent until the scope ends. */
 export function responseTo(

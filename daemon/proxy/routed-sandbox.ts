@@ -1,17 +1,16 @@
-import type { ProbeResult, RoutedTask } from '../../actors/agent/ports/proxy.ts';
+import type { RoutedTask } from '../../actors/agent/ports/proxy.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { ResponseProbe, TaskSockets } from '../../domain/model/sockets.ts';
+import type { TaskSockets } from '../../domain/model/sockets.ts';
 import { limits } from '../../domain/limits.ts';
 import { proxyAddressOf, reachOf, type TcpListener } from '../../domain/proxy/listeners.ts';
 import type { Connection } from '../../domain/proxy/streams.ts';
 import { exposedIn, httpRoutesOf } from '../../domain/spec/http-labels.ts';
-import { type Sandbox, taskPlace, type TaskPlace, taskSandbox } from '../../engine/engine-facts.ts';
+import { type Sandbox, taskSandbox } from '../../engine/engine-facts.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { listenersIn } from '../../netplane/host-ports.ts';
 import { connectToTask } from '../task-network.ts';
 import { runIn } from './run-in.ts';
 import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
-import { askAt } from './task-probe.ts';
 
 /** The kernel lists no listener for a port that the container redirects, or that a sandboxed runtime serves. Such ports are tried. */
 const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
@@ -31,7 +30,6 @@ export class RoutedSandbox implements RoutedTask {
   readonly #engineSocket: string;
   readonly #task: Task;
   #sandbox: Sandbox | undefined;
-  #place: TaskPlace | undefined;
   #rules = rulesText([]);
   #looks = 0;
   #unlisted: readonly TcpListener[] = [];
@@ -43,16 +41,6 @@ export class RoutedSandbox implements RoutedTask {
 
   sockets(): Promise<TaskSockets | undefined> {
     return this.#inside((sandbox) => this.#readIn(sandbox));
-  }
-
-  async ask(
-    probe: ResponseProbe,
-    isMalformed: boolean,
-    scope: AbortSignal,
-  ): Promise<ProbeResult | undefined> {
-    const find = () => taskPlace(this.#engineSocket, this.#task.id, proxyAddressOf(this.#task));
-    this.#place ??= await find().catch(() => undefined);
-    return this.#place && askAt(this.#place, probe, isMalformed, scope);
   }
 
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined> {

@@ -10,7 +10,7 @@ import { versionRoute } from '../../domain/proxy/traefik.ts';
 import { Queue } from '../../lib/async.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { type Dial, DialerError, type HostPort } from '../task-network.ts';
-import { handshake, headRequest, http2Preface, malformed, responseTo } from './exchange.ts';
+import { handshake, http2Preface, malformed, responseTo } from './exchange.ts';
 
 const limitMs = { step: 3_000, load: 10_000, loadPause: 200 } as const;
 const concurrency = 16;
@@ -131,12 +131,12 @@ export class SiteProbe {
       );
     if (scheme === 'h2c')
       return ((await responseTo(socket, http2Preface, oneStep())) ?? '\0').startsWith('\0');
-    const isHttp = (response = 'HTTP/'): boolean => response.startsWith('HTTP/');
-    return (
-      isHttp(await responseTo(socket, malformed, oneStep())) ||
-      isHttp(
-        await responseTo(await this.#dial(to, limitMs.step), headRequest(host, '/'), oneStep()),
-      )
+    const response = await responseTo(socket, malformed(host, socket.localAddress), oneStep());
+    if (response !== '') return (response ?? 'HTTP/').startsWith('HTTP/');
+    // a server for WebSockets may close the connection, but so does one that expects TLS
+    return this.#secured(to, host).then(
+      (secured) => !secured.end(),
+      () => true,
     );
   }
 

@@ -40,7 +40,6 @@ export function connectionsIn(listing: string, upgrades: string): readonly Conne
       peer: `${address}:${from}`,
       port: Number(port),
       isUpgraded: upgraded.has(`${address} . ${from} . ${port}`),
-      receivedBytes: figure('bytes_received'),
       sentBytes: figure('bytes_sent'),
       queuedBytes: Number(queued),
       sentAgoMs: figure('lastsnd'),

@@ -1,25 +1,32 @@
-import { once } from 'node:events';
+import { randomInt } from 'node:crypto';
 import { connect as connectHttp2 } from 'node:http2';
-import { connect, type Socket } from 'node:net';
-import type { ProbeResult } from '../../actors/agent/ports/proxy.ts';
+import type { Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
+import type { ProbeAsk } from '../../bus/probe-bodies.ts';
 import { limits } from '../../domain/limits.ts';
-import type { ResponseProbe } from '../../domain/model/sockets.ts';
-import type { TaskPlace } from '../../engine/engine-facts.ts';
-import { Queue } from '../../lib/async.ts';
+import { entryIn } from '../../domain/maps.ts';
+import type { ProbeResult } from '../../domain/model/sockets.ts';
+import { probePorts } from '../../domain/proxy/streams.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { inScope } from '../../lib/scopes.ts';
-import { connectFrom, DialerError } from '../task-network.ts';
-import { handshake, headRequest, http2Preface, malformed, responseTo } from './exchange.ts';
+import { type Dial, DialerError, dialerIn, type HostPort, sandboxOf } from '../task-network.ts';
+import {
+  handshake,
+  http2Preface,
+  malformed,
+  proxyHeaders,
+  requestText,
+  responseTo,
+} from './exchange.ts';
 
-type Request = Omit<ResponseProbe, 'port'>;
+type Request = NonNullable<ProbeAsk['route']> & { readonly path: string };
 
-const limitMs = {
-  connection: 3_000,
-  proxyConnection: 10_000,
-  response: limits.routeProbeMs,
-} as const;
-/** A connection from a proxy needs a process until it is open. */
-const dialers = new Queue(limits.probesMax, () => new DialerError('other probes are connecting'));
+/** One process opens the connections of a proxy's probes. It is replaced regularly, because it keeps the proxy's network alive. */
+const dialerMs = 300_000;
+const connectMs = 10_000;
+const dialers = new Map<string, Promise<Dial>>();
+/** The open probes of each backend, the oldest first. */
+const open = new Map<string, Set<AbortController>>();
 
 /** Some gRPC servers reset the stream of a request that is not theirs. That is a response, too. */
 function resultInHttp2(
@@ -34,21 +41,16 @@ function resultInHttp2(
     signal.addEventListener('abort', () => resolve('silence'));
     session.on('remoteSettings', () => (isHttp2 = true)).on('error', () => resolve('silence'));
     session
-      .request({ ':method': 'HEAD', ':path': path, 'user-agent': 'natswarm' })
-      .on('response', (headers) => resolve(headers[':status'] === 403 ? 'forbidden' : 'response'))
+      .request({ ':method': 'HEAD', ':path': path, ...proxyHeaders(host, socket.localAddress) })
+      .on('response', () => resolve('response'))
       .on('error', () => undefined)
       .on('close', () => resolve(isHttp2 && !session.destroyed ? 'response' : 'silence'));
   }).finally(() => session.destroy());
 }
 
 /** In the protocol that the proxy would use. */
-async function resultOn(
-  plain: Socket,
-  probe: Request,
-  isMalformed: boolean,
-  signal: AbortSignal,
-): Promise<ProbeResult> {
-  const { scheme, host, path } = probe;
+async function resultOn(plain: Socket, probe: Request, signal: AbortSignal): Promise<ProbeResult> {
+  const { scheme, host, path, isMalformed } = probe;
   const secured =
     scheme === 'https' ? await handshake(plain, host, signal, ['h2', 'http/1.1']) : undefined;
   const socket = secured ?? plain;
@@ -58,49 +60,45 @@ async function resultOn(
       ? 'response'
       : 'silence';
   }
-  const head = await responseTo(socket, isMalformed ? malformed : headRequest(host, path), signal);
-  if (!head?.startsWith('HTTP/')) return 'silence';
-  return /^HTTP\/\S+ 403/.test(head) ? 'forbidden' : 'response';
+  const from = socket.localAddress;
+  const headers = { Host: host, ...proxyHeaders(host, from), Connection: 'close' };
+  const request = isMalformed ? malformed(host, from) : requestText(`HEAD ${path}`, headers);
+  const head = await responseTo(socket, request, signal);
+  return head === '' ? 'closed' : head?.startsWith('HTTP/') ? 'response' : 'silence';
 }
 
-/** Sends one request from this machine to one of its tasks. Never rejects. */
-export function askAt(
-  place: TaskPlace,
-  probe: ResponseProbe,
-  isMalformed: boolean,
-  scope: AbortSignal,
-): Promise<ProbeResult> {
-  return inScope([scope, timeoutSignal(limitMs.response)], async (signal): Promise<ProbeResult> => {
-    const socket = connect({ ...place, port: probe.port, signal }).on('error', () => undefined);
-    const timer = setTimeout(() => socket.destroy(new Error('timed out')), limitMs.connection);
-    await once(socket, 'connect').finally(() => clearTimeout(timer));
-    return resultOn(socket, probe, isMalformed, signal)
-      .catch((): ProbeResult => 'silence')
-      .finally(() => socket.destroy());
-  }).catch(() => 'unreachable');
-}
+const dialerOf = (engineSocket: string, proxyId: string): Promise<Dial> =>
+  entryIn(dialers, proxyId, async () => {
+    const { namespace } = await sandboxOf(engineSocket, proxyId);
+    setTimeout(() => dialers.delete(proxyId), dialerMs).unref();
+    return dialerIn(namespace, timeoutSignal(dialerMs + connectMs), { areKept: true });
+  });
 
-/** Sends the same request from the network of a proxy of this machine. Rejects if it could not be sent, which says nothing about the task. */
-export async function respondsToProxy(
+/** Sends a probe from the network of a proxy of this machine. Rejects if it could not be sent, which says nothing about the task. */
+export async function probeFromProxy(
   engineSocket: string,
-  proxyTaskId: string,
-  address: string,
-  probe: ResponseProbe,
-  isMalformed: boolean,
-): Promise<boolean> {
-  const signal = timeoutSignal(limitMs.response);
-  try {
-    const to = { host: address, port: probe.port };
-    const socket = await dialers.run(
-      () => connectFrom(engineSocket, proxyTaskId, to, signal, limitMs.proxyConnection),
-      signal,
-    );
-    const result = await resultOn(socket, probe, isMalformed, signal).finally(() =>
-      socket.destroy(),
-    );
-    return result !== 'silence';
-  } catch (error) {
-    if (error instanceof DialerError) throw error;
-    return false;
-  }
+  proxyId: string,
+  to: HostPort,
+  probe: Request,
+): Promise<ProbeResult> {
+  const [key, own] = [`${to.host}:${to.port}`, new AbortController()];
+  const probes = entryIn(open, key, () => new Set());
+  // a third probe takes the place of the second
+  for (const other of [...probes].slice(1)) other.abort();
+  probes.add(own);
+  const send = async (signal: AbortSignal): Promise<ProbeResult> => {
+    const dial = await dialerOf(engineSocket, proxyId);
+    const socket = await dial({ ...to, localPort: randomInt(...probePorts) }, connectMs);
+    return resultOn(addAbortSignal(signal, socket), probe, signal).finally(() => socket.destroy());
+  };
+  const result = await inScope([own.signal, timeoutSignal(limits.routeProbeMs)], send)
+    .catch((error: unknown): ProbeResult => {
+      if (!(error instanceof DialerError)) return 'silence';
+      dialers.delete(proxyId);
+      throw error;
+    })
+    .finally(() => probes.delete(own) && probes.size === 0 && open.delete(key));
+  // the proxy may have ended meanwhile
+  if (result === 'silence') await sandboxOf(engineSocket, proxyId);
+  return result;
 }

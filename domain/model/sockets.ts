@@ -13,8 +13,8 @@ export interface TaskSockets {
 }
 
 /**
- * `awaited`: no response yet. `overdue`: none for minutes. While no proxy can ask, a port is `unconfirmed` if it responds to its
- * node, and `unknown` if it does not admit its node.
+ * `awaited`: no response yet. `overdue`: none for minutes. `unknown`: see `isClosed`. Nodes of 0.2 also report `unknown` and
+ * `unconfirmed` while no proxy can ask.
  */
 export const responseStates = ['awaited', 'given', 'overdue', 'unconfirmed', 'unknown'] as const;
 
@@ -23,7 +23,14 @@ export interface PortResponse {
   readonly state: (typeof responseStates)[number];
   /** The application is silent, but its server has refused a malformed request. */
   readonly isServerUp?: boolean;
+  /** It closes the probe's connection. That is no state, because leaders of 0.2 would refuse the report. */
+  readonly isClosed?: boolean;
+  /** No probe has failed or waited yet. */
+  readonly isNew?: boolean;
 }
+
+/** `silence` includes a refused connection, and a response in another protocol than the route's. */
+export type ProbeResult = 'response' | 'closed' | 'silence';
 
 /** A request to which a task should respond, with any status. */
 export interface ResponseProbe {

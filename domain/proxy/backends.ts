@@ -36,14 +36,21 @@ function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean 
 
 /** By its node's last report. */
 const wasReady = (route: ServiceRoute, task: Task): boolean =>
-  isHere(task) && task.isServing === true && isListening(route, task) && !isUnproven(route, task);
+  isHere(task) && task.isServing === true && isListening(route, task);
 
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
-  for (const task of view.tasksOfService(route.service.id)) {
+  const listens = (task: Task): boolean => wasReady(route, task) && isUp(task);
+  const tasks = [...view.tasksOfService(route.service.id)];
+  // a probe is a guess, so it only chooses among tasks
+  const hasChoice = tasks.some(
+    (one) => isWanted(one.desired) && listens(one) && !isUnproven(route, one),
+  );
+  for (const task of tasks) {
     if (isTerminal(task.status.state)) continue;
-    if (wasReady(route, task) && isUp(task)) (isWanted(task.desired) ? ready : leaving).push(task);
+    if (listens(task) && !(hasChoice && isUnproven(route, task)))
+      (isWanted(task.desired) ? ready : leaving).push(task);
     else if (isWanted(task.desired)) unready.push(task);
   }
   const coming = unready.filter(

@@ -4,6 +4,7 @@ import type { Service, Task, TaskStatus } from '../model/objects.ts';
 import type { ResponseProbe, TaskSockets } from '../model/sockets.ts';
 import { isActive, isPaused } from '../orchestrate/update-state.ts';
 import { sameData } from '../same-data.ts';
+import { routeLabel } from '../spec/http-labels.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import { taskOn } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
@@ -33,9 +34,12 @@ export interface SocketsVerdict {
 }
 
 /** Why a starting task does not count as running. Only the wrong address is final: any other application may just be slow. */
-function waitOf(route: ServiceRoute, task: Task): Pick<TaskStatus, 'err' | 'reason'> {
-  if (isListening(route, task))
-    return { err: `waiting for a response: ${silenceText(route, task)}`, reason: 'port-awaited' };
+function waitOf(view: View, route: ServiceRoute, task: Task): Pick<TaskStatus, 'err' | 'reason'> {
+  if (isListening(route, task)) {
+    const unsent = `no proxy can send the probe (label ${routeLabel(route.name, 'probe')})`;
+    const why = probingProxies(view).length > 0 ? silenceText(route, task) : unsent;
+    return { ...(why && { err: `waiting for a response: ${why}` }), reason: 'port-awaited' };
+  }
   return task.sockets?.isSettled && isOnLoopback(route, task)
     ? { err: listeningText(route, task), reason: 'dead-route' }
     : { err: stillStarting + listeningText(route, task), reason: 'port-awaited' };
@@ -65,7 +69,7 @@ export function socketsChanged(
   const task = { ...before, sockets };
   const routes = servedBy(service);
   const dead = routes.find((route) => !isListening(route, task));
-  // Without a proxy, a task that admits only the proxy looks like one that hangs. Updates then continue, as in earlier versions.
+  // Without a proxy nothing is known, and updates continue.
   // But a task that has kept a running proxy waiting stays held: the loss of the proxy must not cost the version that works.
   const provable = task.awaitsResponse || expectsProbingProxy(view, now) ? routes : [];
   const silent = provable.find((route) => wouldBeWorse(view, route, task, now));
@@ -75,7 +79,8 @@ export function socketsChanged(
   const hasSidecars = sidecarsOf(view, service.spec.Name).length > 0;
   const mustWait = awaited !== undefined && isInRollout && !hasSidecars;
   const isShown = mustWait && task.status.state === 'starting';
-  const status = isShown ? { ...task.status, ...waitOf(awaited, task) } : task.status;
+  const { err: _, ...plain } = task.status;
+  const status = isShown ? { ...plain, ...waitOf(view, awaited, task) } : task.status;
   const hasHadProxy = task.awaitsResponse === true || probingProxies(view).length > 0;
   const awaitsResponse = (mustWait && silent !== undefined && hasHadProxy) || undefined;
   const isSame =

@@ -17,7 +17,7 @@ import { tasksOf } from './backends.ts';
 import { attemptsOf, orderFor } from './certificates.ts';
 import { expectsProbingProxy, isYoung, proxyTasks, servingProxies } from './checks.ts';
 import { expectedPorts, isListening, isOnLoopback, listeningText, portOf } from './ports.ts';
-import { isUnproven, silenceOf, silenceText } from './responses.ts';
+import { silenceOf, silenceText } from './responses.ts';
 import { type Route, routesOf } from './routes.ts';
 import { proxyNetworkNamed, proxyNetworkNames } from './service.ts';
 import { hostsByName, isGuarded, sitesOf } from './sites.ts';
@@ -214,7 +214,7 @@ function routeState(view: View, host: string, route: Route, canAsk: boolean, now
   const { Name } = service.spec;
   if (takenBy)
     return failing(
-      `${Name} gets no requests, because ${takenBy.spec.Name} has the route ${host}${path}; change the labels of one of them`,
+      `${Name} gets no requests, because ${takenBy.spec.Name} has the route ${host}${path}; change the labels of one of them, or, after a rename, deploy with --prune`,
     );
   if (options.redirectTo !== undefined) return ok;
   const users = auth === undefined ? [] : usersOf(view, service.spec, auth);
@@ -225,8 +225,7 @@ function routeState(view: View, host: string, route: Route, canAsk: boolean, now
   if (isAsleep(service.spec)) return { status: 'sleeping' };
   if (replicasOf(service) === 0) return { status: 'stopped', reason: `${Name} has no replicas` };
   const deaf = unready.find((task) => task.sockets && !isListening(route, task));
-  const mute = unready.find((task) => isUnproven(route, task));
-  const reason = deaf ? listeningText(route, deaf) : mute && silenceText(route, mute);
+  const reason = deaf && listeningText(route, deaf);
   const isNew = unready.length === 0 && now - service.meta.updatedAt < schedulingMs;
   if (isNew || coming.some((task) => isYoung(task, now)))
     return pending(reason ?? `${Name} is starting`);
@@ -239,13 +238,10 @@ function routeState(view: View, host: string, route: Route, canAsk: boolean, now
 function responseState(route: Route, task: Task, canAsk: boolean): State {
   const silence = silenceOf(route, task);
   if (silence === undefined) return ok;
-  // the node's request is all there is then, and a task that ignores other senders looks silent
-  if (!canAsk) return silence === 'unconfirmed' ? ok : { status: 'unchecked' };
-  const reason = silenceText(route, task);
-  if (silence === 'awaited' || silence === 'unconfirmed') return pending(reason);
-  if (silence === 'ignored') return { status: 'unchecked', reason };
-  const logs = `see "docker service logs ${route.service.spec.Name}"`;
-  return { ...failing(`${reason}; ${logs}`), mayPass: true, isSilence: true };
+  if (!canAsk) return { status: 'unchecked' };
+  const reason = silenceText(route, task) ?? `${task.serviceName} is starting`;
+  if (silence === 'overdue') return { ...failing(reason), mayPass: true, isSilence: true };
+  return { status: silence === 'awaited' ? 'pending' : silence, reason };
 }
 
 function certificateState(view: View, host: string, routes: readonly Route[], now: number): State {

@@ -7,7 +7,6 @@ export interface Connection {
   readonly port: number;
   /** The task has responded with "101 Switching Protocols". */
   readonly isUpgraded: boolean;
-  readonly receivedBytes: number;
   readonly sentBytes: number;
   /** Bytes that the proxy has not taken yet. */
   readonly queuedBytes: number;
@@ -16,12 +15,11 @@ export interface Connection {
   readonly receivedAgoMs: number;
 }
 
-/** Traefik's forwarding headers make each of its requests longer than this. */
-const probeBytesMax = 150;
+/** Probes come from a proxy's address too, but from ports that the kernel of a container never chooses. */
+export const probePorts = [61_000, 65_536] as const;
 
-/** natswarm's own request also comes from a proxy's address, and a server for WebSockets only never responds to it. */
-export const isOpenProbe = ({ receivedBytes, sentBytes }: Connection): boolean =>
-  sentBytes === 0 && receivedBytes > 0 && receivedBytes <= probeBytesMax;
+export const isProbe = ({ peer }: Connection): boolean =>
+  Number(peer.split(':')[1]) >= probePorts[0];
 
 /** Events arrive more slowly than this, and downloads faster. It is measured over at least `spanMs`. */
 const trickle = { bytesPerMs: 16, spanMs: 1_000 } as const;

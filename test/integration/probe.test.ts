@@ -2,19 +2,21 @@
 
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { probeTask } from '../../daemon/probe-task.ts';
 import { limits } from '../../domain/limits.ts';
-import { probeUrlIn } from '../../domain/spec/probe-url.ts';
+import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
+import { until } from '../support/engine.ts';
 
 let dir: string;
 let engine: Server;
 let web: Server;
 let port: number;
+const seen: Pick<IncomingMessage, 'headers' | 'socket'>[] = [];
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'natswarm-probe-'));
@@ -33,8 +35,10 @@ beforeAll(async () => {
         };
     answer.end(JSON.stringify(body));
   }).listen(join(dir, 'engine.sock'));
-  web = createServer(({ url, headers }, answer) => {
+  web = createServer(({ url, headers, socket }, answer) => {
+    seen.push({ headers, socket });
     if (url === '/silent') return;
+    if (url === '/closed') socket.destroy();
     if (url === '/large') answer.write('a'.repeat(limits.probeBytesMax + 1));
     if (url === '/moved') answer.writeHead(302, { location: '/ready' });
     answer.end(`${headers.host} ${url}`);
@@ -63,6 +67,43 @@ test('a task is asked at its own address, or from inside its network', async () 
   expect(await probe('inside', `http://:${port}/ready?a=b`)).toEqual(own);
   const other = { status: 200, text: `127.0.0.1:${port} /` };
   expect(await probe('own', `http://127.0.0.1:${port}`)).toEqual(other);
+});
+
+const asProxy = (path: string) =>
+  probeTask(
+    join(dir, 'engine.sock'),
+    'proxy',
+    probeUrlIn(`http://127.0.0.1:${port}${path}`) as ProbeUrl,
+    {
+      scheme: 'http',
+      host: 'a.example',
+      isMalformed: false,
+    },
+  );
+
+test('a probe has the proxy’s headers, and tells a closed connection from a response', async () => {
+  expect(await asProxy('/')).toMatchObject({ isSilent: false, isClosed: false });
+  expect(seen.at(-1)?.headers).toMatchObject({
+    host: 'a.example',
+    'x-forwarded-for': '127.0.0.1',
+    'x-forwarded-proto': 'https',
+  });
+  expect(await asProxy('/closed')).toMatchObject({ isSilent: true, isClosed: true });
+});
+
+test('a backend keeps its first and its newest probe, from ports that a drain knows', async () => {
+  seen.length = 0;
+  const results = [];
+  while (results.length < 4) {
+    results.push(asProxy('/silent'));
+    await until(() => seen.length === results.length, 5_000, 'the probe');
+    expect(seen.at(-1)?.socket.remotePort).toBeGreaterThan(60_999);
+  }
+  expect(await results[2]).toMatchObject({ isSilent: true, isClosed: false });
+  await until(() => seen[2]?.socket.destroyed === true, 5_000, 'the end of the third');
+  expect(seen.map(({ socket }) => socket.destroyed)).toEqual([false, true, true, false]);
+  web.closeAllConnections();
+  await Promise.all(results);
 });
 
 test('redirects are not followed, and large or late answers are failures', async () => {

@@ -1,6 +1,6 @@
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FrontSettings, Site } from '../../../domain/model/proxy.ts';
-import type { ResponseProbe, TaskSockets } from '../../../domain/model/sockets.ts';
+import type { TaskSockets } from '../../../domain/model/sockets.ts';
 import type { CheckedSite } from '../../../domain/proxy/checks.ts';
 import type { Connection } from '../../../domain/proxy/streams.ts';
 import type { FileOwner } from './hooks.ts';
@@ -34,18 +34,9 @@ export interface ProxyHost {
   close(): void;
 }
 
-/** `silence` includes a response in another protocol than the route's. `forbidden` is the status 403, which may be meant for this sender only. */
-export type ProbeResult = 'response' | 'forbidden' | 'silence' | 'unreachable';
-
 /** The network of a routed task on this node. Listings resolve with undefined once its container has ended. */
 export interface RoutedTask {
   sockets(): Promise<TaskSockets | undefined>;
-  /** Sends a request, or one that its server should refuse. Never rejects; resolves with undefined if nothing could be sent. */
-  ask(
-    probe: ResponseProbe,
-    isMalformed: boolean,
-    scope: AbortSignal,
-  ): Promise<ProbeResult | undefined>;
   /** Those that come from these addresses. */
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined>;
   close(connections: readonly Connection[]): Promise<void>;

@@ -11,6 +11,8 @@ import { probesOf } from '../../../../domain/proxy/responses.ts';
 import { taskOn } from '../../../../domain/store/lookups.ts';
 import type { View } from '../../../../domain/store/view.ts';
 
+type Relayed = Readonly<Record<'isSilent' | 'isClosed', boolean>>;
+
 /** For one port, whatever its node sends. An agent needs no more. */
 const openMax = 3;
 
@@ -29,7 +31,7 @@ export class ProxyProbes {
     view: View,
     nodeId: string,
     { taskId, port, isMalformed }: RelayRequest,
-  ): Promise<{ readonly isSilent: boolean }> {
+  ): Promise<Relayed> {
     const task = taskOn(view, nodeId, taskId);
     const service = view.service(task.serviceId);
     const probe = service && probesOf(service, task).find((one) => one.port === port);
@@ -47,10 +49,7 @@ export class ProxyProbes {
     return this.#askAny(nearestFirst, ask).finally(() => this.#close(key));
   }
 
-  async #askAny(
-    proxies: readonly Task[],
-    ask: Omit<ProbeAsk, 'taskId'>,
-  ): Promise<{ readonly isSilent: boolean }> {
+  async #askAny(proxies: readonly Task[], ask: Omit<ProbeAsk, 'taskId'>): Promise<Relayed> {
     for (const { id, nodeId } of proxies) {
       const reply = await this.#bus
         .request(
@@ -59,7 +58,8 @@ export class ProxyProbes {
           limits.routeProbeMs + 2_000,
         )
         .then(probeReplyFrom, () => undefined);
-      if (reply?.ok) return { isSilent: reply.isSilent === true };
+      if (reply?.ok)
+        return { isSilent: reply.isSilent === true, isClosed: reply.isClosed === true };
     }
     throw new Fault('Unavailable', 'no proxy can send the request');
   }

@@ -1,13 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import { drainAskFrom } from '../../../../bus/proxy-bodies.ts';
-import { headRequest, malformed } from '../../../../daemon/proxy/exchange.ts';
 import { connectionsIn } from '../../../../daemon/proxy/task-connections.ts';
 import { copiesLevel } from '../../../../domain/format/levels.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { servingProxies, sitesChecked } from '../../../../domain/proxy/checks.ts';
 import { drainTermsOf, isDraining } from '../../../../domain/proxy/drain.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
-import { type Connection, isOpenProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
+import { type Connection, isProbe, StreamSorter } from '../../../../domain/proxy/streams.ts';
 import { replicas, type World } from '../orchestrate/world.ts';
 import { service, Shop } from '../stacks/world.ts';
 import { certify, describeNode, http, publish, serve, withProxy } from './world.ts';
@@ -83,7 +82,6 @@ describe('a connection is a stream', () => {
     peer: '10.0.0.2:4',
     port: 80,
     isUpgraded: false,
-    receivedBytes: 300,
     queuedBytes: 0,
   };
   /** After how many seconds of a drain; undefined if it is a request to the end. */
@@ -128,13 +126,10 @@ describe('a connection is a stream', () => {
 });
 
 test.each([
-  ['our request', headRequest('chat.example.org', '/socket').length, 0, true],
-  ['our malformed request', malformed.length, 0, true],
-  ['a request that has not arrived yet', 0, 0, false],
-  ['a short request from Traefik', 170, 0, false],
-  ['a connection with a response', 80, 1, false],
-])('whether %s is an open probe', (_, receivedBytes, sentBytes, expected) => {
-  expect(isOpenProbe({ receivedBytes, sentBytes } as Connection)).toBe(expected);
+  ['10.0.1.2:60999', false],
+  ['10.0.1.2:61000', true],
+])('whether a connection from %s is a probe', (peer, expected) => {
+  expect(isProbe({ peer } as Connection)).toBe(expected);
 });
 
 test('connections are read from the listings of ss and nft', () => {
@@ -147,7 +142,6 @@ test('connections are read from the listings of ss and nft', () => {
       peer: '10.0.1.2:40000',
       port: 3_000,
       isUpgraded: true,
-      receivedBytes: 200,
       sentBytes: 129,
       queuedBytes: 0,
       sentAgoMs: 1_200,
@@ -157,7 +151,6 @@ test('connections are read from the listings of ss and nft', () => {
       peer: '10.0.1.2:40001',
       port: 3_000,
       isUpgraded: false,
-      receivedBytes: 0,
       sentBytes: 9_000,
       queuedBytes: 4_096,
       sentAgoMs: 0,

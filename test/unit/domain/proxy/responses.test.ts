@@ -3,7 +3,7 @@ import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse } from '../../../../domain/model/sockets.ts';
-import { servedBy, silenceOf } from '../../../../domain/proxy/responses.ts';
+import { checkHttpLabels } from '../../../../domain/spec/http-labels.ts';
 import { sitesOf } from '../../../../domain/proxy/sites.ts';
 import { domainsOf } from '../../../../domain/proxy/status.ts';
 import { proxyTasks } from '../../../../domain/proxy/checks.ts';
@@ -151,6 +151,7 @@ test('a new task waits for an old proxy that has just crashed, and has no succes
 });
 
 const silent: Response = { state: 'awaited' };
+const closed: Response = { state: 'unknown', isClosed: true };
 const up: Response = { state: 'awaited', isServerUp: true };
 
 test.each<[Response, boolean, Response]>([
@@ -162,7 +163,7 @@ test.each<[Response, boolean, Response]>([
   [{ state: 'awaited', isServerUp: true }, true, silent],
   [{ state: 'overdue', isServerUp: true }, true, silent],
   [{ state: 'overdue' }, false, silent],
-  [{ state: 'unknown' }, false, silent],
+  [{ state: 'unknown' }, true, silent],
 ])(
   'a silent task waits for ten seconds while a predecessor with %j is asked again, and then: %s, with %j',
   (response, mustWait, next) => {
@@ -214,7 +215,7 @@ test('a silent task that the proxy cannot reach is reported as unreachable', () 
 
 test.each<[Response['state'], string]>([
   ['given', 'ok'],
-  ['unknown', 'unchecked'],
+  ['unknown', 'pending'],
   ['awaited', 'pending'],
   ['unconfirmed', 'pending'],
   ['overdue', 'error'],
@@ -229,11 +230,57 @@ test.each<[Response['state'], string]>([
   expect(domainsOf(world.store, world.now)[0]?.Status).toBe(status);
 });
 
-test('a site is not ok while its task has responded neither to its node nor to a proxy', () => {
-  const world = running({ state: 'unknown' });
-  const [route] = servedBy(world.store.service('web') as Service);
-  expect(route && silenceOf(route, newest(world))).toBe('ignored');
+const backendsIn = (world: World) => sitesOf(world.store)[0]?.routes[0]?.backends;
+
+test.each([silent, closed])('a task with %j gets the visitors if no other serves', (response) => {
+  const world = running({ state: 'given' });
+  const old = newest(world);
+  const ofOld = backendsIn(world);
+  addNewVersion(world);
+  const addresses = (old.addresses ?? []).map((one) => ({ ...one, address: '10.9.9.9' }));
+  world.apply([{ op: 'patch', kind: 'task', id: 'update', fields: { addresses } }]);
+  expect(respond(world, response).mustWait).toBe(true);
+  expect(newest(world).status.err).toContain('natswarm.http.probe');
+  expect(backendsIn(world)).toEqual(ofOld);
+  world.apply([{ op: 'delete', kind: 'task', id: old.id }]);
+  expect(backendsIn(world)).toEqual(['10.9.9.9:80']);
+  expect(respond(world, response).mustWait).toBe(false);
 });
+
+test('a task that closes probes is replaced at once by another, but not by a silent one', () => {
+  const world = running({ state: 'given' }, closed);
+  addNewVersion(world);
+  expect(respond(world, closed).mustWait).toBe(false);
+  expect(respond(world, silent).mustWait).toBe(true);
+});
+
+test('a task has no error while its first probe is under way', () => {
+  const world = running({ state: 'given' });
+  addNewVersion(world);
+  listen(world, newest(world), { open: [], responses: [] });
+  expect(respond(world, { state: 'awaited', isNew: true }).mustWait).toBe(true);
+  expect(newest(world).status.err).toBeUndefined();
+});
+
+test.each([
+  ['/up/', { mustWait: true, probes: [{ path: '/up/' }] }],
+  ['none', { mustWait: false, probes: [] }],
+])('with the probe label %s, a silent successor gets %j', (probe, verdict) => {
+  const world = running({ state: 'given' });
+  const { id, spec } = world.store.service('web') as Service;
+  const Labels = { ...spec.Labels, 'natswarm.http.probe': probe };
+  world.apply([{ op: 'patch', kind: 'service', id, fields: { spec: { ...spec, Labels } } }]);
+  addNewVersion(world);
+  expect(respond(world, silent)).toMatchObject(verdict);
+});
+
+test.each(['', 'up', '/a b', '/\r\nX: y', '@other/', '/../a', `/${'a'.repeat(200)}`])(
+  'the probe label %j is refused',
+  (probe) => {
+    const labels = { 'natswarm.http.host': 'a.example', 'natswarm.http.probe': probe };
+    expect(() => checkHttpLabels(labels)).toThrow('natswarm.http.probe must be none, or a path');
+  },
+);
 
 test('a probe whose host could add a header is refused', () => {
   const route = { scheme: 'http', host: 'a.example\r\nX: y', isMalformed: false };
@@ -249,8 +296,9 @@ test('nothing waits for a node of an earlier version, nor after a version that h
 });
 
 test.each<[readonly Response[], object]>([
-  [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app over http yet') }],
-  [[{ state: 'unconfirmed' }], { Waiting: expect.stringContaining('not yet to a proxy') }],
+  [[{ state: 'awaited' }], { Waiting: expect.stringContaining('HEAD /app over http') }],
+  [[{ state: 'awaited', isNew: true }], { Waiting: 'web is starting' }],
+  [[{ state: 'given' }, closed], {}],
   [[{ state: 'overdue' }], { Error: expect.stringContaining('HEAD /app'), MayPass: true }],
   [
     [{ state: 'given' }, { state: 'overdue', isServerUp: true }],
@@ -268,6 +316,7 @@ test.each<[readonly Response[], object]>([
 test.each([
   [[{ port: 0, state: 'given' }]],
   [[{ port: 80, state: 'x' }]],
+  [[{ port: 80, state: 'unknown', isClosed: 'x' }]],
   [Array(33).fill({ port: 80, state: 'given' })],
 ])('a report with invalid responses is refused (%#)', (responses) => {
   const sockets = { open: [], unreachable: [], exposed: [], responses };

@@ -29,8 +29,8 @@ function leaderWith(...replies: readonly object[]) {
 test.each([true, false])(
   'the node learns what the proxy has observed: silent %s',
   async (isSilent) => {
-    const { task, sent, relay } = leaderWith({ ok: true, status: 0, isSilent });
-    expect(await relay()).toEqual({ isSilent });
+    const { task, sent, relay } = leaderWith({ ok: true, status: 0, isSilent, isClosed: isSilent });
+    expect(await relay()).toEqual({ isSilent, isClosed: isSilent });
     expect(sent).toMatchObject([
       { url: `http://${proxyAddressOf(task)}:80/`, route: { host: 'a.example' } },
     ]);
@@ -58,7 +58,7 @@ test.each(['Internal', 'ResourceExhausted'])(
     const refusal = { ok: false, error: { code, message: 'no' } };
     await expect(leaderWith(refusal).relay()).rejects.toMatchObject({ code: 'Unavailable' });
     const { relay } = leaderWith(refusal, { ok: true, status: 0, isSilent: true });
-    expect(await relay()).toEqual({ isSilent: true });
+    expect(await relay()).toEqual({ isSilent: true, isClosed: false });
   },
 );
 

@@ -1,0 +1,107 @@
+import { assign, fromPromise, setup } from 'xstate';
+import type { PortResponse, ProbeResult } from '../../domain/model/sockets.ts';
+import { afterProbe, type ProbeRecord } from '../../domain/proxy/probe-record.ts';
+import type { Clock } from '../../lib/clock.ts';
+
+export interface ProbePorts {
+  readonly clock: Pick<Clock, 'now'>;
+  /** Rejects if no proxy has sent the request, which says nothing about the task. */
+  readonly ask: (isMalformed: boolean) => Promise<ProbeResult>;
+  readonly onResponse: (response: PortResponse) => void;
+}
+
+interface Context extends ProbePorts, ProbeRecord {
+  readonly askedAt: number;
+  /** It doubles, because a slow application still works on each probe that was given up. */
+  readonly secondLimitMs: number;
+}
+type Outcome = { readonly event: { readonly output: ProbeResult } };
+
+const timeMs = { unsent: 3_000, second: 5_000 } as const;
+const record = { type: 'record', params: ({ event }: Outcome) => event.output } as const;
+
+/** Asks one port of a routed task for a response, through a proxy. `again` asks now. */
+export const probeMachine = setup({
+  types: {
+    context: {} as Context,
+    input: {} as ProbePorts & Pick<ProbeRecord, 'response'>,
+    events: {} as { readonly type: 'again' },
+  },
+  actors: {
+    ask: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.ask(false)),
+    askMalformed: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.ask(true)),
+  },
+  actions: {
+    record: assign(({ context }, result: ProbeResult) =>
+      afterProbe(context, result, context.clock.now() - context.askedAt),
+    ),
+    note: assign(({ context: { response } }, facts: Pick<PortResponse, 'isServerUp'>) => ({
+      response: { port: response.port, state: response.state, ...facts },
+    })),
+    report: ({ context }) => context.onResponse(context.response),
+  },
+  delays: {
+    ...timeMs,
+    rest: ({ context }) => context.restMs,
+    secondLimit: ({ context }) => context.secondLimitMs,
+  },
+}).createMachine({
+  id: 'probe',
+  context: ({ input }) => ({ ...input, askedAt: 0, restMs: 0, secondLimitMs: timeMs.second }),
+  initial: 'asking',
+  states: {
+    unsent: { after: { unsent: 'asking' } },
+    resting: { entry: 'report', after: { rest: 'asking' }, on: { again: 'asking' } },
+    asking: {
+      entry: assign({ askedAt: ({ context }) => context.clock.now() }),
+      invoke: {
+        src: 'ask',
+        input: ({ context }) => context,
+        onDone: { target: 'resting', actions: record },
+        onError: 'unsent',
+      },
+      on: { again: '.twice' },
+      // The first probe stays open: a slow application responds to it, and one that was not ready to a later one.
+      initial: 'once',
+      states: {
+        once: {
+          after: {
+            second: [
+              { guard: ({ context }) => context.response.state !== 'awaited' },
+              { guard: ({ context }) => context.response.isServerUp === true, target: 'twice' },
+              { target: 'malformed' },
+            ],
+          },
+        },
+        // only a server that has a free worker rejects this request, so probes cannot pile up in a queue
+        malformed: {
+          entry: [{ type: 'note', params: {} }, 'report'],
+          invoke: {
+            src: 'askMalformed',
+            input: ({ context }) => context,
+            onDone: {
+              guard: ({ event }) => event.output === 'response',
+              target: 'twice',
+              actions: [{ type: 'note', params: { isServerUp: true } }, 'report'],
+            },
+            onError: 'once',
+          },
+        },
+        twice: {
+          exit: assign({ secondLimitMs: ({ context }) => context.secondLimitMs * 2 }),
+          invoke: {
+            src: 'ask',
+            input: ({ context }) => context,
+            onDone: {
+              guard: ({ event }) => event.output === 'response',
+              target: '#probe.resting',
+              actions: [assign({ askedAt: ({ context }) => context.clock.now() }), record],
+            },
+            onError: 'once',
+          },
+          after: { secondLimit: 'once' },
+        },
+      },
+    },
+  },
+});
