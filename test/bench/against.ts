@@ -18,6 +18,7 @@ const measuredFromOutside: ReadonlySet<string> = new Set([
   'commands',
   'failover',
   'lists',
+  'probes',
   'scale',
   'start',
 ]);

@@ -35,6 +35,7 @@ const benches: Readonly<Record<string, () => Promise<{ readonly bench: Bench }>>
   nodeloss: () => import('./nodeloss.ts'),
   outages: () => import('./outages.ts'),
   scale: () => import('./scale.ts'),
+  probes: () => import('./probes.ts'),
   proxy: () => import('./proxy.ts'),
   schedule: () => import('./schedule.ts'),
   stack: () => import('./stack.ts'),
