@@ -3,7 +3,8 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import type { Alert } from '../model/alerting.ts';
 import { isJob, jobRunOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
-import { currentIn, exitsIn, failureWindowMs } from '../orchestrate/exits.ts';
+import { currentIn, exitsIn, healthIn, presentSlots } from '../orchestrate/exits.ts';
+import { failureWindowMs } from '../orchestrate/health.ts';
 import type { Slot } from '../orchestrate/slot.ts';
 import { replicasOf } from '../orchestrate/sleep.ts';
 import { isActive } from '../orchestrate/update-state.ts';
@@ -72,7 +73,7 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
 /** A job's next run hides its failure, but does not resolve it. */
 function isAtWork(view: View, job: Service): boolean {
   if (!isJob(job) || jobRunOf(job) === 0) return false;
-  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
+  const run = presentSlots(view, job).flatMap(({ tasks }) => tasks);
   return (
     run.length === 0 ||
     run.some(({ desired, status }) => isWanted(desired) && !isTerminal(status.state))
@@ -81,10 +82,9 @@ function isAtWork(view: View, job: Service): boolean {
 
 /** Whether the slot has yet to show that it keeps running. An update also ends a problem, until its tasks have failed in turn. */
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
-  if (isDone(slot)) return false;
-  const { status } = currentIn(slot) ?? {};
-  if (!isWorking(view, slot, now) || status?.state !== 'running' || now - status.at < 60_000)
-    return true;
+  if (isDone(slot, now)) return false;
+  const { state, forMs } = healthIn(slot, now);
+  if (!isWorking(view, slot, now) || state !== 'up' || forMs < 60_000) return true;
   const last = exitsIn(slot).at(-1);
   return (
     wasLooping && last !== undefined && isFailure(last.state) && now - last.at < failureWindowMs

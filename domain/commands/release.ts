@@ -3,6 +3,7 @@ import { daemonFault } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { Release } from '../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
+import { unmatchedText } from '../orchestrate/global.ts';
 import { keptTaskWarning } from '../orchestrate/hold.ts';
 import { printableLine } from '../printable.ts';
 import { compact } from '../spec/compact.ts';
@@ -145,6 +146,10 @@ export const releaseSubmit: Command = command(
     // clients print a deploy's warnings as they are, as the docker CLI does
     for (const line of [...checkDirectoriesOf(draft.view, deployed, body.reports), ...kept])
       draft.warnings.push(`Warning: ${line}`);
+    for (const service of deployed) {
+      const why = unmatchedText(draft.view, service);
+      if (why) draft.warnings.push(`Warning: ${service.spec.Name} runs on no node. ${why}`);
+    }
     const content = contentOf(draft.view, stack, pruned);
     const isRepeat =
       current &&

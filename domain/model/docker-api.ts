@@ -111,8 +111,6 @@ export interface ApiTask {
   readonly DesiredState?: string;
   readonly JobIteration?: { readonly Index?: number };
   readonly Spec?: object;
-  /** How often its slot was restarted with this spec. Only managers know it; the API omits it. */
-  readonly Restarts?: number;
   readonly Status: {
     readonly Timestamp?: string;
     readonly State: string;

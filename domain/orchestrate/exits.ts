@@ -1,23 +1,17 @@
-import type { Task, TaskExit } from '../model/objects.ts';
+import { isJob, jobRunOf } from '../model/mode.ts';
+import type { Service, Task, TaskExit } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { compact } from '../spec/compact.ts';
-import { isFailure, isWanted } from '../task-state.ts';
-import { newestOf, type Slot, wantedOf } from './slot.ts';
+import type { View } from '../store/view.ts';
+import { failuresMin, type Health, healthOf, restartDelayMs } from './health.ts';
+import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 
 /** How the tasks of a slot have ended lately. Each task carries that on, because the task history may be too short to show it. */
-
-/** A slot that ends this often within `failureWindowMs` is in a restart loop. */
-export const failuresMin = 3;
-export const failureWindowMs = 10 * 60_000;
-/** Clean exits with at least this restart delay are a schedule, ms. */
-export const scheduleDelayMs = 60_000;
-/** A task that exits cleanly after a longer run may be meant to, like a worker that limits its lifetime, ms. */
-const briefRunMs = 30_000;
 
 const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   compact({
     state: status.state,
-    at: status.at,
+    at: meta.updatedAt,
     ranMs: meta.updatedAt - (runningAt ?? meta.updatedAt),
     exitCode: status.container?.exitCode,
     reason: status.reason,
@@ -41,33 +35,38 @@ export function exitsIn(slot: Slot): readonly TaskExit[] {
     .map(exitOf);
 }
 
-const hasLongDelay = ({ spec }: Task): boolean =>
-  (spec.RestartPolicy?.Delay ?? 0) / 1e6 >= scheduleDelayMs;
-
-/** Its task has done its work, and the restart delay is the time until the next run. */
-export function isBetweenRuns(slot: Slot): boolean {
-  const current = currentIn(slot);
-  const waits = current?.desired === 'ready' && hasLongDelay(current);
-  return waits && exitsIn(slot).at(-1)?.state === 'complete';
-}
-
-/** The recent exits of a slot that is in a restart loop; none otherwise. */
-export function loopIn(slot: Slot, now: number): readonly TaskExit[] {
-  const current = currentIn(slot);
-  if (current === undefined) return [];
-  const hasQuit = ({ ranMs }: TaskExit): boolean => ranMs < briefRunMs && !hasLongDelay(current);
-  const recent = exitsIn(slot).filter(
-    (exit) => exit.at > now - failureWindowMs && (isFailure(exit.state) || hasQuit(exit)),
+/** When the last task stopped running; in a slot where none ever ran, when the first one was created. */
+export function lackingSince({ tasks }: Slot): number {
+  const ends = tasks.flatMap(({ runningAt, meta }) =>
+    runningAt === undefined ? [] : meta.updatedAt,
   );
-  return recent.length < failuresMin ? [] : recent;
+  return ends.length > 0 ? Math.max(...ends) : (tasks[0]?.meta.createdAt ?? 0);
 }
 
-/** A crash after a longer run says nothing about the next one, ms. */
-export const earlyCrashMs = 60_000;
-
-/** Its last task has crashed early, and its successor has yet to run twice as long. */
-export function mayCrashAgain(slot: Slot, now: number): boolean {
-  const [current, last] = [currentIn(slot), exitsIn(slot).at(-1)];
-  if (!current || !isWanted(current.desired) || last?.state !== 'failed') return false;
-  return last.ranMs < earlyCrashMs && now - (current.runningAt ?? now) < 2 * last.ranMs;
+/** With a `Window`, a job can be retried beyond its `MaxAttempts`, even for ever. */
+export function hasAttempts(slot: Slot): boolean {
+  const { run, restarts = 0, spec } = currentIn(slot) ?? {};
+  return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
+
+export function healthIn(slot: Slot, now: number): Health {
+  const { status, meta, runningAt = meta?.updatedAt ?? now, spec } = currentIn(slot) ?? {};
+  const isRunning = status?.state === 'running';
+  const since = isRunning ? runningAt : lackingSince(slot);
+  const policy = { delayMs: restartDelayMs(spec), hasAttempts: hasAttempts(slot) };
+  return healthOf(
+    { isWanted: !isIdle(slot), isRunning, since, exits: exitsIn(slot), ...policy },
+    now,
+  );
+}
+
+export const loopIn = (slot: Slot, now: number): readonly TaskExit[] => healthIn(slot, now).loop;
+
+/** Of a job, only the last run counts. */
+export function presentSlots(view: View, service: Service): readonly Slot[] {
+  const isPresent = ({ run }: Task): boolean => !isJob(service) || run === jobRunOf(service);
+  return [...slotsOf(service, [...view.tasksOfService(service.id)].filter(isPresent)).values()];
+}
+
+export const replicasIn = (view: View, service: Service, now: number): readonly Health[] =>
+  presentSlots(view, service).map((slot) => healthIn(slot, now));

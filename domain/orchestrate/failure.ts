@@ -33,7 +33,7 @@ export function lastExitText(slot: Slot): string | undefined {
   const [current, exit] = [currentIn(slot), exitsIn(slot).at(-1)];
   if (current === undefined || exit === undefined) return undefined;
   const task = slot.tasks.findLast(
-    ({ status }) => status.at === exit.at && status.state === exit.state,
+    ({ status, meta }) => status.state === exit.state && meta.createdAt <= exit.at,
   );
   return task ? failureText(task) : exitText(current, exit, undefined);
 }

@@ -1,9 +1,15 @@
 import { isDown, isLostWith } from '../model/node-state.ts';
-import type { Node, Task } from '../model/objects.ts';
-import { type Constraint, nodeMatches, parseConstraints } from '../spec/constraint.ts';
+import type { Node, Service, Task } from '../model/objects.ts';
+import {
+  type Constraint,
+  nodeMatches,
+  parseConstraints,
+  prunedConstraint,
+} from '../spec/constraint.ts';
 import { canEncrypt } from '../schedule/filter.ts';
 import { recordErrorOf } from '../model/record-error.ts';
 import { proxyServiceOf } from '../store/lookups.ts';
+import type { View } from '../store/view.ts';
 import { heldTemplate } from './canaries.ts';
 import { holdOf } from './hold.ts';
 import { wantedAs } from './new-task.ts';
@@ -39,6 +45,16 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
     if (view.node(String(slot.key)) === undefined)
       for (const task of slot.tasks) builder.delete(slot, task);
   return slots;
+}
+
+/** Why a global service runs nowhere. That may be a typo, but users also disable services this way. */
+export function unmatchedText(view: View, { spec }: Service): string | undefined {
+  const given = spec.TaskTemplate.Placement?.Constraints ?? [];
+  if (!spec.Mode.Global || given.length === 0 || given.includes(prunedConstraint)) return undefined;
+  const constraints = parseConstraints(given);
+  for (const node of view.list('node'))
+    if (recordErrorOf(node) !== undefined || nodeMatches(constraints, node)) return undefined;
+  return `No node matches ${given.join(' and ')}. Unless that is intended, correct the placement constraints.`;
 }
 
 const isDrained = ({ spec }: Node): boolean => spec.Availability === 'drain';

@@ -12,6 +12,7 @@ import { localClaimsOf } from '../volumes/claims.ts';
 import { heldTemplate } from './canaries.ts';
 import { staysForNow } from './drain.ts';
 import { exitsAfter } from './exits.ts';
+import { restartDelayMs } from './health.ts';
 import { holdOf, strands } from './hold.ts';
 import { wantedAs } from './new-task.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -19,7 +20,6 @@ import { newestOf, type Slot, wantedOf } from './slot.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
 const nsPerMs = 1e6;
-const delayNsDefault = 5e9;
 
 /** Why a wanted task needs a replacement: it ended, or it lost its node or its place there. */
 type Break = 'dead' | 'lost';
@@ -206,7 +206,7 @@ const isOvertaken = (builder: ServicePlanBuilder, slot: Slot, task: Task): boole
  */
 const startAfterEnd = (last: Task, now: number): number =>
   Math.max(
-    now + (last.spec.RestartPolicy?.Delay ?? delayNsDefault) / nsPerMs,
+    now + restartDelayMs(last.spec),
     Math.max(last.meta.createdAt, last.startAfter ?? 0) + limits.restartIntervalMsMin,
   );
 

@@ -1,7 +1,8 @@
-import { isGlobal, jobRunOf } from '../model/mode.ts';
+import { isGlobal } from '../model/mode.ts';
 import { type Service, taskName } from '../model/objects.ts';
-import { exitsIn, failuresMin } from '../orchestrate/exits.ts';
-import { completionOf, isIdle, type Slot, slotsOf } from '../orchestrate/slot.ts';
+import { exitsIn, hasAttempts, presentSlots } from '../orchestrate/exits.ts';
+import { failuresMin } from '../orchestrate/health.ts';
+import { completionOf, isIdle, type Slot } from '../orchestrate/slot.ts';
 import { scheduleOf } from '../spec/schedule-labels.ts';
 import type { View } from '../store/view.ts';
 import { exitCount, failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
@@ -14,7 +15,9 @@ const retriedMs = 180_000;
 /** The default restart policy retries a job for ever, so it never counts as failed. */
 export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
   const sinceIn = (slot: Slot): number => job.failingSince ?? exitsIn(slot)[0]?.at ?? now;
-  const failing = runOf(view, job).filter((slot) => {
+  const failing = presentSlots(view, job).filter((slot) => {
+    // a schedule may replace each run before its attempts are used up
+    if (hasAttempts(slot) && sinceIn(slot) >= (job.executedAt ?? 0)) return false;
     const exits = exitsIn(slot);
     const isLong = exits.length >= failuresMin || now - sinceIn(slot) >= retriedMs;
     return exits.length > 0 && isLong && !isIdle(slot) && completionOf(slot) === undefined;
@@ -28,14 +31,9 @@ export function retriedJobProblems(view: View, job: Service, now: number): reado
   return [{ kind: 'job-failed', name, what: 'keeps failing', since, why, ids: [job.id], missing }];
 }
 
-function runOf(view: View, job: Service): readonly Slot[] {
-  const run = [...view.tasksOfService(job.id)].filter((task) => task.run === jobRunOf(job));
-  return [...slotsOf(job, run).values()];
-}
-
 /** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
 export function jobProblems(view: View, service: Service, now: number): readonly Found[] {
-  const slots = runOf(view, service);
+  const slots = presentSlots(view, service);
   const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
   const given = failed.flatMap(({ tasks }) => tasks).sort((a, b) => a.status.at - b.status.at);
   const failure = lastFailure(given);
@@ -47,7 +45,7 @@ export function jobProblems(view: View, service: Service, now: number): readonly
       ...about,
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
-      since: last.status.at,
+      since: last.meta.updatedAt,
       why: `${failure ? failureText(last) : `${taskName(last)} ${last.isCancelled ? 'was cancelled' : 'has lost its node'}`}. Run it again with docker service update --force ${service.spec.Name}.`,
       missing: failed.length,
     });

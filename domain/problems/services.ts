@@ -1,6 +1,7 @@
 import type { Service } from '../model/objects.ts';
-import { loopIn } from '../orchestrate/exits.ts';
-import { isIdle, newestOf, type Slot } from '../orchestrate/slot.ts';
+import { healthIn, loopIn } from '../orchestrate/exits.ts';
+import { unmatchedText } from '../orchestrate/global.ts';
+import { newestOf, type Slot } from '../orchestrate/slot.ts';
 import { isPaused, isRollback } from '../orchestrate/update-state.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { exitedServices } from '../stacks/progress.ts';
@@ -25,10 +26,13 @@ export function serviceProblems(
   now: number,
 ): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
-  const failing = slots.filter((slot) => !isIdle(slot) && loopIn(slot, now).length > 0);
+  const failing = slots.filter((slot) => healthIn(slot, now).state === 'restart-loop');
   const rest = slots.filter((slot) => !failing.includes(slot));
+  const why = unmatchedText(view, service);
+  const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
   return {
     problems: [
+      ...(why ? [{ ...about(service), ...notice, why }] : []),
       ...stoppedUpdate(view, service, slots, failing, now),
       ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
       ...exited(view, service, slots, now),
@@ -50,7 +54,9 @@ function stoppedUpdate(
   const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isTakenBack) return [];
   if (isTakenBack && isUndone(view, service, updateStatus?.startedAt)) return [];
-  const tasks = slots.flatMap((slot) => slot.tasks).sort((a, b) => a.status.at - b.status.at);
+  const tasks = slots
+    .flatMap((slot) => slot.tasks)
+    .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
   // the restored version may fail too, but has not caused the rollback
   const own = tasks.filter((task) => (task.specVersion === specVersion) !== isTakenBack);
   // a slot that fails again and again soon forgets the task that stopped the update
@@ -128,8 +134,8 @@ function exited(
   const server = slots
     .flatMap((slot) => newestOf(slot) ?? [])
     .find(
-      ({ status, runningAt = status.at }) =>
-        status.state === 'complete' && (isReached || status.at - runningAt >= longRunMs),
+      ({ status, meta, runningAt = meta.updatedAt }) =>
+        status.state === 'complete' && (isReached || meta.updatedAt - runningAt >= longRunMs),
     );
   const isDown = !slots.some((slot) => isWorking(view, slot, now));
   return exitedServices([apiService(service, tasks)], tasks.map(apiTask)).map(
@@ -139,7 +145,7 @@ function exited(
       what,
       why: remedy,
       ...(server
-        ? { ...(isDown && outage(service)), since: server.status.at }
+        ? { ...(isDown && outage(service)), since: server.meta.updatedAt }
         : { severity: 'notice' }),
       ...(server && { alertText: `${failureText(server)}. ${remedy}` }),
     }),

@@ -3,7 +3,7 @@ import { isRebooting } from '../spec/reboot-labels.ts';
 import { groupBy } from '../maps.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Node, Service } from '../model/objects.ts';
-import { currentIn } from '../orchestrate/exits.ts';
+import { currentIn, lackingSince } from '../orchestrate/exits.ts';
 import { isIdle, type Slot } from '../orchestrate/slot.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
 import { neededBy } from '../schedule/start-order.ts';
@@ -13,7 +13,7 @@ import { isTerminal } from '../task-state.ts';
 import { awaitedVolume } from './awaited-volume.ts';
 import { failureText, lastExitText, lastFailure } from '../orchestrate/failure.ts';
 import type { PlaceSearch } from './place-search.ts';
-import { isLacking, isWorking, lackingSince } from './slots.ts';
+import { isLacking, isWorking } from './slots.ts';
 import { counted, listed } from '../words.ts';
 import { downSubject, type Found, namesMax, patienceMs } from './problem.ts';
 

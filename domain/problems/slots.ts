@@ -2,15 +2,14 @@ import { expectedUntil, isDown, isLostWith } from '../model/node-state.ts';
 import { isGlobal } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { isBetweenRuns } from '../orchestrate/exits.ts';
-import { completionOf, isIdle, newestOf, type Slot, slotsOf } from '../orchestrate/slot.ts';
+import { healthIn, lackingSince, presentSlots } from '../orchestrate/exits.ts';
+import { completionOf, isIdle, newestOf, type Slot } from '../orchestrate/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import type { View } from '../store/view.ts';
-import { isTerminal } from '../task-state.ts';
 
 /** The slots that a service should have a running task in, as far as they exist. */
 export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
-  [...slotsOf(service, view.tasksOfService(service.id)).values()].filter(
+  presentSlots(view, service).filter(
     (slot) => newestOf(slot) !== undefined && (!isGlobal(service) || isOfUse(slot)),
   );
 
@@ -29,8 +28,9 @@ export function runsIn(view: View, task: Task, now: number): boolean {
 }
 
 /** Its task has ended as it was meant to: for good, or until its next run. */
-export const isDone = (slot: Slot): boolean =>
-  (isIdle(slot) && completionOf(slot) === newestOf(slot)) || isBetweenRuns(slot);
+export const isDone = (slot: Slot, now: number): boolean =>
+  (isIdle(slot) && completionOf(slot) === newestOf(slot)) ||
+  healthIn(slot, now).state === 'resting';
 
 /** How long an update may leave a slot empty while its new task starts, ms. */
 const stepMs = 240_000;
@@ -38,20 +38,12 @@ const stepMs = 240_000;
 /** Nothing runs in the slot, it has not done its work, and no update is just replacing its task. */
 export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
-  if (newest === undefined || isWorking(view, slot, now) || isDone(slot)) return false;
+  if (newest === undefined || isWorking(view, slot, now) || isDone(slot, now)) return false;
   const isStep =
     isActive(service) &&
     newest.specVersion === service.specVersion &&
     now - lackingSince(slot) < stepMs;
-  // a task that is being prepared shows there how far its image is
+  // a task on its way shows there how far its image or its health check is
   const { state, err } = newest.status;
-  return !isStep || (err !== undefined && state !== 'preparing');
-}
-
-/** When the last task stopped running; in a slot where none ever ran, when the first one was created. */
-export function lackingSince({ tasks }: Slot): number {
-  const ends = tasks
-    .filter(({ runningAt }) => runningAt !== undefined)
-    .map(({ status, meta }) => (isTerminal(status.state) ? status.at : meta.updatedAt));
-  return ends.length > 0 ? Math.max(...ends) : Math.min(...tasks.map(({ meta }) => meta.createdAt));
+  return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');
 }

@@ -47,6 +47,9 @@ function parseConstraint(text: string): Constraint {
 /** A node label: constraints that the node meets because it replaces a lost one. With `K==V`, it no longer meets `K!=V` unless that is listed too. */
 export const satisfiesLabel = 'natswarm.satisfies';
 
+/** Stops a global service that a release is about to remove. */
+export const prunedConstraint = 'node.id==pruned';
+
 export const constraintText = ({ key, operator, value }: Omit<Constraint, 'matches'>): string =>
   `${key}${operator}${value}`.toLowerCase();
 

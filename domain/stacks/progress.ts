@@ -1,11 +1,17 @@
+import { compareText } from '../ids.ts';
 import { taskCounts } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
+import { isCrashing } from '../orchestrate/health.ts';
 import { isDeadRoute } from '../proxy/ports.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
 import {
   areTasksDone,
   canEnd,
+  hasExited,
+  hasFailed,
   isJob,
+  isResting,
+  replicasFrom,
   type StatusContext,
   serviceStatusOf,
   slotsOf,
@@ -22,6 +28,15 @@ interface ProgressContext extends StatusContext {
   readonly gate?: string | undefined;
 }
 
+const aside = (text: string | undefined): string => (text ? ` (${text})` : '');
+
+/** Why the newest of these tasks has failed, or else exited. */
+function exitAmong(tasks: readonly ApiTask[]): string | undefined {
+  const ended = tasks.filter(hasExited).sort((a, b) => compareText(b.CreatedAt, a.CreatedAt));
+  const failed = ended.find(hasFailed);
+  return failed ? failed.Status.Err : ended[0] && 'a task exited with code 0';
+}
+
 /** What a service's status means for a deploy. `tasks` are its own. */
 export function progressOf(
   service: ApiService,
@@ -29,11 +44,12 @@ export function progressOf(
   { isRollback = false, gate, ...context }: ProgressContext,
 ): ServiceProgress {
   const { Spec: spec, UpdateStatus: update } = service;
-  const status = serviceStatusOf(service, tasks, context);
+  const { replicas = replicasFrom(service, tasks, context.now) } = context;
+  const status = serviceStatusOf(service, tasks, { ...context, replicas });
   const { Reason, TaskReason, Running, Desired, Exited } = status;
   // its next run may be days away
   if (Reason === 'scheduled') return { state: 'done', text: 'scheduled' };
-  const cause = status.Error === undefined ? '' : ` (${status.Error})`;
+  const cause = aside(status.Error);
   // no further attempt will come
   if (TaskReason === 'failed' && spec.TaskTemplate.RestartPolicy?.Condition === 'none')
     return { state: 'failed', text: `failed${cause}` };
@@ -44,26 +60,29 @@ export function progressOf(
       : { state: 'waiting', text: text + cause };
   }
   // a service that has rolled itself back runs well, but not in the version that was deployed
-  if (Reason === 'paused' || (update?.State === 'rollback_completed' && !isRollback))
-    return { state: 'failed', text: update?.Message ?? `update ${update?.State}` };
+  if (Reason === 'paused' || (update?.State === 'rollback_completed' && !isRollback)) {
+    // the message keeps Swarm's words, which programs match, and which name only a task's ID
+    const { State, Message = `update ${State}`, StartedAt = '' } = update ?? {};
+    const own = tasks.filter(({ CreatedAt }) => Date.parse(CreatedAt) >= Date.parse(StartedAt));
+    return { state: 'failed', text: Message + aside(exitAmong(own) ?? status.Error) };
+  }
   const latest = slotsOf(service, tasks).flatMap(([task]) => task?.Status ?? []);
   const dead = latest.find(isDeadRoute);
   // a rollback replaces such a task, so it is no reason to give up on one
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.Err ?? '' };
   const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
-  const warning = latest.find(({ State, Err }) => State === 'running' && Err)?.Err;
-  const remark = warning === undefined ? '' : ` (${warning})`;
+  const remark = aside(latest.find(({ State, Err }) => State === 'running' && Err)?.Err);
   if (Reason === 'updating' || Reason === 'rolling-back')
-    return {
-      state: 'waiting',
-      text: `${text}, updating${cause || (gate ? ` (${gate})` : remark)}`,
-    };
-  if (areTasksDone(TaskReason)) return { state: 'done', text: text + remark };
-  const seemsToRun = Reason === 'restart-loop' && Running >= Desired;
-  return {
-    state: 'waiting',
-    text: text + (seemsToRun ? ', restart loop' : '') + (cause || remark),
-  };
+    return { state: 'waiting', text: `${text}, updating${cause || aside(gate) || remark}` };
+  // a restart loop takes several exits to show, and in between its service runs
+  if (replicas.some(isCrashing)) {
+    const doubt = Reason === 'restart-loop' ? ', restart loop' : ', after a crash';
+    const why = cause || aside(exitAmong(tasks));
+    return { state: 'waiting', text: text + (Running >= Desired ? doubt : '') + why };
+  }
+  return areTasksDone(TaskReason) || isResting(replicas, Desired)
+    ? { state: 'done', text: text + remark }
+    : { state: 'waiting', text: text + (cause || remark) };
 }
 
 export const mayHaveExited = (service: ApiService): boolean => {

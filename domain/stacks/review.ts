@@ -2,14 +2,15 @@ import { controllersLevel, levelOf } from '../format/levels.ts';
 import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release, StackContent } from '../model/release.ts';
-import { failureWindowMs, loopIn } from '../orchestrate/exits.ts';
+import { exitsIn, healthIn, presentSlots } from '../orchestrate/exits.ts';
+import { earlyCrashMs } from '../orchestrate/health.ts';
 import type { Plan } from '../orchestrate/plan.ts';
-import { slotsOf } from '../orchestrate/slot.ts';
+import type { Slot } from '../orchestrate/slot.ts';
 import { patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { contentOf, hasDrifted, servicesOf } from './content.ts';
 import { currentOf, isGood } from './history.ts';
-import { ranForMs, serviceStandings } from './standing.ts';
+import { brokenServices, ranForMs, serviceStandings } from './standing.ts';
 
 /** Keeps a stack's history true after its release has ended, so that a rollback finds the last version that ran well. */
 
@@ -25,10 +26,9 @@ export function planReview(view: View, stack: string, now: number): Plan {
   const current = currentOf(view, stack);
   if (current === undefined || !isReviewed(view)) return { changes: [] };
   const present = contentOf(view, stack);
-  const looping = servicesOf(view, stack).find((service) => isLooping(view, service, now));
   const verdict = hasDrifted(current.content, present)
-    ? ofDrift(view, current, present, looping, now)
-    : ofRelease(view, current, looping, now);
+    ? ofDrift(view, current, present, now)
+    : ofRelease(view, current, now);
   if (verdict === 'settled') return { changes: [] };
   const changes = verdict === 'open' ? [] : [patchOf('release', current.id, verdict)];
   return { changes, wakeAt: now + reviewMs.look };
@@ -37,33 +37,49 @@ export function planReview(view: View, stack: string, now: number): Plan {
 /** `settled`: only a change of a service, or an exit of a task, can make a difference. */
 type Verdict = 'settled' | 'open' | { [Field in keyof Release]?: Release[Field] | undefined };
 
-const isLooping = (view: View, service: Service, now: number): boolean =>
-  !isJob(service) &&
-  [...slotsOf(service, view.tasksOfService(service.id)).values()].some(
-    (slot) => loopIn(slot, now).length > 0,
+/**
+ * A service that crashes repeatedly. Clean exits may be intended, so they never make a rollback skip a version.
+ * @param earlyUntil a single crash before this time counts too, until it is outlived
+ */
+function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): Service | undefined {
+  const crashes = (slot: Slot): boolean => {
+    const { state, loop } = healthIn(slot, now);
+    const [first, last] = [exitsIn(slot)[0], exitsIn(slot).at(-1)];
+    const isEarly = first && first.at < earlyUntil && last?.state === 'failed';
+    if (isEarly && last.ranMs < earlyCrashMs && ['recovering', 'down'].includes(state)) return true;
+    return loop.some((exit) => exit.state !== 'complete');
+  };
+  return servicesOf(view, stack).find(
+    (one) => !isJob(one) && presentSlots(view, one).some(crashes),
   );
+}
 
-function ofRelease(
+/** The mark that makes rollbacks skip a release. If the same version runs again, the cause was outside of it. */
+export function markOf(
   view: View,
   release: Release,
-  looping: Service | undefined,
   now: number,
-): Verdict {
-  const { stack, outcome, loop, drifts } = release;
-  // its first seconds have passed the deploy, but it is nothing to return to
-  if (looping)
-    return isGood(release) && !loop ? { loop: { service: looping.spec.Name, at: now } } : 'open';
+  isSuperseded = false,
+): Release['loop'] {
+  const { stack, loop, endedAt = 0 } = release;
+  // it may be superseded before its restart loop can show
+  const crashing = crashingIn(view, stack, now, isSuperseded ? endedAt + earlyCrashMs : 0);
+  if (crashing && isGood(release)) return loop ?? { service: crashing.spec.Name, at: now };
+  const isDown = loop && brokenServices(view, stack, now).some(({ name }) => name === loop.service);
+  return isDown ? loop : undefined;
+}
+
+function ofRelease(view: View, release: Release, now: number): Verdict {
+  const { stack, outcome, drifts } = release;
+  const loop = markOf(view, release, now);
+  if (loop !== release.loop) return { loop };
+  if (loop) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
   // it has only outlasted its timeout, for example behind a canary or an update window
   if (outcome === 'failed')
     return hasRun(reviewMs.release) &&
       serviceStandings(view, release, now).every(({ state }) => state === 'done')
       ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }
-      : 'open';
-  // the same version runs again, so the cause was outside of it
-  if (loop)
-    return now - loop.at >= failureWindowMs && hasRun(reviewMs.drift)
-      ? { loop: undefined }
       : 'open';
   // somebody has returned to it, so it is the latest again
   if (drifts) return hasRun(reviewMs.release) ? { drifts: undefined } : 'open';
@@ -75,11 +91,11 @@ function ofDrift(
   view: View,
   { stack, drifts = [] }: Release,
   present: StackContent,
-  looping: Service | undefined,
   now: number,
 ): Verdict {
   const others = drifts.filter((one) => hasDrifted(one, present));
-  if (looping) return others.length < drifts.length ? { drifts: others } : 'open';
+  if (crashingIn(view, stack, now))
+    return others.length < drifts.length ? { drifts: others } : 'open';
   const last = drifts.at(-1);
   if (last && !hasDrifted(last, present)) return 'settled';
   const hasRun = (ranForMs(view, stack, now) ?? 0) >= reviewMs.drift;

@@ -1,4 +1,4 @@
-// The one rule for "does it run?". It reads Docker's API objects, so clients can apply it to managers that lack `service.status`.
+// A service's status, from the health of its replicas. It reads Docker's API objects, so clients can apply it to managers that lack `service.status`.
 
 import { compareText } from '../ids.ts';
 import { groupBy } from '../maps.ts';
@@ -9,7 +9,8 @@ import {
   taskCounts,
 } from '../model/convergence.ts';
 import type { ApiService, ApiTask } from '../model/docker-api.ts';
-import { failuresMin, failureWindowMs, scheduleDelayMs } from '../orchestrate/exits.ts';
+import type { TaskExit } from '../model/objects.ts';
+import { type Health, healthOf, isWell, restartDelayMs } from '../orchestrate/health.ts';
 import { sameData } from '../same-data.ts';
 import { mayFinish } from '../spec/compose-labels.ts';
 
@@ -33,14 +34,14 @@ export interface StatusContext {
   readonly now: number;
   /** The leader has yet to act on the spec. Docker's objects do not show that. */
   readonly isBehind?: boolean;
+  /** Managers know more exits than the task history shows. */
+  readonly replicas?: readonly Health[];
 }
 
 /** A slot's tasks, the newest first. */
 type Slot = readonly ApiTask[];
 type Spec = ApiService['Spec'];
 
-/** A shorter run does not end a restart loop, ms. */
-const shortRunMs = 10_000;
 /** A busy node may report an exit this late, ms. */
 const reportMs = 2_000;
 
@@ -48,19 +49,24 @@ const reportMs = 2_000;
 export function serviceStatusOf(
   service: ApiService,
   tasks: readonly ApiTask[],
-  { now, isBehind = false }: StatusContext,
+  { now, isBehind = false, replicas = replicasFrom(service, tasks, now) }: StatusContext,
 ): ServiceStatus {
   const { running, desired } = taskCounts(service);
   const slots = slotsOf(service, tasks);
-  const loops = slots.filter((slot) => isLooping(service.Spec, slot, now));
+  const hasLoop = replicas.some(({ state }) => state === 'restart-loop');
   const exited = slots.filter(([latest]) => latest?.Status.State === 'complete').length;
-  const TaskReason = taskReasonOf(service, slots, exited, loops.length > 0);
+  const TaskReason = taskReasonOf(service, slots, exited, hasLoop);
   const isSurplus = TaskReason === 'running' && running > desired;
   const ofTasks = isSurplus ? 'stopping' : TaskReason;
-  const error = [...slots.filter(([latest]) => !isRunning(latest) || isStranded(latest)), ...loops]
-    .flatMap((slot) => slot.slice(0, 2))
-    .find(({ Status }) => Status.Err)?.Status.Err;
-  const MonitorMs = monitorLeftMs(service.Spec, slots, now);
+  const open = slots.filter(([latest]) => !isRunning(latest) || isStranded(latest));
+  const crashed = hasLoop ? slots.flat().filter(hasFailed) : [];
+  const suspects = [...open.map(([latest]) => latest), ...open.map(([, last]) => last), ...crashed];
+  const error = suspects.find((task) => task?.Status.Err)?.Status.Err;
+  // any later change ends an update, so this covers every task, whatever has started it
+  const monitorMs = (service.Spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
+  const MonitorMs = (isJob(service.Spec) ? [] : replicas)
+    .filter(({ state }) => state === 'up' || state === 'recovering')
+    .reduce((left, { forMs }) => Math.max(left, monitorMs - forMs), 0);
   return {
     Reason: updateReasonOf(service, ofTasks, isBehind) ?? ofTasks,
     TaskReason,
@@ -72,12 +78,9 @@ export function serviceStatusOf(
   };
 }
 
-/** Only updates monitor their tasks, and any later change ends an update. This covers every task, whatever has started it. */
-function monitorLeftMs(spec: Spec, slots: readonly Slot[], now: number): number {
-  const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
-  const serving = isJob(spec) ? [] : slots.flat().filter(isServing);
-  return serving.reduce((left, task) => Math.max(left, changedAt(task) + monitorMs - now), 0);
-}
+/** The only tasks that it lacks are between two regular runs. */
+export const isResting = (replicas: readonly Health[], desired: number): boolean =>
+  replicas.some(({ state }) => state === 'resting') && replicas.filter(isWell).length >= desired;
 
 /** Whether the tasks run, or have exited as their restart policy allows. */
 export const areTasksDone = (reason: ServiceReason): boolean =>
@@ -127,37 +130,34 @@ function taskReasonOf(
   return down.filter(isWanted).every(isUnscheduled) ? 'pending' : 'starting';
 }
 
-/**
- * A slot is in a restart loop after repeated recent exits of its present spec, so a fix is not charged with earlier failures. The loop
- * ends when a task has run twice as long as its predecessor.
- */
-function isLooping(spec: Spec, slot: Slot, now: number): boolean {
-  const [latest] = slot;
-  if (latest === undefined || !isWanted(latest)) return false;
-  const delayMs = (spec.TaskTemplate.RestartPolicy?.Delay ?? 5e9) / 1e6;
-  // a replacement is created at the start of its restart delay
-  const runMs = (task: ApiTask): number => changedAt(task) - Date.parse(task.CreatedAt) - delayMs;
-  const mustStay = !(canEnd(spec) || isJob(spec)) && delayMs < scheduleDelayMs;
-  const hasQuit = (task: ApiTask): boolean =>
-    mustStay && task.Status.State === 'complete' && runMs(task) < shortRunMs;
-  const exits = slot.filter(
-    (task) =>
-      (hasFailed(task) || hasQuit(task)) &&
-      now - changedAt(task) < failureWindowMs &&
-      sameData(task.Spec, latest.Spec),
-  );
-  const [last] = exits;
-  if (last === undefined) return false;
-  // the task history may be too short to show a loop; the counter has no window, so it counts only after a short run
-  const restarts = runMs(last) < shortRunMs ? (latest.Restarts ?? 0) : 0;
-  if (Math.max(exits.length, restarts) < failuresMin) return false;
-  if (!isRunning(latest)) return true;
-  // whatever prevented the start, such as a missing image, has been fixed
-  if (last.Status.State === 'rejected') return false;
-  return now - changedAt(latest) < Math.max(shortRunMs, 2 * runMs(last));
+/** The replicas' health, as far as the task history shows it. */
+export function replicasFrom(
+  service: ApiService,
+  tasks: readonly ApiTask[],
+  now: number,
+): readonly Health[] {
+  const { TaskTemplate: template } = service.Spec;
+  const hasAttempts = isJob(service.Spec) && Boolean(template.RestartPolicy?.MaxAttempts);
+  const policy = { delayMs: restartDelayMs(template), hasAttempts };
+  const exitOf = (task: ApiTask): TaskExit => ({
+    state: task.Status.State as TaskExit['state'],
+    at: changedAt(task),
+    // a replacement is created at the start of its restart delay
+    ranMs: changedAt(task) - Date.parse(task.CreatedAt) - policy.delayMs,
+  });
+  return slotsOf(service, tasks).flatMap((slot) => {
+    const task = slot.find(isWanted);
+    if (task === undefined) return [];
+    const ended = slot.filter((one) => hasExited(one) && sameData(one.Spec, task.Spec));
+    const run = { isWanted: true, isRunning: isRunning(task), since: changedAt(task) };
+    return healthOf({ ...run, ...policy, exits: ended.map(exitOf).reverse() }, now);
+  });
 }
 
-const changedAt = ({ Status }: ApiTask): number => Date.parse(Status.Timestamp ?? '');
+/** By the leader's clock, whereas `Status.Timestamp` is the node's. */
+export const changedAt = ({ UpdatedAt }: ApiTask): number => Date.parse(UpdatedAt ?? '') || 0;
+export const hasExited = (task: ApiTask): boolean =>
+  hasFailed(task) || task.Status.State === 'complete';
 const isRunning = (task: ApiTask | undefined): boolean => task?.Status.State === 'running';
 const isStranded = (task: ApiTask | undefined): boolean => task?.Status.Reason === 'stranded';
 const isWanted = ({ DesiredState }: ApiTask): boolean => DesiredState !== 'shutdown';

@@ -5,15 +5,15 @@ import { reasonText } from '../model/reason.ts';
 import type { Release } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
 import { DirtyCheck } from '../orchestrate/dirty.ts';
-import { mayCrashAgain } from '../orchestrate/exits.ts';
+import { replicasIn } from '../orchestrate/exits.ts';
+import { wellForMs } from '../orchestrate/health.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
-import { slotsOf } from '../orchestrate/slot.ts';
 import { isActive } from '../orchestrate/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { httpRoutesOf } from '../spec/http-labels.ts';
 import { stackOf } from '../spec/stack-label.ts';
 import type { View } from '../store/view.ts';
-import { isFailure, isWanted } from '../task-state.ts';
+import { isWanted } from '../task-state.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
 import { apiService, apiTask } from './stored-status.ts';
@@ -43,12 +43,9 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
     isWanted(task.desired) &&
     check.isDirty(task, view.node(task.nodeId));
   const isBehind = !isJob(service) && service.updateStatus === undefined && tasks.some(isOutdated);
-  const context = { isRollback, isBehind, now, gate: gateOf(view, service, now) };
+  const replicas = replicasIn(view, service, now);
+  const context = { isRollback, isBehind, now, replicas, gate: gateOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
-  const slots = isJob(service) ? [] : [...slotsOf(service, tasks).values()];
-  // a restart loop takes several exits to show, and in between its service runs
-  if (progress.state === 'done' && slots.some((slot) => mayCrashAgain(slot, now)))
-    return { name: service.spec.Name, state: 'waiting', text: `${progress.text}, after a crash` };
   return { name: service.spec.Name, ...progress };
 }
 
@@ -66,19 +63,11 @@ export function serviceStandings(view: View, release: Release, now: number): rea
   return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
 }
 
-/** The services that do not run, or have failed within the last minute. An update that was rolled back does not count. */
-export function brokenServices(view: View, stack: string, now: number): readonly Standing[] {
-  const hasJustFailed = (service: Service): boolean =>
-    !isJob(service) &&
-    [...view.tasksOfService(service.id)].some(
-      ({ status, specVersion }) =>
-        isFailure(status.state) && specVersion === service.specVersion && now - status.at < 60_000,
-    );
-  return servicesOf(view, stack).flatMap((service) => {
-    const standing = standingOf(view, service, true, now);
-    return standing.state !== 'done' || hasJustFailed(service) ? standing : [];
-  });
-}
+/** The services that do not run. An update that was rolled back does not count. */
+export const brokenServices = (view: View, stack: string, now: number): readonly Standing[] =>
+  servicesOf(view, stack)
+    .map((service) => standingOf(view, service, true, now))
+    .filter(({ state }) => state !== 'done');
 
 /** How long all tasks of the stack have run, ms; undefined if a service is broken or cannot be reached. */
 export function ranForMs(view: View, stack: string, now: number): number | undefined {
@@ -87,11 +76,7 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
   if (services.length === 0 || services.some(({ spec }) => broken.includes(spec.Name)))
     return undefined;
   if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
-  let startedAt = 0;
-  for (const { id } of services)
-    for (const { runningAt = 0, status } of view.tasksOfService(id))
-      if (status.state === 'running') startedAt = Math.max(startedAt, runningAt);
-  return now - startedAt;
+  return wellForMs(services.flatMap((service) => replicasIn(view, service, now)));
 }
 
 /** A routed task that has not passed its start after this time may never do so, ms. */
@@ -100,8 +85,10 @@ const heldMs = 60_000;
 /** Its update is replacing tasks, and none of the new ones has failed, lacks a node, or has long kept its route waiting. */
 export function isProgressing(view: View, name: string, now: number): boolean {
   const service = view.serviceByName(name);
-  const isHeld = ({ status: { state, err, at } }: Task): boolean =>
-    err !== undefined && (state === 'pending' || (state === 'starting' && now - at >= heldMs));
+  const waitMs = service && httpRoutesOf(service.spec.Labels) ? heldMs : Infinity;
+  const isHeld = ({ status: { state, err }, meta }: Task): boolean =>
+    err !== undefined &&
+    (state === 'pending' || (state === 'starting' && now - meta.updatedAt >= waitMs));
   const isStuck = (task: Task): boolean =>
     task.specVersion === service?.specVersion && (endedItself(task) || isHeld(task));
   return (

@@ -7,26 +7,25 @@ import type { Service, Task } from '../model/objects.ts';
 import { reasonText } from '../model/reason.ts';
 import { reasonOf } from '../model/task-status.ts';
 import { taskTally } from '../model/task-tally.ts';
+import { replicasIn } from '../orchestrate/exits.ts';
 import { serviceReasons } from '../orchestrate/reasons.ts';
 import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { serviceStatusOf } from './service-status.ts';
 
-/** Nodes report some of the times; an invalid one must not throw. */
-const timeText = (ms: number): string => new Date(ms).toJSON() ?? '';
+const timeText = (ms = 0): string => new Date(ms).toJSON() ?? '';
 
 export const apiTask = (task: Task): ApiTask => ({
   ServiceID: task.serviceId,
   Slot: task.slot,
   NodeID: task.nodeId,
   CreatedAt: timeText(task.meta.createdAt),
+  UpdatedAt: timeText(task.meta.updatedAt),
   DesiredState: task.desired,
   JobIteration: { Index: task.run ?? 0 },
   Spec: task.spec,
-  Restarts: task.restarts ?? 0,
   Status: {
     State: task.status.state,
-    Timestamp: timeText(task.status.at),
     ...(task.status.err && { Err: task.status.err }),
     Reason: reasonOf(task),
   },
@@ -40,7 +39,13 @@ export function apiService(service: Service, tasks: readonly Task[]): ApiService
     Spec: spec,
     ServiceStatus: taskTally(spec.Mode, service, tasks),
     ...(isJob(service) && { JobStatus: { JobIteration: { Index: jobRunOf(service) } } }),
-    ...(update && { UpdateStatus: { State: update.state, Message: update.message } }),
+    ...(update && {
+      UpdateStatus: {
+        State: update.state,
+        Message: update.message,
+        StartedAt: timeText(update.startedAt),
+      },
+    }),
   };
 }
 
@@ -52,6 +57,7 @@ export function storedStatusOf(view: View, service: Service, now: number): ApiSe
     status.state === 'running' && !isWanted(desired) && view.node(nodeId)?.status.state === 'down';
   const tasks = [...view.tasksOfService(id)].filter((task) => !isLost(task));
   const reasons = serviceReasons(view, id, now);
+  const replicas = replicasIn(view, service, now);
   const shown = apiService(service, tasks);
   // a global service's task count is unknown until its tasks exist
   const isUncounted = spec.Mode.Global !== undefined || spec.Mode.GlobalJob !== undefined;
@@ -61,7 +67,7 @@ export function storedStatusOf(view: View, service: Service, now: number): ApiSe
   return {
     ID: id,
     Name: spec.Name,
-    ...serviceStatusOf(shown, tasks.map(apiTask), { now, isBehind }),
+    ...serviceStatusOf(shown, tasks.map(apiTask), { now, isBehind, replicas }),
     ...(update && { Update: update.state }),
     Reasons: reasons.map(reasonText),
   };

@@ -1,5 +1,6 @@
 import type { Spec } from '../model/docker-api.ts';
 import { restartLabel } from '../spec/compose-labels.ts';
+import { prunedConstraint } from '../spec/constraint.ts';
 import { volumeLabels } from '../spec/volume-labels.ts';
 
 const kept: readonly string[] = [volumeLabels.policy, volumeLabels.anonymous, restartLabel];
@@ -11,6 +12,6 @@ export function suspended<Given extends Spec>(spec: Given): Given {
   );
   const stopped = spec.Mode.Replicated
     ? { Mode: { Replicated: { Replicas: 0 } } }
-    : { TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints: ['node.id==pruned'] } } };
+    : { TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints: [prunedConstraint] } } };
   return { ...spec, ...stopped, Labels: Object.fromEntries(labels), EndpointSpec: { Mode: 'vip' } };
 }

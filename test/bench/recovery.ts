@@ -82,7 +82,7 @@ async function round(
 
   await reset(target);
   const wholeS = await seconds(laptop, 'natswarm recovery restore recovery.json root@s2 --force');
-  const recoveryS = wholeS - provenMs.usual / 1_000;
+  const recoveryS = wholeS - provenMs / 1_000;
   const recoveryMB = await peakMB(target);
   await checkData();
   const ratio = recoveryS / (swarmS + resticS + deployS);

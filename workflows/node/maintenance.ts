@@ -97,9 +97,10 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
       .filter(({ Spec }) => !isJob(Spec))
       .map((service) => {
         const own = tasks.get(service.ID) ?? [];
-        const hasLasted = this.#watch.haveLasted(own, now);
+        const hasLasted = this.#watch.hasLasted(service, own, now);
         const status = serviceStatusOf(service, own, { now });
-        return { name: service.Spec.Name, runs: extentOf(service, own, status), hasLasted, status };
+        const runs = extentOf(service, own, status, now);
+        return { name: service.Spec.Name, runs, hasLasted, status };
       });
   }
 
@@ -135,7 +136,7 @@ export class Maintenance<Access extends SwarmAccess = ManagerAccess> {
         for (const one of open) check?.(one);
         return open.map(({ name }) => name);
       },
-      provenMs.usual / 1_000,
+      provenMs / 1_000,
     );
   }
 

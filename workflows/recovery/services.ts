@@ -2,7 +2,7 @@ import type { Client } from '../../client/client.ts';
 import { showStatus } from '../../client/progress.ts';
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { RunWatch } from '../../domain/stacks/run-watch.ts';
-import { areTasksDone, hasFailed, serviceStatusOf } from '../../domain/stacks/service-status.ts';
+import { areTasksDone, serviceStatusOf } from '../../domain/stacks/service-status.ts';
 import { listed } from '../../domain/words.ts';
 import { untilResult } from '../volume/follow.ts';
 
@@ -21,26 +21,17 @@ const patienceMs = { stuck: 10_000, recovering: 60_000, starting: 900_000 } as c
 
 function stateOf(service: ApiService, tasks: readonly ApiTask[], watch: RunWatch): ServiceState {
   const { Name: name, Mode } = service.Spec;
-  const { TaskReason, Running, Desired } = serviceStatusOf(service, tasks, { now: Date.now() });
+  const status = serviceStatusOf(service, tasks, { now: Date.now() });
+  const { TaskReason, Running, Desired } = status;
   const hasNoNode = Mode.Global !== undefined && TaskReason === 'running' && Desired === 0;
-  const hasLasted = watch.haveLasted(tasks, performance.now());
+  const hasLasted = watch.hasLasted(service, tasks, performance.now());
   if (areTasksDone(TaskReason) && !hasNoNode)
     return hasLasted ? { name } : { name, problem: 'its tasks do not keep running' };
-  const cause =
-    tasks.filter(hasFailed).sort((a, b) => (a.CreatedAt < b.CreatedAt ? 1 : -1))[0] ??
-    tasks.find(
-      ({ DesiredState = '', Status }) =>
-        ['running', 'ready'].includes(DesiredState) && Status.State !== 'running',
-    );
-  const isLoop = TaskReason === 'restart-loop';
   return {
     name,
-    problem:
-      cause?.Status.Err ??
-      cause?.Status.State ??
-      (isLoop ? 'it is in a restart loop' : 'it has no task'),
+    problem: status.Error ?? (hasNoNode ? 'it has no task' : `its status is ${TaskReason}`),
     isStuck: TaskReason !== 'starting',
-    isRecovering: isLoop && Running > 0 && Running >= Desired,
+    isRecovering: TaskReason === 'restart-loop' && Running > 0 && Running >= Desired,
   };
 }
 

@@ -1,11 +1,8 @@
-import { isJob } from '../../model/mode.ts';
 import type { Release, StackContent } from '../../model/release.ts';
-import { earlyCrashMs, exitsIn, mayCrashAgain } from '../../orchestrate/exits.ts';
-import { type Slot, slotsOf } from '../../orchestrate/slot.ts';
 import { compact } from '../../spec/compact.ts';
 import { patchOf, type Draft as Unstored } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
-import { contentOf, driftedIn, hasDrifted, servicesOf } from '../../stacks/content.ts';
+import { contentOf, driftedIn, hasDrifted } from '../../stacks/content.ts';
 import type { Draft } from './draft.ts';
 import {
   currentOf,
@@ -16,7 +13,7 @@ import {
   unfinishedOf,
 } from '../../stacks/history.ts';
 import { failureOf } from '../../stacks/plan-release.ts';
-import { driftsKept, isReviewed, reviewMs } from '../../stacks/review.ts';
+import { driftsKept, isReviewed, markOf, reviewMs } from '../../stacks/review.ts';
 import { brokenServices, ranForMs } from '../../stacks/standing.ts';
 
 /** Adds releases to a history, also those that no deploy has made. */
@@ -39,21 +36,6 @@ export function recordFirst(draft: Draft, stack: string, content: StackContent):
   const open = brokenServices(draft.view, stack, draft.ctx.now);
   const failure = failureOf('did not run before the first release', open);
   if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
-}
-
-/** A release that has only crashed since it succeeded is replaced before its restart loop can show. */
-function markIfCrashing(draft: Draft, release: Release): void {
-  const { view, ctx } = draft;
-  const { id, stack, endedAt = 0 } = release;
-  const hasOnlyCrashed = (slot: Slot): boolean =>
-    mayCrashAgain(slot, ctx.now) && (exitsIn(slot)[0]?.at ?? 0) < endedAt + earlyCrashMs;
-  const crashing = servicesOf(view, stack).find(
-    (service) =>
-      !isJob(service) &&
-      [...slotsOf(service, view.tasksOfService(service.id)).values()].some(hasOnlyCrashed),
-  );
-  if (crashing && ranWell(release))
-    draft.apply(patchOf('release', id, { loop: { service: crashing.spec.Name, at: ctx.now } }));
 }
 
 /** What a failed release has left is a version of its own once people have lived with it for this long, ms. */
@@ -83,9 +65,11 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   if (!current || !isReviewed(view) || unfinishedOf(view, stack)) return [];
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
-  if (!hasDrifted(current.content, present)) markIfCrashing(draft, current);
+  const isSame = !hasDrifted(current.content, present);
+  const loop = isSame ? markOf(view, current, ctx.now, true) : current.loop;
+  if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
   const isWell = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
-  if (isWell && ranWell(current) && !hasDrifted(current.content, present)) return [];
+  if (isWell && isSame && isGood(current) && !loop) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
   const isRecent = ctx.now - (current.endedAt ?? 0) < leftoverMs;
   return well.slice(-driftsKept).flatMap((content) => {

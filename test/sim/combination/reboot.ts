@@ -35,8 +35,7 @@ function accessTo(scenario: Scenario): SwarmAccess {
       return [...store.list('service')].map((one) => apiService(one, world.tasks(one.id)));
     const { node: [only] = [] } = JSON.parse(searchParams.get('filters') ?? '{}');
     const tasks = only ? store.tasksOfNode(only) : store.list('task');
-    // Docker's API does not count restarts
-    return Array.from(tasks, (task) => ({ ...apiTask(task), Restarts: 0 }));
+    return Array.from(tasks, apiTask);
   };
   return {
     ask: async (method, path, body) =>

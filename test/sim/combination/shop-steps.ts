@@ -12,6 +12,18 @@ export const shopSteps = {
   },
   updateByCli: (scenario) => scenario.shop?.update(someImage(scenario)),
   rollBackRelease: ({ shop }) => shop?.rollBack(),
+  /** The application crashes meanwhile, which is no fault of its version. */
+  async restartDatabase(scenario) {
+    const { shop } = scenario;
+    if (shop === undefined) return;
+    shop.isDatabaseAway = true;
+    await scenario.run(30_000);
+    shop.isDatabaseAway = false;
+    await scenario.run(30_000);
+  },
+  skewClocks({ world, random }) {
+    world.clockOffsetMs = random.pick([-900_000, -8_000, 8_000]);
+  },
   /** The application can start only where it runs now, as if it needed a file of that server. */
   async rebootWithPickyApp(scenario) {
     const { world, shop, pickyNodes } = scenario;

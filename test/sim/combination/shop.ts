@@ -20,6 +20,7 @@ const imageOf = ({ spec }: Task): string => spec.ContainerSpec.Image;
 
 /** A stack that is changed by releases and by the docker CLI. Its database keeps its data in a bind mount, without a constraint. */
 export class Shop {
+  isDatabaseAway = false;
   readonly #world: World;
   readonly #update: object;
   /** In the order in which users have asked for them. */
@@ -106,6 +107,13 @@ export class Shop {
       ![this.app, this.database].some((one) => lacksContainers(world, one)) &&
       containersOf(world, this.app).every((task) => imageOf(task) === version.image);
     version.since = isWhole ? (version.since ?? world.now) : undefined;
+    // a sound version whose containers run again has crashed for a cause outside of it
+    const isBack = version.image.startsWith('good') && containersOf(world, this.app).length > 0;
+    const isOutlived = containersOf(world, this.app).every(
+      ({ runningAt = 0 }) => world.now - runningAt >= 10_000,
+    );
+    if (isBack && isOutlived && version.crashes > 0)
+      [version.verdict, version.crashes] = ['unknown', 0];
     const hasRun = world.now - (version.since ?? world.now) >= provenMs;
     if (hasRun) version.verdict = version.crashes === 0 ? 'ran well' : 'unknown';
   }

@@ -168,7 +168,7 @@ describe('alerts', () => {
     expect(after(2)).toMatchObject([{ kind: 'tasks-failing' }]);
     world.apply([{ op: 'delete', kind: 'task', id: next.id }]);
     world.update(id, forced(world.service(id).spec));
-    world.task(world.service(id), state, { nodeId: 'n1' });
+    world.task(world.service(id), state, { nodeId: 'n1', runningAt: world.ctx.now });
     const loops = (minutes: number) =>
       after(minutes).filter(({ kind }) => kind === 'tasks-failing');
     expect([loops(0.8).length, loops(1).length]).toEqual([1, count]);

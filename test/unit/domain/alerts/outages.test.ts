@@ -109,18 +109,21 @@ describe('restarts', () => {
     expect(await pager.titlesAfter(2)).toEqual(['Resolved: nightly keeps failing']);
   });
 
-  test('a scheduled job that is replaced by its next run before it has failed three times', async () => {
-    pager.fates.set('app:1', { ...crashes, runsMs: 25_000 });
-    const Labels = { 'natswarm.schedule': '* * * * *', 'natswarm.schedule.overlap': 'replace' };
-    pager.keepTasks(1);
-    world.create('nightly', { Mode: job, Labels });
-    const titles = [];
-    for (const _ of range(0, 60)) {
-      world.apply(schedules.plan(world.store, 'nightly', world.ctx()).changes);
-      titles.push(...(await pager.titlesAfter(1 / 12)));
-    }
-    expect(titles).toEqual(['nightly keeps failing']);
-  });
+  test.each([0, 6])(
+    'a scheduled job with MaxAttempts %i that is replaced by its next run before it has failed three times',
+    async (MaxAttempts) => {
+      pager.fates.set('app:1', { ...crashes, runsMs: 25_000 });
+      const Labels = { 'natswarm.schedule': '* * * * *', 'natswarm.schedule.overlap': 'replace' };
+      pager.keepTasks(1);
+      world.create('nightly', { Mode: job, Labels, task: { RestartPolicy: { MaxAttempts } } });
+      const titles = [];
+      for (const _ of range(0, 60)) {
+        world.apply(schedules.plan(world.store, 'nightly', world.ctx()).changes);
+        titles.push(...(await pager.titlesAfter(1 / 12)));
+      }
+      expect(titles).toEqual(['nightly keeps failing']);
+    },
+  );
 
   test('a service that has used up its attempts is in no loop', async () => {
     world.create('web', { image: 'crashing:1', task: { RestartPolicy: { MaxAttempts: 4 } } });

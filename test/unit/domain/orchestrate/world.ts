@@ -57,6 +57,8 @@ export class World {
   /** As the leader does, a pass is made only when there may be something to do. */
   isAllocationDue = true;
   now = 1_000_000;
+  /** How far the agents' clocks are ahead of the leader's. */
+  clockOffsetMs = 0;
   /** Of a task when it is assigned. */
   fate: (task: Task) => Fate = () => forever;
   /** How long a container takes to stop. */
@@ -232,7 +234,7 @@ export class World {
   /** Reports a status as an agent does. */
   report(task: Task, state: TaskStatus['state']): void {
     this.onReport(task, state);
-    const status = { state, at: this.now, message: state };
+    const status = { state, at: this.now + this.clockOffsetMs, message: state };
     const runningAt = task.runningAt ?? (state === 'running' ? this.now : undefined);
     const fields = { status, ...(runningAt !== undefined && { runningAt }) };
     this.apply([{ op: 'patch', kind: 'task', id: task.id, fields }]);

@@ -251,16 +251,16 @@ test('a shortage counts after half a minute', () => {
   ]);
 });
 
-test('repeated failures are forgotten ten minutes later', () => {
+test('a restart loop is a problem until a task has outlasted it', () => {
   const world = new World(1);
   let isWell = false;
   world.fate = (task) => failing(isWell ? '' : 'app:1')(task);
   world.create('web', { task: { RestartPolicy: { Delay: 5 * second } } });
   world.run(minute);
   isWell = true;
-  world.run(minute);
+  world.run(9_000);
   expect(found(world).map(({ kind, missing }) => [kind, missing])).toEqual([['tasks-failing', 0]]);
-  world.run(10 * minute);
+  world.run(1_000);
   expect(lines(world)).toEqual([]);
 });
 

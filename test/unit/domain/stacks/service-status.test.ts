@@ -20,11 +20,12 @@ const task = (
   Slot: 1,
   NodeID: 'n',
   CreatedAt: ago(created),
+  UpdatedAt: ago(changed),
   DesiredState: ['failed', 'rejected', 'complete', 'shutdown'].includes(State)
     ? 'shutdown'
     : 'running',
   Spec: { Image: 'a' },
-  Status: { State, Timestamp: ago(changed), ...(State === 'failed' && { Err: 'exit 1' }) },
+  Status: { State, ...(State === 'failed' && { Err: 'exit 1' }) },
   ...more,
 });
 /** Three tasks that each waited for 5 s and then ran for `runS`; the last ended `endS` ago. */
@@ -94,18 +95,6 @@ test.each<[string, readonly ApiTask[], Given, string]>([
   ['a fix has just started', [running(0, { Spec: { Image: 'b' } }), ...exits(6)], {}, 'running'],
   ['a missing image has arrived', [running(0), ...exits(6, 'rejected')], {}, 'running'],
   ['the failures are old', [running(1), ...exits(700)], {}, 'running'],
-  [
-    'only the counter shows a loop',
-    [running(1, { Restarts: 3 }), task('failed', 12, 6)],
-    {},
-    'restart-loop',
-  ],
-  [
-    'the counter has grown over months',
-    [running(1, { Restarts: 9 }), task('failed', 1e6, 6)],
-    {},
-    'running',
-  ],
   ['each task exits with 0 at once', [running(1), ...exits(6, 'complete')], {}, 'restart-loop'],
   ['a worker exits with 0 now and then', [running(1), ...exits(6, 'complete', 30)], {}, 'running'],
   [
@@ -120,12 +109,7 @@ test.each<[string, readonly ApiTask[], Given, string]>([
     { desired: 0 },
     'running',
   ],
-  [
-    'times are invalid',
-    exits(1).map((one) => ({ ...one, Status: { State: 'failed', Timestamp: 'x' } })),
-    {},
-    'pending',
-  ],
+  ['times are invalid', exits(1).map((one) => ({ ...one, UpdatedAt: 'x' })), {}, 'pending'],
   ['a task has exited for good', [task('complete', 9, 1)], once, 'exited'],
   ['a task has failed for good', [task('failed', 9, 1)], once, 'failed'],
   ['the attempts are used up', exits(1), { policy: { MaxAttempts: 2 } }, 'failed'],
@@ -146,6 +130,13 @@ test.each<[string, readonly ApiTask[], Given, string]>([
     [running(1), ...exits(6)],
     { update: 'rollback_completed' },
     'restart-loop',
+  ],
+  ['a job is retried for ever', [running(1), ...exits(6)], job, 'restart-loop'],
+  [
+    'a job has attempts left',
+    [running(1), ...exits(6)],
+    { ...job, policy: { MaxAttempts: 6 } },
+    'in-progress',
   ],
   ['a job runs', [running(1)], job, 'in-progress'],
   ['a job has completed after failures', [task('complete', 6, 0), ...exits(6)], job, 'completed'],
@@ -192,3 +183,28 @@ test.each([
     });
   },
 );
+
+const waiting = (State: string, Err: string): ApiTask =>
+  task(State, 2, 1, { Status: { State, Err } });
+
+test.each<[string, readonly ApiTask[], Given]>([
+  ['0/1 running (no health yet)', [waiting('starting', 'no health yet'), task('failed', 9, 3)], {}],
+  [
+    '1/1 running, updating (port in use)',
+    [waiting('pending', 'port in use'), running(99)],
+    { update: 'updating' },
+  ],
+  [
+    '0/2 running (no health yet)',
+    [
+      waiting('starting', 'no health yet'),
+      { ...delayed, Slot: 2 },
+      task('failed', 9, 3, { Slot: 2 }),
+    ],
+    { desired: 2 },
+  ],
+  ['0/1 running (a task exited with code 0)', [delayed, ...exits(1, 'complete')], {}],
+  ['1/1 running, after a crash (exit 1)', [running(1), task('failed', 20, 6)], {}],
+])('a deploy names the cause: %s', (text, tasks, given) => {
+  expect(progressOf(service(tasks, given), tasks, { now })).toEqual({ state: 'waiting', text });
+});

@@ -1,0 +1,74 @@
+// The one rule for a replica's health. Callers add only how long a state must last. All times are the leader's, never a node's.
+
+import type { Spec } from '../model/docker-api.ts';
+import type { TaskExit } from '../model/objects.ts';
+
+/** A replica that ends this often within `failureWindowMs` is in a restart loop. */
+export const failuresMin = 3;
+export const failureWindowMs = 10 * 60_000;
+/** A crash after a longer run says nothing about the next one, ms. */
+export const earlyCrashMs = 60_000;
+/** Clean exits with at least this restart delay are a schedule, ms. */
+const scheduleDelayMs = 60_000;
+/** A shorter run ends no restart loop, and even its clean exit counts towards one, ms. */
+const shortRunMs = 10_000;
+
+export const restartDelayMs = (spec?: Pick<Spec['TaskTemplate'], 'RestartPolicy'>): number =>
+  (spec?.RestartPolicy?.Delay ?? 5e9) / 1e6;
+
+interface Replica {
+  readonly isWanted: boolean;
+  readonly isRunning: boolean;
+  /** When it began or ceased to run. */
+  readonly since: number;
+  /** The last exits of its present spec, the oldest first. */
+  readonly exits: readonly TaskExit[];
+  readonly delayMs: number;
+  /** It belongs to a job that has declared more attempts than it has used. */
+  readonly hasAttempts: boolean;
+}
+
+export interface Health {
+  /** `resting` is between regular runs. `recovering` runs, but has yet to outlive a crash. `ended` will not restart. */
+  readonly state: 'up' | 'resting' | 'recovering' | 'restart-loop' | 'down' | 'ended';
+  /** Regular runs and the rests between them count together. */
+  readonly forMs: number;
+  /** The exits of its restart loop, also if the restart policy has given up. */
+  readonly loop: readonly TaskExit[];
+}
+
+export function healthOf(replica: Replica, now: number): Health {
+  const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
+  const exits = replica.exits.slice(-failuresMin);
+  const isSchedule = delayMs >= scheduleDelayMs;
+  const isFault = ({ state, ranMs }: TaskExit): boolean =>
+    state !== 'complete' || (ranMs < shortRunMs && !isSchedule);
+  const isRecent = ({ at }: TaskExit): boolean => now - at < failureWindowMs;
+  const faults = exits.filter(isRecent).filter(isFault);
+  const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
+  const forMs = Math.max(0, now - since);
+  // a rejected task lacked something, such as its image, that a running one has
+  const isMended = isRunning && (end === 'rejected' || forMs >= Math.max(shortRunMs, 2 * ranMs));
+  const loop = faults.length < failuresMin || isMended || hasAttempts ? [] : faults;
+  if (!isWanted) return { state: 'ended', forMs, loop };
+  if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
+  const runs = exits.slice(exits.findLastIndex(isFault) + 1);
+  // a single clean exit may be that of a server whose node was shut down
+  const isRegular = isSchedule || runs.filter(isRecent).length > 1;
+  if (runs[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
+    return { state: isRunning ? 'up' : 'resting', forMs: now - runs[0].at + runs[0].ranMs, loop };
+  if (!isRunning) return { state: 'down', forMs, loop };
+  const mayCrash =
+    faults.length > 0 && end === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
+  return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
+}
+
+export const isWell = ({ state }: Health): boolean => state === 'up' || state === 'resting';
+export const isCrashing = ({ state }: Health): boolean =>
+  state === 'recovering' || state === 'restart-loop';
+
+/** How long those replicas that run have all been well, ms. */
+export const wellForMs = (replicas: readonly Health[]): number =>
+  replicas.some(isCrashing)
+    ? 0
+    : replicas.filter(isWell).reduce((least, { forMs }) => Math.min(least, forMs), Infinity);
