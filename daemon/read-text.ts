@@ -1,8 +1,4 @@
 import { readFileSync } from 'node:fs';
+import { decodedText } from '../domain/decoded-text.ts';
 
-/** Reads a text file that a user has written: editors of Windows begin it with a byte order mark, possibly in UTF-16. */
-export function readText(path: string): string {
-  const bytes = readFileSync(path);
-  const isWide = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return new TextDecoder(isWide ? 'utf-16le' : 'utf-8').decode(bytes);
-}
+export const readText = (path: string | 0): string => decodedText(readFileSync(path));

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
+import { readText } from '../../daemon/read-text.ts';
 import { unpackBackup } from '../../actors/manager/replica/backup.ts';
 import { formatUnlockKey, isWrapped, newKey, parseUnlockKey } from '../../pki/mod.ts';
 import { askDaemon } from '../../client/ask-daemon.ts';
@@ -84,7 +85,7 @@ function explained<T>(what: string, run: () => T): T {
   }
 }
 
-const keyIn = (file: string): Buffer => keyFrom(readFileSync(file, 'utf8'), `in ${file}`);
+const keyIn = (file: string): Buffer => keyFrom(readText(file), `in ${file}`);
 
 /** Rejects if the input ends without a line. */
 async function askKey(): Promise<Buffer> {

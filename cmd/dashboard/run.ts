@@ -1,10 +1,11 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { type AddressInfo, isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { readText } from '../../daemon/read-text.ts';
 import { findHost } from '../../client/ask-daemon.ts';
 import { actorLog, createLogger } from '../../daemon/log.ts';
 import { DashboardSource } from '../../client/dashboard-source.ts';
@@ -74,7 +75,7 @@ const newToken = (): string => randomBytes(24).toString('base64url');
 
 function keptToken(file: string): string {
   if (!existsSync(file)) writeFileSync(file, `${newToken()}\n`, { mode: 0o600, flag: 'wx' });
-  const token = readFileSync(file, 'utf8').trim();
+  const token = readText(file).trim();
   if (/^[\w-]{32,}$/.test(token)) return token;
   throw new Error(
     `invalid token in ${file}: expected at least 32 characters; remove the file to generate a new one`,
@@ -82,7 +83,7 @@ function keptToken(file: string): string {
 }
 
 function readTls(dir: string): { readonly cert: string; readonly key: string } {
-  const read = (name: string): string => readFileSync(join(dir, name), 'utf8');
+  const read = (name: string): string => readText(join(dir, name));
   return { cert: read('cert.pem'), key: read('key.pem') };
 }
 

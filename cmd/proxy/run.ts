@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readText } from '../../daemon/read-text.ts';
 import { operationsAt } from '../../client/client.ts';
 import { poll, retry } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
@@ -66,7 +66,7 @@ export async function enable(options: ProxyOptions): Promise<string> {
     ...newer,
     email,
     directory,
-    roots: acmeCa && readFileSync(acmeCa, 'utf8'),
+    roots: acmeCa && readText(acmeCa),
     image,
     constraints,
     publishLabels: options.label,

@@ -1,4 +1,5 @@
 /** A client that is limited to some services stays off the domains of others. */
+import { dataText } from '../model/dependency.ts';
 import { Fault } from '../errors.ts';
 import type { Client } from '../model/client.ts';
 import { orderFor } from '../proxy/certificates.ts';
@@ -55,7 +56,7 @@ function checkOverlap(
   secretId: string,
   all: ReadonlyMap<string, readonly Route[]>,
 ): void {
-  const pem = atob(view.get('secret', secretId)?.spec.Data ?? '');
+  const pem = dataText(view.get('secret', secretId)?.spec.Data ?? '');
   const body = /-----BEGIN CERTIFICATE-----([^-]+)/g;
   // in DER, each name follows its length
   const der = Array.from(pem.matchAll(body), ([, text = '']) => decoded(text))

@@ -1,3 +1,4 @@
+import { decodedText } from '../decoded-text.ts';
 import type { Stored } from './objects.ts';
 import type { Annotations, Labels } from './spec.ts';
 
@@ -23,6 +24,6 @@ export interface Dependency extends Stored {
   readonly isWithdrawn?: true;
 }
 
-/** Decodes base64-encoded UTF-8; `domain/` has no Buffer. */
+/** Decodes base64-encoded text; `domain/` has no Buffer. */
 export const dataText = (base64: string): string =>
-  new TextDecoder().decode(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));
+  decodedText(Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)));

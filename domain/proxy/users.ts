@@ -1,6 +1,6 @@
 /** The users of a route with basic authentication, from a secret in the format of htpasswd. */
 import { entryIn } from '../maps.ts';
-import type { Dependency } from '../model/dependency.ts';
+import { dataText, type Dependency } from '../model/dependency.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import type { View } from '../store/view.ts';
 import { routeSecretOf } from './routes.ts';
@@ -14,8 +14,7 @@ const userForm =
 type Users = readonly string[] | string;
 
 function usersIn({ spec: { Name, Data } }: Dependency): Users {
-  const lines = atob(Data ?? '')
-    .replace(/^\xef\xbb\xbf/, '')
+  const lines = dataText(Data ?? '')
     .split('\n')
     .map((line) => line.trim());
   const isUser = (line: string): boolean => line !== '' && !line.startsWith('#');

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { decodedText } from '../decoded-text.ts';
 import type { RecoveryAccess } from './repository.ts';
 
 /** `recovery.json`: all that a restore needs. */
@@ -39,12 +40,6 @@ export const recoveryFileText = ({
     2,
   )}\n`;
 
-/** PowerShell and Notepad save UTF-16, which has a zero byte in each character of JSON's syntax. */
-function decoded(bytes: Uint8Array): string {
-  const zero = bytes.subarray(0, 64).indexOf(0);
-  return new TextDecoder(zero < 0 ? 'utf-8' : zero % 2 ? 'utf-16le' : 'utf-16be').decode(bytes);
-}
-
 /** Undoes what a password manager or a chat adds: text or a fence around the object, and other spaces between its tokens. */
 const bare = (text: string): string =>
   (/\{[^"{]*"(?:[^"\\]|\\.)*"(?:[^"}]|"(?:[^"\\]|\\.)*")*\}/s.exec(text)?.[0] ?? '').replaceAll(
@@ -56,7 +51,7 @@ const bare = (text: string): string =>
 export function recoveryFileIn(content: string | Uint8Array): RecoveryFile {
   const json = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.looseObject({ natswarmRecovery: v.number() })),
-    bare(typeof content === 'string' ? content : decoded(content)),
+    bare(typeof content === 'string' ? content : decodedText(content)),
   );
   if (!json.success) throw new Error('it is not a recovery file, or is damaged');
   if (json.output.natswarmRecovery > format)

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { decodedText } from '../../domain/decoded-text.ts';
 import {
   type ContainerExit,
   type ContainerRun,
@@ -66,7 +67,7 @@ export class BackupController implements Controller {
     const [secret] = (await files(scope)).files ?? [];
     const common = {
       method,
-      settings: await readFile(secret?.source ?? '', 'utf8'),
+      settings: decodedText(await readFile(secret?.source ?? '')),
       run: runIdOf(volumesSavedBy(task.spec), randomUUID()),
       stageFailure: stageFailures.get(task.serviceId),
     };

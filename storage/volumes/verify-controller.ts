@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { decodedText } from '../../domain/decoded-text.ts';
 import type {
   ContainerExit,
   ContainerRun,
@@ -93,7 +94,7 @@ export class VerifyController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const { files = [], ...parts } = await this.#of.files(scope);
     const secret = files.find(({ target }) => target === `/run/secrets/${verifySecretFile}`);
-    const settings = await readFile(secret?.source ?? '', 'utf8');
+    const settings = decodedText(await readFile(secret?.source ?? ''));
     try {
       for (const copy of this.#plan.copies) await this.#restore(copy, settings, scope);
       const { check } = this.#plan;

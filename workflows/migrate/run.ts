@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readText } from '../../daemon/read-text.ts';
 import { progress } from '../../client/progress.ts';
 import { meant } from '../../domain/nearest.ts';
 import { findHost } from '../../client/ask-daemon.ts';
@@ -130,7 +130,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
       progress(
         'Join token (docker swarm join-token worker, on a manager of the new swarm), then Ctrl-D:',
       );
-    const token = readFileSync(tokenFile === '-' ? 0 : tokenFile, 'utf8').trim();
+    const token = readText(tokenFile === '-' ? 0 : tokenFile).trim();
     await switchNode({ ...node, aim: { manager: join ?? '', token } });
     return 'On a manager, docker node ls shows it.';
   }

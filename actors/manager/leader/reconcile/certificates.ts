@@ -1,3 +1,4 @@
+import { dataText } from '../../../../domain/model/dependency.ts';
 import {
   type AcmeAccount,
   type AcmeSettings,
@@ -112,7 +113,7 @@ export class Certificates implements ClusterReconciler {
     this.#running.add(host);
     try {
       const result = secret
-        ? issuer.read(host, atob(secret.spec.Data), now())
+        ? issuer.read(host, dataText(secret.spec.Data), now())
         : await issuer.order(host, acme, {
             publish: (token) => this.#publish(order, token),
             canStore: mayServe,
