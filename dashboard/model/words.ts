@@ -2,7 +2,7 @@
 
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { listed } from '../../domain/words.ts';
-import type { LabelRow } from './protocol.ts';
+import { cellState, type LabelRow } from './protocol.ts';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -79,4 +79,11 @@ export function releaseNote(
   if (Failure) return `${listed(Failure.Services.map(({ Name }) => Name))} ${Failure.What}`;
   if (Restores !== undefined) return `rollback to ${Restores}`;
   return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);
+}
+
+export function versionWords(state: number, tag: string, from: string | undefined): string {
+  if (state === cellState.starts) return `starting ${tag}`;
+  if (state === cellState.failed) return 'failed';
+  if (state === cellState.lost) return 'node is down';
+  return state === cellState.last && from !== undefined ? `still ${tagOf(from)}` : tag;
 }

@@ -1,7 +1,7 @@
 import type { ResponseOf } from '../../domain/operations/mod.ts';
 import { moment, releaseNote } from '../model/words.ts';
 import { useAnswer } from './answer.ts';
-import { isPast, minute } from './model.ts';
+import { isPast, minute, shown } from './model.ts';
 import { Columns } from './parts.tsx';
 
 /** Each stack's current release; its history unfolds. */
@@ -10,16 +10,17 @@ export function Releases() {
     isPast.value ? undefined : 'releases',
     `${minute.value}`,
   );
+  const stacks = new Set(shown.value?.services.map((service) => service?.stack));
   return answer.map(({ ID, Current, Drift, Releases: releases }) => (
     <details key={ID} class="releases">
       <summary>
         Releases of {ID}
         <span class="quiet">
-          {Current !== undefined && ` · current: ${Current}`}
-          {Drift.length > 0 && ' · drift'}
+          {stacks.has(ID) && Current !== undefined && ` · current: ${Current}`}
+          {stacks.has(ID) ? Drift.length > 0 && ' · drift' : ' · removed'}
         </span>
       </summary>
-      {Drift.length > 0 && (
+      {stacks.has(ID) && Drift.length > 0 && (
         <p class="quiet">Drift: {Drift.map(({ Mark, Text }) => `${Mark} ${Text}`).join(', ')}</p>
       )}
       <table aria-label={`Releases of ${ID}`}>

@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import type { Page } from 'playwright-core';
+import { releases } from '../support/page/details.ts';
 import { cellState, type Status } from '../../dashboard/model/protocol.ts';
 import { layoutOf } from '../../dashboard/ui/map/layout.ts';
 import { type Looks, pageSession } from '../support/page/browser.ts';
@@ -49,6 +50,18 @@ inBrowser('what the page says', () => {
     expect(await textOf(page, '.releases')).toMatch(
       /current: 41 .*Drift: ~ service shop_web .* 42 .*<b>ci<\/b> .*rolled-back shop_api failed 41 .*succeeded shop\/api:2.4/,
     );
+    await page.close();
+  });
+
+  test('a removed stack has releases, but no drift', async () => {
+    const page = await opened('small');
+    await page.route('**/releases*', (route) =>
+      route.fulfill({ json: [{ ...releases[0], ID: 'gone' }] }),
+    );
+    await page.reload();
+    await page.getByText('Releases of gone').click();
+    expect(await textOf(page, '.releases summary')).toBe('Releases of gone · removed');
+    expect(await textOf(page, '.releases')).not.toMatch(/drift/i);
     await page.close();
   });
 

@@ -3,7 +3,7 @@
 import { cellState } from '../../model/protocol.ts';
 import type { State } from '../../model/state.ts';
 import { distinctName } from '../../model/tally.ts';
-import { duration, tagOf } from '../../model/words.ts';
+import { duration, tagOf, versionWords } from '../../model/words.ts';
 import type { Rect } from './layout.ts';
 import type { Ink, Pen } from './pen.ts';
 
@@ -103,11 +103,4 @@ export function paintBox(pen: Pen, at: Rect, swarm: State, cell: number, now: nu
   pen.text(words, x + 9, y + (isTall ? 39 : height / 2 + 8.5), { ink: second, size, most });
   if (isTall && state !== cellState.starts)
     pen.text(age, x + 9, y + 59, { ink: second, size, most });
-}
-
-function versionWords(state: number, tag: string, from: string | undefined): string {
-  if (state === cellState.starts) return `starting ${tag}`;
-  if (state === cellState.failed) return `failed, ${tag}`;
-  if (state === cellState.lost) return 'node is down';
-  return state === cellState.last && from !== undefined ? `still ${tagOf(from)}` : tag;
 }

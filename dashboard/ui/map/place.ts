@@ -101,7 +101,7 @@ function ofCell(state: State, cell: number, now: number): Said {
   const isNamed = (cells.slot[cell] ?? 0) === 0;
   const words = [
     `${stateWords[of]}${node && !isNamed && of !== cellState.lost ? ` on ${node.name}` : ''}`,
-    image !== undefined && tagOf(image),
+    image !== undefined && `tag ${tagOf(image)}`,
     duration(now - (cells.since[cell] ?? 0) * 1000),
   ];
   return {

@@ -1,5 +1,7 @@
 import { expect, test } from '@jest/globals';
+import { cellState } from '../../../../../dashboard/model/protocol.ts';
 import { cellAt, layoutOf } from '../../../../../dashboard/ui/map/layout.ts';
+import { versionWords } from '../../../../../dashboard/model/words.ts';
 import { placeAt, step, wordsOf } from '../../../../../dashboard/ui/map/place.ts';
 import { reservedOf, rowsOf } from '../../../../../dashboard/ui/map/rows.ts';
 import { fromWhole } from '../../../../../dashboard/model/state.ts';
@@ -56,7 +58,7 @@ test('one line says what a place is', () => {
   expect(wordsOf(state, rows, { row: failed, cell }, noon)).toEqual({
     sign: 'failed',
     name: 'api.6',
-    words: `failed on ${rows.rows[failed]?.label}, 2.4.1, 12 s`,
+    words: `failed on ${rows.rows[failed]?.label}, tag 2.4.1, 12 s`,
   });
 });
 
@@ -79,4 +81,8 @@ test('what services have reserved is a share of the node', () => {
   expect(shares[16]).toBe(0);
   expect(Math.max(...shares)).toBeLessThan(1);
   expect(Math.min(...shares.filter((share) => share > 0))).toBeGreaterThan(0.1);
+});
+
+test('a failed task shows no tag, which would look like an exit code', () => {
+  expect(versionWords(cellState.failed, '1', undefined)).toBe('failed');
 });
