@@ -1,5 +1,6 @@
 /** Translations that earlier versions lacked. They would replace the tasks of a deployed service, so it keeps what it has. */
 import type { ApiService } from '../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../domain/model/spec.ts';
 import { isTmpfsEntry, tmpfsLabel, tmpfsParts } from '../domain/spec/tmpfs-label.ts';
 import { tmpfsEntriesOf } from './mounts.ts';
 import type { ComposeService } from './service.ts';
@@ -22,6 +23,14 @@ export function withStartPeriod(
   const { interval = '' } = check;
   const pace = shortInterval.test(interval) && { start_interval: interval };
   return { ...service, healthcheck: { ...pace, ...check, start_period: `${startPeriodS}s` } };
+}
+
+/** The start period delays a rollback, and the only task is down meanwhile. */
+export function startPeriodAdvice({ Mode, UpdateConfig, TaskTemplate }: ServiceSpec): string[] {
+  const isSlow = TaskTemplate.ContainerSpec.Healthcheck?.StartPeriod === startPeriodS * 1e9;
+  const isDown = Mode.Replicated?.Replicas === 1 && UpdateConfig?.Order !== 'start-first';
+  const advice = `Note: if an update never becomes healthy, the service is down for ${startPeriodS / 60} min before its rollback. Set a shorter healthcheck.start_period, or the update order start-first.`;
+  return isSlow && isDown && UpdateConfig?.FailureAction === 'rollback' ? [advice] : [];
 }
 
 /**

@@ -65,6 +65,8 @@ function byName(spec: ServiceSpec, networkNames: Showing['networkNames']): objec
   const { ContainerSpec: container, Networks } = spec.TaskTemplate;
   const ContainerSpec = {
     ...container,
+    LocalImages: undefined,
+    ImageID: container.LocalImages?.map(({ id }) => id.replace('sha256:', '').slice(0, 12)).join(),
     Env: Object.fromEntries((container.Env ?? []).map((line) => line.split(/=(.*)/s))),
     Secrets: keyed(container.Secrets, ({ SecretName }) => SecretName, 'SecretName'),
     Configs: keyed(container.Configs, ({ ConfigName }) => ConfigName, 'ConfigName'),

@@ -1,3 +1,4 @@
+import { startPeriodAdvice } from '../new-defaults.ts';
 import { withKeptDigest } from '../../domain/images/kept-digest.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
@@ -51,10 +52,11 @@ export function planRow(
       checkServiceLabelNames(spec, before);
       checkHttpLabels(spec.Labels);
       envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
-      if (before === undefined) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`);
+      const advice = startPeriodAdvice(spec);
+      if (!before) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`, advice);
       const names = new Map([...networks].map(([network, id]) => [id, network]));
       const change = serviceChange(before, withProxyNetwork(spec, before, networks), names);
-      return change && row('~', `: ${change.effect}`, change.fields);
+      return change && row('~', `: ${change.effect}`, [...change.fields, ...advice]);
     } catch (error) {
       return row('!', `: ${userMessage(error)}`);
     }

@@ -83,3 +83,37 @@ test('a name server that is no address is refused, but for a service that has it
   expect(markOf(body)).toBeUndefined();
   expect(markOf({ ...body, Labels: { a: '1' } })).toBe('~');
 });
+
+test.each([
+  [1, 'stop-first', 'rollback', 300e9, true],
+  [2, 'stop-first', 'rollback', 300e9, false],
+  [1, 'start-first', 'rollback', 300e9, false],
+  [1, 'stop-first', 'pause', 300e9, false],
+  [1, 'stop-first', 'rollback', 30e9, false],
+])(
+  'advice for %d replicas, %s, %s and a start period of %d ns: %s',
+  (Replicas, Order, FailureAction, StartPeriod, isAdvised) => {
+    const body = spec(
+      { ContainerSpec: { Image: 'x:1', Healthcheck: { Test: ['CMD', 'true'], StartPeriod } } },
+      { Mode: { Replicated: { Replicas } }, UpdateConfig: { Order, FailureAction } },
+    );
+    for (const verb of ['create', 'update'] as const) {
+      const step = { noun: 'service', verb, word: 'web', body, apiVersion: '1.51' } as const;
+      const details = planRow(step, { Spec: spec() }, new Map())?.details;
+      expect(/start_period.*start-first/.test(String(details))).toBe(isAdvised);
+    }
+  },
+);
+
+test('another build of a local image is shown by its short ID', () => {
+  const built = (digit: string): ServiceSpec => {
+    const LocalImages = [{ platform: 'linux/amd64', key: digit, id: `sha256:${digit.repeat(64)}` }];
+    return {
+      ...spec(),
+      TaskTemplate: { ContainerSpec: { Image: 'x:1', LocalImages }, ForceUpdate: 0 },
+    };
+  };
+  expect(serviceChange(built('a'), built('b'))?.fields).toEqual([
+    'TaskTemplate.ContainerSpec.ImageID: "aaaaaaaaaaaa" → "bbbbbbbbbbbb"',
+  ]);
+});
