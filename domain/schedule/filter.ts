@@ -69,8 +69,8 @@ export function filtersOf(
     ...platforms(task.spec),
     ...access(task.spec),
     ...boundAddresses(task, view),
-    ...freePorts(task),
-    ...maxReplicas(task),
+    ...freePorts(task, view),
+    ...maxReplicas(task, view),
   ];
 }
 
@@ -265,25 +265,38 @@ function boundAddresses({ spec, endpoint }: Task, view: View): readonly Filter[]
   });
 }
 
-function freePorts(task: Task): readonly Filter[] {
+/** Only a start-first update leaves the old task wanted beside its successor. */
+function orderAdvice(task: Task, view: View, isInWay = (_old: Task): boolean => true): string {
+  for (const old of task.byUpdate ? view.tasksOfService(task.serviceId) : []) {
+    const isOld = old.slot === task.slot && (task.slot > 0 || old.nodeId === task.nodeId);
+    if (isOld && old.status.state === 'running' && old.desired === 'running' && isInWay(old))
+      return ': with start-first, the old task keeps its place until the new one runs; use the order stop-first';
+  }
+  return '';
+}
+
+function freePorts(task: Task, view: View): readonly Filter[] {
   const needs = needsOf(task);
   if (needs.ports.length === 0) return [];
+  const hasPort = (old: Task): boolean =>
+    needsOf(old).ports.some(({ key }) => needs.ports.some((port) => port.key === key));
   return [
     {
       isAboutRoom: true,
       accepts: ({ capacity }) => capacity.hasPorts(needs),
-      explain: (count) => `host-mode port already in use on ${nodes(count)}`,
+      explain: (count) =>
+        `host-mode port already in use on ${nodes(count)}${orderAdvice(task, view, hasPort)}`,
     },
   ];
 }
 
-function maxReplicas({ spec, serviceId }: Task): readonly Filter[] {
-  const max = spec.Placement?.MaxReplicas ?? 0;
+function maxReplicas(task: Task, view: View): readonly Filter[] {
+  const max = task.spec.Placement?.MaxReplicas ?? 0;
   if (max === 0) return [];
   return [
     {
-      accepts: ({ activeOf }) => (activeOf.get(serviceId) ?? 0) < max,
-      explain: () => 'max replicas per node limit exceed',
+      accepts: ({ activeOf }) => (activeOf.get(task.serviceId) ?? 0) < max,
+      explain: () => `max replicas per node limit exceed${orderAdvice(task, view)}`,
     },
   ];
 }

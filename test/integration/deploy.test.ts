@@ -278,7 +278,7 @@ secrets: { token: { file: ./token } }
     expect(stdout.match(/\w+ service \w+/g)).toEqual([
       'Removing service order_old',
       'Updating service order_migrate',
-      'Updating service order_app',
+      'Unchanged service order_app',
     ]);
     await daemon.mustDocker('stack', 'rm', 'order');
   });

@@ -5,13 +5,14 @@ import { PortConflict } from '../port-conflicts.ts';
 import { serviceCreate, serviceRemove, serviceUpdate } from '../service.ts';
 import { listIn } from '../../kinds/kind.ts';
 import type { DependencyKind } from '../../model/dependency.ts';
-import { isJob } from '../../model/mode.ts';
+import { isJob, jobRunOf } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
 import { portKey } from '../../model/ports.ts';
 import type { ReleaseWork } from '../../model/release.ts';
 import { withSpec } from '../../orchestrate/next-version.ts';
+import { isPaused } from '../../orchestrate/update-state.ts';
 import { claimsOf } from '../../proxy/routes.ts';
-import { plainFields } from '../../same-data.ts';
+import { plainFields, sameData } from '../../same-data.ts';
 import { dependencySpecFrom } from '../../spec/dependency.ts';
 import { invalid } from '../../spec/faults.ts';
 import { httpLabels } from '../../spec/http-labels.ts';
@@ -161,9 +162,12 @@ export class Deploy {
     if (present)
       draft.run(serviceUpdate, { ...body, id: present.id, version: present.meta.version });
     else draft.run(serviceCreate, body);
-    this.steps.push(
-      present ? `Updating service ${name} (id: ${present.id})` : `Creating service ${name}`,
-    );
+    // the same spec still runs a job again, and resumes a paused update
+    const essence = (one?: Service): unknown =>
+      one && [one.spec, isJob(one) ? jobRunOf(one) : isPaused(one)];
+    const isSame = sameData(essence(present), essence(draft.view.serviceByName(name)));
+    const step = `${isSame ? 'Unchanged' : 'Updating'} service ${name} (id: ${present?.id})`;
+    this.steps.push(present ? step : `Creating service ${name}`);
   }
 
   /** Secrets and configs are found by their names, because new versions have no IDs before the release. */

@@ -2,6 +2,7 @@ import { planStack } from '../../../../domain/commands/stacks/plan-stack.ts';
 import type { Release } from '../../../../domain/model/release.ts';
 import type { Service } from '../../../../domain/model/objects.ts';
 import { historyOf, unfinishedOf } from '../../../../domain/stacks/history.ts';
+import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, type Fate, forever } from '../orchestrate/world.ts';
 
 const fates: Readonly<Record<string, Fate>> = {
@@ -67,6 +68,13 @@ export class Shop {
   finish(id: string): Release {
     for (let s = 0; s < 1_000 && unfinishedOf(this.store, 'shop'); s++) this.step();
     return this.store.get('release', id) as Release;
+  }
+
+  /** Puts all tasks back into `starting`, which this world passes at once. Their nodes' clocks are wrong. */
+  holdStarts(): void {
+    const status = { state: 'starting', at: 0, message: '' } as const;
+    const changes = [...this.store.list('task')].map(({ id }) => patchOf('task', id, { status }));
+    this.store.apply({ index: this.store.index + 1, at: this.world.now, changes });
   }
 
   /** Each release as its number and outcome. */
