@@ -30,14 +30,15 @@ export function serviceProblems(
   const rest = slots.filter((slot) => !failing.includes(slot));
   const why = unmatchedText(view, service);
   const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
+  const shortage = shortageOf(view, service, slots, rest, places, now);
   return {
     problems: [
       ...(why ? [{ ...about(service), ...notice, why }] : []),
       ...stoppedUpdate(view, service, slots, failing, now),
       ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
-      ...exited(view, service, slots, now),
+      ...exited(view, service, slots, now).filter((one) => !shortage || one.severity !== 'notice'),
     ],
-    shortage: shortageOf(view, service, slots, rest, places, now),
+    shortage,
   };
 }
 

@@ -16,6 +16,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../task-state.ts';
 import { servicesOf } from './content.ts';
 import { progressOf, type ServiceProgress } from './progress.ts';
+import { slowStepOf } from './slow-step.ts';
 import { apiService, apiTask } from './stored-status.ts';
 
 /** How far a release is. */
@@ -46,7 +47,8 @@ function standingOf(view: View, service: Service, isRollback: boolean, now: numb
   const replicas = replicasIn(view, service, now);
   const context = { isRollback, isBehind, now, replicas, gate: gateOf(view, service, now) };
   const progress = progressOf(apiService(service, tasks), tasks.map(apiTask), context);
-  return { name: service.spec.Name, ...progress };
+  const slow = progress.state === 'waiting' && slowStepOf(view, service, now);
+  return { name: service.spec.Name, ...progress, text: progress.text + (slow ? `: ${slow}` : '') };
 }
 
 /** A rollback runs no jobs, and so waits for none. */
