@@ -8,6 +8,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { runInContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import { troublesOf } from './daemon-logs.ts';
+import { disableAsyncStorages } from './jest-process.ts';
 
 /**
  * Ends tests that hang; no other test reaches it, even on a busy machine. Each wait in a test has a separate, shorter limit
@@ -61,6 +62,7 @@ export default class PatientEnvironment extends TestEnvironment {
   override async teardown(): Promise<void> {
     if (!this.#keepsLogs) await rm(this.#logs, { recursive: true, force: true });
     await this.#recordCpuTime();
+    disableAsyncStorages();
     await super.teardown();
   }
 
