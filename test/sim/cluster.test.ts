@@ -2,7 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { drawOptions, operationKinds, type SimOptions } from './options.ts';
 import { plantedBugs } from './planted.ts';
 import { simulate } from './run.ts';
-import { sample } from '../support/tier.ts';
+import { runSeed } from './seed.ts';
+import { isFull, sample, seedsToRun } from '../support/tier.ts';
 
 const bounds = { safetyMs: 90_000 };
 
@@ -19,6 +20,13 @@ describe('a simulated cluster keeps its rules and converges', () => {
     },
   );
 });
+
+// each of these has found a bug
+for (const seed of seedsToRun(isFull ? [546, 400_551, 910_242, 2_000_735, 2_000_995] : []))
+  test(`a run of full length with changes of managers, seed ${seed}`, async () => {
+    const { failure } = await runSeed({ seed, bounds: {}, plant: '' });
+    expect(failure).toBeUndefined();
+  });
 
 test('each operation is done, and its requests and answers are lost and late', async () => {
   const kinds = ['cluster.update', 'node.pin', 'node.update', 'renewal'].flatMap((operation) =>

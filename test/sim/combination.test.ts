@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { errorText, Fault } from '../../domain/errors.ts';
 import { replicasOf } from '../../domain/orchestrate/sleep.ts';
-import { range, sample } from '../support/tier.ts';
+import { range, sample, seedsToRun } from '../support/tier.ts';
 import { replicas, show } from '../unit/domain/orchestrate/world.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -71,8 +71,8 @@ async function recover(scenario: Scenario): Promise<void> {
   expect(running.map(imageOf)).toEqual(Array(count).fill('good:last'));
 }
 
-// in 1986, an outage passes from one alert to another during an update
-test.each([...new Set([...sample(range(1, 2_001), 6), 1_986])])(
+// 16, 1066 and 1986 have each found a bug
+test.each(seedsToRun([16, 1_066, 1_986, ...sample(range(1, 101), 4)]))(
   'features and faults in combination, seed %i',
   async (seed) => {
     const scenario = new Scenario(seed);

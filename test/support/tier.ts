@@ -12,3 +12,7 @@ export function sample<T>(cases: readonly T[], count: number): T[] {
 /** The numbers from `from` up to, but not including, `to`. */
 export const range = (from: number, to: number, step = 1): number[] =>
   Array.from({ length: Math.ceil((to - from) / step) }, (_, n) => from + n * step);
+
+/** The tier's seeds, unless `npm run search` names others. It selects the tests whose titles end with ", seed N". */
+export const seedsToRun = (ofTier: readonly number[]): number[] =>
+  process.env['NATSWARM_TEST_SEEDS']?.split(',').map(Number) ?? [...new Set(ofTier)];

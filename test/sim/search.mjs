@@ -1,0 +1,38 @@
+// `npm run search`: runs simulations with consecutive seeds until one fails or the time is up. See `seedsToRun` in test/support/tier.ts.
+
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { Argument, InvalidArgumentError, program } from 'commander';
+
+const simulations = ['combination', 'cluster'];
+/** Enough to make the start of jest negligible, and few enough to end soon after the budget. */
+const batchSize = 10;
+
+/** @type {(pattern: RegExp, expected: string) => (text: string) => number} */
+const number = (pattern, expected) => (text) => {
+  if (!pattern.test(text)) throw new InvalidArgumentError(`Expected ${expected}.`);
+  return Number(text);
+};
+
+program
+  .name('npm run search --')
+  .addArgument(new Argument('[simulation...]').choices(simulations).default(['combination']))
+  .option('--minutes <minutes>', 'start no further batch of seeds after this time', number(/^\d+(?:\.\d+)?$/, 'a number'), 10)
+  .option('--from <seed>', 'the first seed (default: random)', number(/^\d{1,10}$/, 'a whole number'))
+  .option('--seeds <count>', 'the maximum number of seeds', number(/^[1-9]\d*$/, 'a positive whole number'))
+  .parse();
+const { minutes, from = randomInt(2 ** 30), seeds = Infinity } = program.opts();
+const [names] = program.processedArgs;
+const files = names.map((name) => `test/sim/${name}.test.ts`);
+const command = `npm run search -- ${names.join(' ')} --from`;
+
+let next = from;
+do {
+  const batch = Array.from({ length: Math.min(batchSize, from + seeds - next) }, (_, n) => next + n);
+  const args = ['--maxWorkers=100%', `--testNamePattern=, seed (${batch.join('|')})$`, '--runTestsByPath', ...files];
+  const env = { ...process.env, NATSWARM_TEST_SEEDS: batch.join() };
+  const { status } = spawnSync('node_modules/.bin/jest', args, { env, stdio: 'inherit' });
+  if (status !== 0) program.error(`The seeds ${next} to ${batch.at(-1)} did not all pass. To repeat one: ${command} SEED --seeds 1`);
+  next += batch.length;
+  process.stdout.write(`The seeds ${from} to ${next - 1} have passed. To continue: ${command} ${next}\n`);
+} while (next < from + seeds && performance.now() < minutes * 60_000);
